@@ -16,10 +16,9 @@ mod rates;
 mod readers;
 mod view;
 
-use std::fmt::Write;
-
 use evidence::History;
 use invariants::{Outcome, Verdict, compare};
+use maud::{Markup, PreEscaped, html};
 use model::Time;
 use scenarios::ExtendedScenario;
 use serde::Serialize;
@@ -72,164 +71,124 @@ pub fn report(run: &Run, history: &History) -> String {
 pub fn report_extended(scenario: &ExtendedScenario, run: &Run, history: &History) -> String {
     let findings = findings(run, history);
     let view = View::of(run, history, &findings);
-    let mut body = String::from("<main>");
-    article(&mut body, scenario, run, &findings, &view, "h1", LINKS[0]);
-    body.push_str("</main>");
-    document(&run.scenario.title, view.opens_at.map(|event| (LINKS[0], event)), &body, &[view])
-}
-
-/// Text that HTML takes as text, between tags and in quoted attributes.
-pub(crate) fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\'' => escaped.push_str("&#39;"),
-            other => escaped.push(other),
-        }
-    }
-    escaped
+    let body = html! { main { (article(scenario, run, &findings, &view, Layout::Single, LINKS[0])) } };
+    document(&run.scenario.title, view.opens_at.map(|event| (LINKS[0], event)), body, &[view])
 }
 
 fn micros(time: Time) -> u64 {
     time.0 / 1_000
 }
 
-fn document(title: &str, opens_at: Option<(char, u64)>, body: &str, data: &[impl Serialize]) -> String {
+fn document(title: &str, opens_at: Option<(char, u64)>, body: Markup, data: &[impl Serialize]) -> String {
     // A number for each run is all that may fail to become text, and those are finite.
     let data = serde_json::to_string(data).unwrap_or_default().replace('<', "\\u003c");
-    let opens_at = opens_at.map_or(String::new(), |(link, event)| format!(" data-opens-at=\"#{link}={event}\""));
-    format!(
-        "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"><link rel=\"icon\" href=\"data:,\">\
-         <title>{}</title><style>\n{STYLE}</style></head><body{opens_at}>{body}\n\
-         <script type=\"application/json\" id=\"data\">{data}</script>\n<script>\n{SCRIPT}</script></body></html>\n",
-        escape(title)
-    )
+    let opens_at = opens_at.map(|(link, event)| format!("#{link}={event}"));
+    let body = html! {
+        (body)
+        script type="application/json" data-opens-at=[opens_at] id="data" { (PreEscaped(&data)) }
+        script { (PreEscaped(SCRIPT)) }
+    };
+    page::standalone(title, STYLE, body)
+}
+
+/// Whether a run has the page to itself.
+#[derive(Clone, Copy, PartialEq)]
+enum Layout {
+    Single,
+    Paired,
 }
 
 /// One run: what it showed, the places that the script fills, and the rest for those who want to know.
 fn article(
-    html: &mut String,
     scenario: &ExtendedScenario,
     run: &Run,
     findings: &[Finding],
     view: &View,
-    heading: &str,
+    layout: Layout,
     link: char,
-) {
-    let _ = write!(html, "<article class=\"run\"><header><p class=\"scenario\">{}</p>", escape(&run.scenario.title));
-    let _ = write!(html, "<{heading}>{}</{heading}>", escape(&headline(run, findings)));
-    standing(html, run, findings);
+) -> Markup {
+    let headline = headline(run, findings);
     // The headline has the gravest, or all there is to wait for.
     let further = if findings.first().is_some_and(Finding::is_grave) { &findings[1..] } else { &[] };
-    if !further.is_empty() {
-        html.push_str("<ul class=\"findings\">");
-        for finding in further {
-            let link = finding.event.map_or(String::new(), |event| format!(" <a href=\"#{link}={event}\">Show it</a>"));
-            let _ = write!(html, "<li>{}.{link}</li>", escape(&finding.to_string()));
+    let show = |event| html! { @if let Some(event) = event { " " a href=(format!("#{link}={event}")) { "Show it" } } };
+    html! {
+        article.run {
+            header {
+                p.scenario { (run.scenario.title) }
+                @if layout == Layout::Single { h1 { (headline) } } @else { h2 { (headline) } }
+                (standing(run, findings))
+                @if !further.is_empty() {
+                    ul.findings { @for finding in further { li { (finding) "." (show(finding.event)) } } }
+                }
+                @if ended_early(run) {
+                    @let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
+                    p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }
+                }
+            }
+            div.controls {} div.timeline {} div.replicas {}
+            details.legend open[layout == Layout::Single] { (PreEscaped(LEGEND)) }
+            div.charts {} div.events {}
+            noscript { p { "The timeline and the logs need JavaScript." } }
+            @for sentence in &view.omitted { p.omitted { (sentence) } }
+            section { h3 { "Invariants" } (invariants(run, link)) }
+            details { summary { "The run" } dl { (details(run)) } }
+            details { summary { "The scenario" } pre { (scenario.to_toml()) } }
         }
-        html.push_str("</ul>");
     }
-    if ended_early(run) {
-        let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
-        let _ = write!(html, "<p class=\"early\">The run ended here, at {at:.3} s, with the first violation.</p>");
-    }
-    let _ = write!(
-        html,
-        "</header><div class=\"controls\"></div><div class=\"timeline\"></div><div class=\"replicas\"></div>\
-         <details class=\"legend\"{}>{LEGEND}</details>\
-         <div class=\"charts\"></div><div class=\"events\"></div><noscript><p>The timeline and the logs need JavaScript.</p></noscript>",
-        if heading == "h1" { " open" } else { "" }
-    );
-    for sentence in &view.omitted {
-        let _ = write!(html, "<p class=\"omitted\">{}</p>", escape(sentence));
-    }
-    invariants(html, run, link);
-    details(html, scenario, run);
-    html.push_str("</article>\n");
 }
 
 /// Whether that is what the scenario expects, and what allows it.
-fn standing(html: &mut String, run: &Run, findings: &[Finding]) {
+fn standing(run: &Run, findings: &[Finding]) -> Markup {
     let disappointments = run.disappointments();
-    if disappointments.is_empty() {
-        let allowed = findings.first().and_then(|finding| finding.allowed_by.as_ref());
-        let (class, text) = match allowed {
-            Some(claim) => ("allowed", format!("{claim} allows that")),
-            None => ("kept", format!("As expected{}", run.reservation())),
-        };
-        let _ = write!(html, "<p class=\"standing {class}\">{}.</p>", escape(&text));
-        return;
+    html! {
+        @if !disappointments.is_empty() {
+            p.standing.broken { "Not as expected:" }
+            ul.findings { @for sentence in &disappointments { li { (sentence) } } }
+        } @else if let Some(claim) = findings.first().and_then(|finding| finding.allowed_by.as_ref()) {
+            p.standing.allowed { (claim) " allows that." }
+        } @else {
+            p.standing.kept { "As expected" (run.reservation()) "." }
+        }
     }
-    html.push_str("<p class=\"standing broken\">Not as expected:</p><ul class=\"findings\">");
-    for sentence in &disappointments {
-        let _ = write!(html, "<li>{}</li>", escape(sentence));
-    }
-    html.push_str("</ul>");
 }
 
 /// What was violated stands open; what held, and what the run says nothing of, is a line each that unfolds.
-fn invariants(html: &mut String, run: &Run, link: char) {
-    let of = |outcomes: &[Outcome]| -> Vec<&Verdict> {
-        run.verdicts.iter().filter(|verdict| outcomes.contains(&verdict.outcome)).collect()
+fn invariants(run: &Run, link: char) -> Markup {
+    let row = |verdict: &Verdict| {
+        let at = verdict.at.filter(|_| verdict.outcome != Outcome::Kept);
+        let place = html! { @if let Some(at) = at { " " a href=(format!("#{link}={at}")) { "event " (at) } } };
+        html! { tr { td { (verdict.promise) } td { (verdict.detail) (place) } } }
     };
-    html.push_str("<section><h3>Invariants</h3>");
-    for (verdicts, name, open) in [
-        (of(&[Outcome::Broken]), "violated", " open"),
-        (of(&[Outcome::Allowed]), "violated, but allowed", ""),
-        (of(&[Outcome::Kept]), "kept", ""),
-        (of(&[Outcome::Unknown]), "not exercised by this run", ""),
-    ] {
-        if verdicts.is_empty() {
-            continue;
-        }
-        let _ = write!(html, "<details{open}><summary>{} {name}</summary><div class=\"scroll\">", verdicts.len());
-        html.push_str("<table class=\"invariants\"><tbody>");
-        for verdict in verdicts {
-            let place = match verdict.at {
-                Some(index) if verdict.outcome != Outcome::Kept => {
-                    format!(" <a href=\"#{link}={index}\">event {index}</a>")
+    html! {
+        @for (outcome, name) in [
+            (Outcome::Broken, "violated"),
+            (Outcome::Allowed, "violated, but allowed"),
+            (Outcome::Kept, "kept"),
+            (Outcome::Unknown, "not exercised by this run"),
+        ] {
+            @let verdicts = run.verdicts.iter().filter(|verdict| verdict.outcome == outcome).collect::<Vec<_>>();
+            @if !verdicts.is_empty() {
+                details open[outcome == Outcome::Broken] {
+                    summary { (verdicts.len()) " " (name) }
+                    div.scroll { table.invariants { tbody { @for verdict in verdicts { (row(verdict)) } } } }
                 }
-                _ => String::new(),
-            };
-            let (name, detail) = (escape(verdict.promise), escape(&verdict.detail));
-            let _ = write!(html, "<tr><td>{name}<td>{detail}{place}</tr>");
+            }
         }
-        html.push_str("</tbody></table></div></details>");
+        @for sentence in compare(&run.verdicts).sentences() { p { (sentence) } }
     }
-    for sentence in compare(&run.verdicts).sentences() {
-        let _ = write!(html, "<p>{}</p>", escape(&sentence));
-    }
-    html.push_str("</section>");
 }
 
-fn details(html: &mut String, scenario: &ExtendedScenario, run: &Run) {
+fn details(run: &Run) -> Markup {
     let reached: Vec<String> = run.reached.iter().map(ToString::to_string).collect();
     let stats = &run.stats;
-    let facts = [
-        ("Replay", format!("<code>{}</code>", escape(&run.replay))),
-        ("What it teaches", escape(&run.scenario.teaches)),
-        ("Settings", escape(&run.claims().join("; "))),
-        ("Reached", if reached.is_empty() { "nothing".into() } else { escape(&reached.join(", ")) }),
-        ("Records", format!("{} acknowledged, {} consumed", stats.acknowledged, stats.consumed)),
-        (
-            "Time",
-            format!(
-                "{:.3} simulated seconds in {:.3} s of real time",
-                stats.simulated.as_secs_f64(),
-                stats.wall.as_secs_f64()
-            ),
-        ),
-        ("Digest", format!("<code>{}</code> of {} events", escape(&run.digest), stats.events)),
-    ];
-    html.push_str("<details><summary>The run</summary><dl>");
-    for (name, value) in facts {
-        let _ = write!(html, "<dt>{name}</dt><dd>{value}</dd>");
+    let (simulated, wall) = (stats.simulated.as_secs_f64(), stats.wall.as_secs_f64());
+    html! {
+        dt { "Replay" } dd { code { (run.replay) } }
+        dt { "What it teaches" } dd { (run.scenario.teaches) }
+        dt { "Settings" } dd { (run.claims().join("; ")) }
+        dt { "Reached" } dd { @if reached.is_empty() { "nothing" } @else { (reached.join(", ")) } }
+        dt { "Records" } dd { (stats.acknowledged) " acknowledged, " (stats.consumed) " consumed" }
+        dt { "Time" } dd { (format!("{simulated:.3} simulated seconds in {wall:.3} s of real time")) }
+        dt { "Digest" } dd { code { (run.digest) } " of " (stats.events) " events" }
     }
-    let toml = escape(&scenario.to_toml());
-    let _ = write!(html, "</dl></details><details><summary>The scenario</summary><pre>{toml}</pre></details>");
 }

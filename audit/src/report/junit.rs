@@ -3,7 +3,9 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::escape;
+use page::escape;
+
+use super::printable;
 
 pub struct TestCase {
     pub name: String,
@@ -34,5 +36,5 @@ pub fn junit(suite: &str, cases: &[TestCase]) -> String {
         }
         xml.push_str("</testcase>\n");
     }
-    xml + "  </testsuite>\n</testsuites>\n"
+    printable(&xml) + "  </testsuite>\n</testsuites>\n"
 }

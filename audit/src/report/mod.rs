@@ -67,10 +67,9 @@ fn fault(audit: &Audit, finding: &Finding) -> String {
     fault.map_or(without.into(), |fault| format!("at {}: {}", audit.traffic.clock(fault.began), fault.words))
 }
 
-/// For text and attribute values in HTML and XML, which allows no control characters but white space.
-fn escape(text: &str) -> String {
+/// Replaces the characters that HTML and XML forbid even when escaped, such as most control characters.
+fn printable(text: &str) -> String {
     let is_forbidden =
         |letter: char| letter.is_control() && !"\n\t".contains(letter) || "\u{fffe}\u{ffff}".contains(letter);
-    let text = text.replace(is_forbidden, "\u{fffd}");
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    text.replace(is_forbidden, "\u{fffd}")
 }

@@ -1,13 +1,13 @@
 //! One HTML page without scripts: the findings, and a timeline with a lane for each client.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::time::Duration;
 
+use maud::{Markup, PreEscaped, html};
 use model::Time;
 use protocol::messages::ApiKey;
 
-use super::{LIMITS, escape, fault, summary};
+use super::{LIMITS, fault, printable, summary};
 use crate::findings::Audit;
 use crate::names::error_name;
 use crate::traffic::{Exchange, Outcome, Traffic};
@@ -39,65 +39,33 @@ enum Mark {
 
 /// `commands` are shown with their descriptions, such as how to replay the run.
 pub fn page(title: &str, audit: &Audit, commands: &[(&str, String)]) -> String {
-    let title = escape(title);
-    let mut html = format!(
-        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">\n\
-         <title>{title}</title><style>{STYLE}</style>\n<h1>{title}</h1>\n<p>{}</p>\n",
-        summary(audit)
-    );
-    if audit.has_passed() {
-        html.push_str("<p class=\"passed\">No findings.</p>\n");
-    }
-    for finding in &audit.findings {
-        let _ = write!(html, "<section><h2>{}</h2><p>{}.</p><ul>", finding.kind.name(), escape(&finding.what));
-        for example in &finding.examples {
-            let _ = write!(html, "<li>{}</li>", escape(example));
+    let body = html! {
+        h1 { (title) }
+        p { (summary(audit)) }
+        @if audit.has_passed() { p.passed { "No findings." } }
+        @for finding in &audit.findings {
+            section {
+                h2 { (finding.kind.name()) }
+                p { (finding.what) "." }
+                ul { @for example in &finding.examples { li { (example) } } }
+                p { b { "Fault:" } " " (fault(audit, finding)) }
+                p { b { "Usual fix:" } " " (finding.fix) "." }
+            }
         }
-        let (fault, fix) = (escape(&fault(audit, finding)), finding.fix);
-        let _ = writeln!(html, "</ul><p><b>Fault:</b> {fault}</p><p><b>Usual fix:</b> {fix}.</p></section>");
-    }
-    for sentence in audit.missed.iter().chain(&audit.notes) {
-        let _ = writeln!(html, "<p>{}.</p>", escape(sentence));
-    }
-    timeline(&mut html, audit);
-    for (what, command) in commands {
-        let _ = writeln!(html, "<p>{}:</p><pre>{}</pre>", escape(what), escape(command));
-    }
-    html + &format!("<p class=\"limits\">{LIMITS}</p></html>\n")
+        @for sentence in audit.missed.iter().chain(&audit.notes) { p { (sentence) "." } }
+        (timeline(audit))
+        @for (what, command) in commands { p { (what) ":" } pre { (command) } }
+        p.limits { (LIMITS) }
+    };
+    page::standalone(&printable(title), STYLE, html! { main { (PreEscaped(printable(&body.into_string()))) } })
 }
 
-fn timeline(html: &mut String, audit: &Audit) {
+fn timeline(audit: &Audit) -> Markup {
     let traffic = &audit.traffic;
     let last = traffic.exchanges.last().map(|exchange| exchange.sent).max(traffic.ended).unwrap_or(traffic.began);
     let length = last.since(traffic.began).as_nanos().max(1);
     let column =
         |time: Time| ((time.since(traffic.began).as_nanos() * u128::from(COLUMNS) / length) as u64).min(COLUMNS - 1);
-    let _ = writeln!(
-        html,
-        "<h2>Timeline, 0 to {}</h2><p class=\"key\"><i class=\"success\"></i>success <i class=\"slow\"></i>waiting \
-         <i class=\"error\"></i>error <i class=\"lost\"></i>no response. Point at a mark for its details.</p><table>",
-        traffic.clock(last)
-    );
-    let row = |html: &mut String, label: &str, marks: Vec<(u64, u64, &str, String)>| {
-        let _ = write!(html, "<tr><th>{label}</th><td><svg viewBox=\"0 0 {COLUMNS} 1\" preserveAspectRatio=\"none\">");
-        for (from, width, class, title) in marks {
-            let title = escape(&title);
-            let _ = write!(
-                html,
-                "<rect x=\"{from}\" width=\"{width}\" height=\"1\" class=\"{class}\"><title>{title}</title></rect>"
-            );
-        }
-        html.push_str("</svg></td></tr>\n");
-    };
-    axis(html, last.since(traffic.began));
-    for (index, fault) in traffic.faults.iter().enumerate() {
-        let (from, ended) = (column(fault.began), traffic.fault_end(index));
-        let title = format!("from {} to {}: {}", traffic.clock(fault.began), traffic.clock(ended), fault.words);
-        row(html, &escape(&fault.words), vec![(from, (column(ended) - from).max(MARK_COLUMNS), "fault", title)]);
-    }
-    for finding in &audit.findings {
-        row(html, finding.kind.name(), vec![(column(finding.at), MARK_COLUMNS, "lost", finding.what.clone())]);
-    }
     // By client and row.
     let mut cells: BTreeMap<usize, BTreeMap<usize, Cells<'_>>> = BTreeMap::new();
     for exchange in traffic.exchanges.iter().filter(|exchange| exchange.client < CLIENTS_MAX) {
@@ -116,35 +84,55 @@ fn timeline(html: &mut String, audit: &Audit) {
             *cell = if cell.0 < mark { (mark, exchange) } else { *cell };
         }
     }
-    for (client, rows) in cells {
-        let _ = writeln!(
-            html,
-            "<tr class=\"client\"><th colspan=\"2\">{}</th></tr>",
-            escape(&traffic.clients[client].to_string())
-        );
-        for (index, cells) in rows {
-            let marks = cells
-                .into_iter()
-                .map(|(column, (mark, exchange))| (column, 1, mark.class(), describe(traffic, exchange)));
-            row(html, ROWS[index], marks.collect());
+    html! {
+        h2 { "Timeline, 0 to " (traffic.clock(last)) }
+        p.key {
+            i.success {} "success " i.slow {} "waiting " i.error {} "error " i.lost {} "no response. "
+            "Point at a mark for its details."
         }
-    }
-    html.push_str("</table>\n");
-    if CLIENTS_MAX < traffic.clients.len() {
-        let _ = writeln!(html, "<p>Only the first {CLIENTS_MAX} of {} clients are shown.</p>", traffic.clients.len());
+        table {
+            tr.axis { th {} td { div { (ticks(last.since(traffic.began))) } } }
+            @for (index, fault) in traffic.faults.iter().enumerate() {
+                @let (from, end) = (column(fault.began), traffic.fault_end(index));
+                @let title = format!("from {} to {}: {}", traffic.clock(fault.began), traffic.clock(end), fault.words);
+                (row(&fault.words, bar(from, (column(end) - from).max(MARK_COLUMNS), "fault", &title)))
+            }
+            @for finding in &audit.findings {
+                (row(finding.kind.name(), bar(column(finding.at), MARK_COLUMNS, "lost", &finding.what)))
+            }
+            @for (client, rows) in cells {
+                tr.client { th colspan="2" { (traffic.clients[client]) } }
+                @for (index, cells) in rows {
+                    (row(ROWS[index], html! {
+                        @for (at, (mark, worst)) in cells { (bar(at, 1, mark.class(), &describe(traffic, worst))) }
+                    }))
+                }
+            }
+        }
+        @if CLIENTS_MAX < traffic.clients.len() {
+            p { "Only the first " (CLIENTS_MAX) " of " (traffic.clients.len()) " clients are shown." }
+        }
     }
 }
 
-/// A row with a tick at round numbers of seconds.
-fn axis(html: &mut String, length: Duration) {
+fn row(label: &str, bars: Markup) -> Markup {
+    html! { tr { th { (label) } td { svg viewBox={ "0 0 " (COLUMNS) " 1" } preserveAspectRatio="none" { (bars) } } } }
+}
+
+fn bar(from: u64, width: u64, class: &str, title: &str) -> Markup {
+    html! { rect x=(from) width=(width) height="1" class=(class) { title { (title) } } }
+}
+
+/// Ticks at round numbers of seconds.
+fn ticks(length: Duration) -> Markup {
     let mut steps = (0..18).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
     let step = steps.find(|step| length.as_secs() / step < TICKS_MAX).unwrap_or(u64::MAX);
-    html.push_str("<tr class=\"axis\"><th></th><td><div>");
-    for seconds in (0..=length.as_secs() / step).map(|tick| tick * step) {
-        let percent = 100.0 * seconds as f64 / length.as_secs_f64().max(f64::MIN_POSITIVE);
-        let _ = write!(html, "<span style=\"left: {percent:.2}%\">{seconds}&nbsp;s</span>");
+    html! {
+        @for seconds in (0..=length.as_secs() / step).map(|tick| tick * step) {
+            @let percent = 100.0 * seconds as f64 / length.as_secs_f64().max(f64::MIN_POSITIVE);
+            span style=(format!("left: {percent:.2}%")) { (seconds) (PreEscaped("&nbsp;s")) }
+        }
     }
-    html.push_str("</div></td></tr>\n");
 }
 
 fn row_of(api: ApiKey) -> Option<usize> {

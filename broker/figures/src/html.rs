@@ -3,6 +3,8 @@
 
 use std::fmt::Write;
 
+use maud::{Markup, PreEscaped, html};
+
 use crate::markdown::range;
 use crate::measurements::Measurements;
 use crate::noise::median;
@@ -20,82 +22,59 @@ const LINEAR_RATIO_MAX: f64 = 100.0;
 /// The whole page.
 pub fn html(measurements: &Measurements) -> String {
     let panels = Panels::of(measurements);
-    let title = escape(&measurements.title);
-    let mut html = format!(
-        "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"><link rel=\"icon\" href=\"data:,\">\
-         <title>{title}</title><style>\n{STYLE}</style></head><body><main><header><h1>{title}</h1>"
-    );
-    for sentence in panels.summary() {
-        let _ = write!(html, "<p class=\"summary\">{}</p>", escape(&sentence));
-    }
-    for warning in warnings(measurements) {
-        let _ = write!(html, "<p class=\"warning\">{warning}</p>");
-    }
-    html.push_str("</header>\n");
-    for section in &panels.sections {
-        html.push_str("<section>");
-        if !section.name.is_empty() {
-            let _ = write!(html, "<h2>{}</h2>", escape(section.name));
+    let body = html! {
+        header {
+            h1 { (measurements.title) }
+            @for sentence in panels.summary() { p.summary { (sentence) } }
+            @for warning in warnings(measurements) { p.warning { (warning) } }
         }
-        html.push_str("<div class=\"panels\">\n");
-        for panel in &section.panels {
-            figure(&mut html, panel, &panels.names);
+        @for section in &panels.sections {
+            section {
+                @if !section.name.is_empty() { h2 { (section.name) } }
+                div.panels { @for panel in &section.panels { (figure(panel, &panels.names)) } }
+            }
         }
-        html.push_str("</div></section>\n");
-    }
-    method(&mut html, measurements, &panels);
-    html.push_str("</main></body></html>\n");
-    html
+        section.method { h2 { "How this was measured" } (method(measurements, &panels)) }
+    };
+    page::standalone(&measurements.title, STYLE, html! { main { (body) } })
 }
 
 /// All cases of a figure under one scale.
-fn figure(html: &mut String, panel: &Panel, names: &[String]) {
+fn figure(panel: &Panel, names: &[String]) -> Markup {
     let scale = Scale::of(panel);
     let wishes = [panel.unit, panel.wish(), if scale.is_logarithmic { "logarithmic scale" } else { "" }];
     let wishes: Vec<&str> = wishes.into_iter().filter(|wish| !wish.is_empty()).collect();
-    let _ =
-        write!(html, "<table><caption>{} <small>{}</small></caption>", escape(panel.name), escape(&wishes.join(", ")));
-    for case in &panel.cases {
-        html.push_str("<tbody>");
-        if !case.name.is_empty() {
-            let _ =
-                write!(html, "<tr class=\"case\"><th colspan=\"3\" scope=\"rowgroup\">{}</th></tr>", escape(case.name));
+    html! {
+        table {
+            caption { (panel.name) " " small { (wishes.join(", ")) } }
+            @for case in &panel.cases { tbody { (rows(case, names, &scale)) } }
+            tbody.axis { tr { td {} td.plot { (PreEscaped(scale.axis())) } td {} } }
         }
-        systems(html, case, names, &scale);
-        for (comparison, other) in case.comparisons.iter().zip(&names[1..]) {
-            let Some(Comparison { verdict, text, .. }) = comparison else { continue };
-            // With two systems it is plain what the first is compared with.
-            let other = if names.len() == 2 { String::new() } else { format!("vs. {}: ", escape(other)) };
-            let class = class(*verdict);
-            let _ = write!(html, "<tr class=\"verdict {class}\"><td colspan=\"3\">{other}{}</td></tr>", escape(text));
-        }
-        html.push_str("</tbody>");
     }
-    let _ = writeln!(
-        html,
-        "<tbody class=\"axis\"><tr><td></td><td class=\"plot\">{}</td><td></td></tr></tbody></table>",
-        scale.axis()
-    );
 }
 
-fn systems(html: &mut String, case: &Case, names: &[String], scale: &Scale) {
-    for (place, (rounds, name)) in case.rounds.iter().zip(names).enumerate() {
-        let Some(rounds) = rounds else { continue };
-        let (least, most) = range(rounds);
-        let spread = if rounds.len() == 1 {
-            String::new()
-        } else {
-            format!(" <small>{} to {}</small>", number(least), number(most))
-        };
-        let _ = write!(
-            html,
-            "<tr class=\"s{}\"><th scope=\"row\">{}</th><td class=\"plot\">{}</td><td class=\"value\"><b>{}</b>{spread}</td></tr>",
-            place % COLOURS,
-            escape(name),
-            scale.strip(rounds),
-            number(median(rounds)),
-        );
+fn rows(case: &Case, names: &[String], scale: &Scale) -> Markup {
+    html! {
+        @if !case.name.is_empty() { tr.case { th colspan="3" scope="rowgroup" { (case.name) } } }
+        @for (place, (rounds, name)) in case.rounds.iter().zip(names).enumerate() {
+            @if let Some(rounds) = rounds {
+                @let (least, most) = range(rounds);
+                tr class={ "s" (place % COLOURS) } {
+                    th scope="row" { (name) }
+                    td.plot { (PreEscaped(scale.strip(rounds))) }
+                    td.value {
+                        b { (number(median(rounds))) }
+                        @if rounds.len() != 1 { " " small { (number(least)) " to " (number(most)) } }
+                    }
+                }
+            }
+        }
+        @for (comparison, other) in case.comparisons.iter().zip(&names[1..]) {
+            @if let Some(Comparison { verdict, text, .. }) = comparison {
+                // With two systems it is plain what the first is compared with.
+                tr.verdict.(class(*verdict)) { td colspan="3" { @if names.len() != 2 { "vs. " (other) ": " } (text) } }
+            }
+        }
     }
 }
 
@@ -108,32 +87,21 @@ fn class(verdict: Verdict) -> &'static str {
     }
 }
 
-fn method(html: &mut String, measurements: &Measurements, panels: &Panels) {
-    html.push_str("<section class=\"method\"><h2>How this was measured</h2>");
-    if let Some(judgement) = panels.judgement() {
-        let _ = write!(html, "<p>{}</p>", escape(&judgement));
-    }
-    for method in methods(measurements, &panels.names) {
-        let system = method.system;
-        let _ = write!(html, "<h3>{}</h3><dl>", escape(&method.names));
-        for (name, value) in [
-            ("When", format!("{} UTC", system.date)),
-            ("Machine", system.machine.clone()),
-            ("Versions", method.versions()),
-        ] {
-            if !value.is_empty() {
-                let _ = write!(html, "<dt>{name}</dt><dd>{}</dd>", escape(&value));
+fn method(measurements: &Measurements, panels: &Panels) -> Markup {
+    html! {
+        @if let Some(judgement) = panels.judgement() { p { (judgement) } }
+        @for method in methods(measurements, &panels.names) {
+            @let (system, versions) = (method.system, method.versions());
+            h3 { (method.names) }
+            dl {
+                dt { "When" } dd { (system.date) " UTC" }
+                @if !system.machine.is_empty() { dt { "Machine" } dd { (system.machine) } }
+                @if !versions.is_empty() { dt { "Versions" } dd { (versions) } }
+                @if !system.method.is_empty() { dt { "Method" } dd { (system.method.join(" ")) } }
+                @if !system.command.is_empty() { dt { "Command" } dd { code { (system.command) } } }
             }
         }
-        if !system.method.is_empty() {
-            let _ = write!(html, "<dt>Method</dt><dd>{}</dd>", escape(&system.method.join(" ")));
-        }
-        if !system.command.is_empty() {
-            let _ = write!(html, "<dt>Command</dt><dd><code>{}</code></dd>", escape(&system.command));
-        }
-        html.push_str("</dl>");
     }
-    html.push_str("</section>");
 }
 
 /// Where the values of a plot stand, from its left to its right end.
@@ -226,20 +194,4 @@ fn round_up(value: f64) -> f64 {
 fn short(value: f64) -> String {
     let text = number(value);
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
-}
-
-/// Text that HTML takes as text, between tags and in quoted attributes.
-fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\'' => escaped.push_str("&#39;"),
-            other => escaped.push(other),
-        }
-    }
-    escaped
 }

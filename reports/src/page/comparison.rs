@@ -1,13 +1,12 @@
 //! Two runs side by side: what differs between them, where they part, and both pages with one slider.
 
-use std::fmt::Write;
-
 use evidence::{Entry, History};
+use maud::{Markup, html};
 use model::PartitionId;
 use scenarios::ExtendedScenario;
 
 use super::view::View;
-use super::{article, document, escape};
+use super::{Layout, article, document};
 use crate::describe::Importance;
 use crate::findings::{Finding, FindingKind, findings};
 use crate::names::Names;
@@ -27,20 +26,22 @@ pub fn comparison_extended(
 ) -> String {
     let found = [one, other].map(|(run, history)| findings(run, history));
     let views = [View::of(one.0, one.1, &found[0]), View::of(other.0, other.1, &found[1])];
-    let mut body = String::from("<main class=\"pair\"><header>");
-    let _ = write!(body, "<h1>{}</h1><p>{}</p>", escape(&headline(&found)), escape(&first_difference(one.0, other.0)));
-    changes(&mut body, one.0, other.0);
-    body.push_str("</header><div class=\"runs\">");
-    for (place, (run, _)) in [one, other].into_iter().enumerate() {
-        article(&mut body, scenarios[place], run, &found[place], &views[place], "h2", LINKS[place]);
-    }
-    body.push_str("</div></main>");
+    let body = html! {
+        main.pair {
+            header { h1 { (headline(&found)) } p { (first_difference(one.0, other.0)) } (changes(one.0, other.0)) }
+            div.runs {
+                @for (place, run) in [one.0, other.0].into_iter().enumerate() {
+                    (article(scenarios[place], run, &found[place], &views[place], Layout::Paired, LINKS[place]))
+                }
+            }
+        }
+    };
     let opens_at = (0..2).find_map(|place| Some((LINKS[place], views[place].opens_at?)));
     let title = format!("{} and {}", one.0.scenario.title, other.0.scenario.title);
     document(
         if one.0.scenario.title == other.0.scenario.title { &one.0.scenario.title } else { &title },
         opens_at,
-        &body,
+        body,
         &views,
     )
 }
@@ -120,15 +121,11 @@ impl Iterator for Transitions<'_> {
 }
 
 /// The lines in which the scenarios differ, and the commands if those differ in more.
-fn changes(html: &mut String, one: &Run, other: &Run) {
+fn changes(one: &Run, other: &Run) -> Markup {
     let (first, second) = (one.scenario.to_toml(), other.scenario.to_toml());
     let (gone, come) = differing(&first.lines().collect::<Vec<_>>(), &second.lines().collect::<Vec<_>>());
-    html.push_str("<div class=\"change\">");
-    for (run, lines) in [(one, gone), (other, come)] {
-        let text = if lines.is_empty() { run.replay.clone() } else { lines.join("\n") };
-        let _ = write!(html, "<pre>{}</pre>", escape(&text));
-    }
-    html.push_str("</div>");
+    let text = |run: &Run, lines: &[&str]| if lines.is_empty() { run.replay.clone() } else { lines.join("\n") };
+    html! { div.change { pre { (text(one, &gone)) } pre { (text(other, &come)) } } }
 }
 
 /// The lines of each text that are not in the other, in the sense of their longest common subsequence.

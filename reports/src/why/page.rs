@@ -2,8 +2,10 @@
 
 use std::fmt::Write;
 
+use maud::{PreEscaped, html};
+
 use super::{Explanation, LaterFaults, seconds};
-use crate::page::{STYLE, escape};
+use crate::page::STYLE;
 use crate::run::Run;
 
 const WIDTH: f64 = 900.0;
@@ -14,20 +16,18 @@ const MARGIN: f64 = 44.0;
 impl Explanation {
     /// `report` is the address of the failing run's page, to which events are linked.
     pub fn page(&self, run: &Run, report: &str) -> String {
-        let title = escape(&run.scenario.title);
-        let mut html = format!(
-            "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-             <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"><link rel=\"icon\" href=\"data:,\">\
-             <title>Why: {title}</title><style>\n{STYLE}</style></head><body><main>\
-             <p class=\"scenario\">{title}</p><h1>{}</h1>{}<dl>",
-            escape(&self.failure),
-            if self.curves.is_empty() { String::new() } else { self.plot(run) }
-        );
-        for (label, sentence, event) in self.findings(run) {
-            let link = event.map(|event| format!(" <a href=\"{}#e={event}\">Show it</a>", escape(report)));
-            let _ = write!(html, "<dt>{label}</dt><dd>{}{}</dd>", escape(&sentence), link.unwrap_or_default());
-        }
-        html + "</dl></main></body></html>\n"
+        let body = html! {
+            p.scenario { (run.scenario.title) }
+            h1 { (self.failure) }
+            @if !self.curves.is_empty() { (PreEscaped(self.plot(run))) }
+            dl {
+                @for (label, sentence, event) in self.findings(run) {
+                    dt { (label) }
+                    dd { (sentence) @if let Some(at) = event { " " a href={ (report) "#e=" (at) } { "Show it" } } }
+                }
+            }
+        };
+        page::standalone(&format!("Why: {}", run.scenario.title), STYLE, html! { main { (body) } })
     }
 
     fn plot(&self, run: &Run) -> String {
@@ -51,7 +51,7 @@ impl Explanation {
         }
         let mut legend = Vec::new();
         for (faults, samples) in &self.curves {
-            let colour = if *faults == LaterFaults::Kept { "var(--committed)" } else { "var(--second)" };
+            let colour = if *faults == LaterFaults::Kept { "var(--first)" } else { "var(--second)" };
             let (mut line, mut upper, mut lower) = (Vec::new(), Vec::new(), Vec::new());
             for (event, sample) in samples {
                 let (point, (low, high)) =

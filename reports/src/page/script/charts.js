@@ -53,7 +53,7 @@ class Charts {
     const style = getComputedStyle(this.home);
     const ink = (/** @type {string} */ name) => style.getPropertyValue(name);
     const axis = { stroke: ink("--faint"), grid: { stroke: ink("--line"), width: 1 }, ticks: { show: false }, font: "11px system-ui" };
-    const series = names.map((label, place) => ({ label, stroke: ink(place === 0 ? "--committed" : "--second"), width: 1.5, points: { show: false } }));
+    const series = names.map((label, place) => ({ label, stroke: ink(place === 0 ? "--first" : "--second"), width: 1.5, points: { show: false } }));
     return new uPlot(
       {
         width: Math.max(300, this.home.clientWidth),
@@ -66,7 +66,7 @@ class Charts {
           distribution === 3 ? { ...axis, size: LEFT, gap: 6, splits: () => [1, 10, 100, 1000, 10000] } : { ...axis, size: LEFT, gap: 6 },
         ],
         series: [{ label: "at", value: (_, value) => (value === null ? "" : `${value} s`) }, ...series],
-        hooks: { drawClear: [(plot) => this.bands(plot, ink("--band"))], draw: [(plot) => this.now(plot, ink("--broken"))] },
+        hooks: { drawClear: [(plot) => this.bands(plot, ink("--band"))], draw: [(plot) => this.now(plot, ink("--bad"))] },
       },
       /** @type {any} */ (data),
       home,

@@ -43,6 +43,6 @@ function follow(link, traces, moment) {
     show(/** @type {HTMLElement} */ (home), runs[place], moment, scale, "ef"[place]),
   );
   addEventListener("hashchange", () => follow(location.hash, traces, moment));
-  const opensAt = document.body.dataset.opensAt ?? "";
+  const opensAt = document.getElementById("data")?.dataset.opensAt ?? "";
   if (!follow(location.hash, traces, moment) && !follow(opensAt, traces, moment)) moment.goTo(runs[0].end);
 }

@@ -56,7 +56,7 @@ pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
     let lessons: Vec<(usize, &Lesson)> =
         (1..).zip(&lessons).filter(|(number, _)| wanted.is_empty() || wanted.contains(number)).collect();
     let seeds_max = seeds.map_or(usize::MAX, |seeds| usize::try_from(seeds).unwrap_or(usize::MAX));
-    write_file(&folder.join("style.css"), STYLE.as_bytes())?;
+    write_file(&folder.join("style.css"), [page::BASE_STYLE, STYLE].concat().as_bytes())?;
     write_file(&folder.join("script.js"), SCRIPT.as_bytes())?;
     let mut exit = Exit::AsExpected;
     for &(number, lesson) in &lessons {

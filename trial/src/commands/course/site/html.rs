@@ -1,8 +1,8 @@
 //! The pages of the course: plain HTML that says everything without script.
 
-use std::fmt::Write;
-
-use scenarios::{Lesson, LineChange};
+use maud::{Markup, PreEscaped, html};
+use page::escape;
+use scenarios::{Counted, Lesson};
 
 use super::strip::{highest, strip};
 use super::{Page, Shown};
@@ -10,197 +10,161 @@ use crate::commands::course::clock;
 
 /// The list of lessons.
 pub(super) fn index(lessons: &[(usize, &Lesson)]) -> String {
-    let mut html = head("Lessons on distributed logs");
-    html.push_str(
-        "<header><h1>What can you rely on?</h1>\n<p class=\"lead\">Lessons on distributed logs such as Apache Kafka. Each one asks a question. \
-         Say what you expect, see what a cluster does, change one line, and compare.</p></header>\n<ol class=\"lessons\">\n",
-    );
-    for (number, lesson) in lessons {
-        let _ = writeln!(
-            html,
-            "<li><a data-number=\"{number}\" href=\"lesson-{number}.html\">{}</a></li>",
-            escape(&lesson.title)
-        );
-    }
-    html.push_str(
-        "</ol>\n<p class=\"small\">The brokers run their production code, on a simulated network and simulated disks. \
-         Every run was recorded in advance and can be repeated exactly.</p>\n",
-    );
-    html + FOOT
-}
-
-/// A lesson with its runs. `lessons` are all that the site has, for the way on.
-pub(super) fn lesson(number: usize, lesson: &Lesson, shown: &[Shown], lessons: &[(usize, &Lesson)]) -> String {
-    let mut html = head(&lesson.title);
-    let _ = write!(
-        html,
-        "<nav><a href=\"index.html\">All lessons</a> <span>Lesson {number}</span></nav>\n<header><h1>{}</h1>\n{}</header>\n",
-        escape(&lesson.title),
-        paragraphs(&lesson.question, "lead")
-    );
-    choices(&mut html, lesson);
-    html.push_str("<div id=\"after\">\n<section aria-labelledby=\"runs\"><h2 id=\"runs\">What happened</h2>\n");
-    controls(&mut html, lesson, shown);
-    for shown in shown {
-        for (place, (change, after)) in lesson.changes.iter().zip(&shown.after).enumerate() {
-            let _ = writeln!(html, "<div class=\"pair\" data-seed=\"{}\" data-change=\"{place}\">", shown.seed);
-            pair(&mut html, lesson, change, [&shown.before, after]);
-            html.push_str("</div>\n");
+    let body = html! {
+        main {
+            header {
+                h1 { "What can you rely on?" }
+                p.lead {
+                    "Lessons on distributed logs such as Apache Kafka. Each one asks a question. "
+                    "Say what you expect, see what a cluster does, change one line, and compare."
+                }
+            }
+            ol.lessons {
+                @for (number, lesson) in lessons {
+                    li { a data-number=(number) href={ "lesson-" (number) ".html" } { (lesson.title) } }
+                }
+            }
+            p.small {
+                "The brokers run their production code, on a simulated network and simulated disks. "
+                "Every run was recorded in advance and can be repeated exactly."
+            }
         }
-    }
-    html.push_str(&legend(lesson));
-    let _ = write!(html, "</section>\n<section><h2>Why</h2>\n{}</section>\n", paragraphs(&lesson.explanation, ""));
-    practice(&mut html, lesson);
-    let _ = write!(
-        html,
-        "<details class=\"scenario\"><summary>The scenario</summary>\n<pre><code>{}</code></pre>\n\
-         <p>If you have <code>trial</code> installed, <code>trial lesson {number}</code> runs it and gives you a copy to edit.</p></details>\n</div>\n",
-        marked(lesson)
-    );
-    let next = lessons.iter().find(|(other, _)| number < *other);
-    if let Some((next, lesson)) = next {
-        let _ = writeln!(
-            html,
-            "<nav class=\"next\"><a href=\"lesson-{next}.html\">Next: {}</a></nav>",
-            escape(&lesson.title)
-        );
-    }
-    html + "<script src=\"script.js\"></script>\n" + FOOT
+    };
+    document("Lessons on distributed logs", body)
 }
 
-fn head(title: &str) -> String {
-    format!(
-        "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"><title>{}</title>\n\
-         <link rel=\"stylesheet\" href=\"style.css\">\n</head><body><main>\n",
-        escape(title)
-    )
+/// A lesson with its runs. `lessons` are all that the site has, for the link to the next one.
+pub(super) fn lesson(number: usize, lesson: &Lesson, shown: &[Shown], lessons: &[(usize, &Lesson)]) -> String {
+    let body = html! {
+        main {
+            nav { a href="index.html" { "All lessons" } " " span { "Lesson " (number) } }
+            header { h1 { (lesson.title) } (paragraphs(&lesson.question, Some("lead"))) }
+            section aria-labelledby="ask" { h2 #ask { "What do you expect?" } div #choices { (choices(lesson)) } }
+            div #after {
+                section aria-labelledby="runs" {
+                    h2 #runs { "What happened" }
+                    (controls(lesson, shown))
+                    @for shown in shown { (pairs(lesson, shown)) }
+                    (legend(lesson))
+                }
+                section { h2 { "Why" } (paragraphs(&lesson.explanation, None)) }
+                section { h2 { "Remember" } (practice(lesson)) }
+                details.scenario {
+                    summary { "The scenario" }
+                    pre { code { (marked(lesson)) } }
+                    p {
+                        "If you have " code { "trial" } " installed, " code { "trial lesson " (number) }
+                        " runs it and gives you a copy to edit."
+                    }
+                }
+            }
+            @if let Some((next, lesson)) = lessons.iter().find(|(other, _)| number < *other) {
+                nav.next { a href={ "lesson-" (next) ".html" } { "Next: " (lesson.title) } }
+            }
+        }
+        script src="script.js" {}
+    };
+    document(&lesson.title, body)
 }
 
-const FOOT: &str = "</main></body></html>\n";
+fn document(title: &str, body: Markup) -> String {
+    page::document(title, html! { link rel="stylesheet" href="style.css"; }, body)
+}
 
 /// Each answer opens to what there is to say about it: with the keyboard, and without script.
-fn choices(html: &mut String, lesson: &Lesson) {
-    html.push_str("<section aria-labelledby=\"ask\"><h2 id=\"ask\">What do you expect?</h2>\n<div id=\"choices\">\n");
-    for choice in &lesson.choices {
-        let (class, word) = if choice.is_right { ("right", "Right.") } else { ("wrong", "No.") };
-        let feedback = choice.feedback.trim_start_matches("Right: ").trim_start_matches("Right, ");
-        let _ = writeln!(
-            html,
-            "<details class=\"{class}\" name=\"choice\"><summary>{}</summary><p><b>{word}</b> {}</p></details>",
-            inline(&choice.text),
-            inline(&sentence(feedback))
-        );
+fn choices(lesson: &Lesson) -> Markup {
+    html! {
+        @for choice in &lesson.choices {
+            @let (class, word) = if choice.is_right { ("right", "Right.") } else { ("wrong", "No.") };
+            @let feedback = choice.feedback.trim_start_matches("Right: ").trim_start_matches("Right, ");
+            details class=(class) name="choice" {
+                summary { (inline(&choice.text)) }
+                p { b { (word) } " " (inline(&sentence(feedback))) }
+            }
+        }
     }
-    html.push_str("</div>\n</section>\n");
 }
 
 /// Which seed and which change: only where there is something to choose.
-fn controls(html: &mut String, lesson: &Lesson, shown: &[Shown]) {
-    html.push_str("<form id=\"controls\" hidden>\n");
-    let mut select = |name: &str, label: &str, options: Vec<String>| {
-        if options.len() < 2 {
-            return;
-        }
-        let _ = write!(html, "<label>{label} <select name=\"{name}\">");
-        options.iter().for_each(|option| html.push_str(option));
-        html.push_str("</select></label>\n");
-    };
-    let option = |value: String, text: String| format!("<option value=\"{value}\">{}</option>", escape(&text));
-    select(
-        "seed",
-        "Run with",
-        shown.iter().map(|one| option(one.seed.to_string(), format!("seed {}", one.seed))).collect(),
-    );
+fn controls(lesson: &Lesson, shown: &[Shown]) -> Markup {
+    let seeds = html! { @for one in shown { option value=(one.seed) { "seed " (one.seed) } } };
     let changes = lesson.changes.iter().enumerate();
-    select(
-        "change",
-        "Change",
-        changes.map(|(place, change)| option(place.to_string(), change.becomes.clone())).collect(),
-    );
-    html.push_str("</form>\n");
+    let changes = html! { @for (place, change) in changes { option value=(place) { (change.becomes) } } };
+    html! {
+        form #controls hidden {
+            @if 1 < shown.len() { label { "Run with " select name="seed" { (seeds) } } }
+            @if 1 < lesson.changes.len() { label { "Change " select name="change" { (changes) } } }
+        }
+    }
 }
 
-fn pair(html: &mut String, lesson: &Lesson, change: &LineChange, runs: [&Page; 2]) {
-    let top = runs.iter().map(|run| highest(&run.played, lesson)).max().unwrap_or(0);
-    let [before, after] = runs;
-    let line = format!("<code>{}</code>", escape(&change.line));
-    let becomes =
-        format!("<del><code>{}</code></del> <ins><code>{}</code></ins>", escape(&change.line), escape(&change.becomes));
-    run(html, lesson, before, top, &line, "");
-    run(html, lesson, after, top, &becomes, &format!("{} {}", change.why, change.seen));
+/// For each change, the runs before and after it.
+fn pairs(lesson: &Lesson, shown: &Shown) -> Markup {
+    html! {
+        @for (place, (change, after)) in lesson.changes.iter().zip(&shown.after).enumerate() {
+            @let top = highest(&shown.before.played, lesson).max(highest(&after.played, lesson));
+            @let line = html! { code { (change.line) } };
+            @let becomes = html! { del { (line) } " " ins { code { (change.becomes) } } };
+            div.pair data-seed=(shown.seed) data-change=(place) {
+                (run(lesson, &shown.before, top, line, ""))
+                (run(lesson, after, top, becomes, &format!("{} {}", change.why, change.seen)))
+            }
+        }
+    }
 }
 
-fn run(html: &mut String, lesson: &Lesson, run: &Page, top: usize, line: &str, seen: &str) {
+fn run(lesson: &Lesson, run: &Page, top: usize, line: Markup, seen: &str) -> Markup {
     let Page { played, link } = run;
     let class = if played.is_green() { "kept" } else { "violated" };
-    let _ = write!(
-        html,
-        "<article class=\"run {class}\"><h3>{line}</h3>\n<p class=\"number\"><b>{}</b> {}</p>\n{}\n",
-        played.number(lesson.number.count),
-        escape(&lesson.number.what),
-        strip(played, lesson, top)
-    );
     let verdict = played.finding(lesson).unwrap_or_else(|| "As expected, and every invariant is kept.".to_owned());
-    let _ = writeln!(html, "<p class=\"verdict\">{}</p>", escape(&verdict));
     let what = if seen.is_empty() { "This run, event by event" } else { "Both runs, event by event" };
-    if !seen.is_empty() {
-        let _ = writeln!(html, "<p>{}</p>", inline(seen));
+    html! {
+        article.run.(class) {
+            h3 { (line) }
+            p.number { b { (played.number(lesson.number.count)) } " " (lesson.number.what) }
+            (PreEscaped(strip(played, lesson, top)))
+            p.verdict { (verdict) }
+            @if !seen.is_empty() { p { (inline(seen)) } }
+            ol.moments { @for moment in played.timeline() { li { time { (clock(moment.at)) } " " (moment.what) } } }
+            p.small { (played.run().stats.acknowledged) " records acknowledged. " a href=(link) { (what) } }
+        }
     }
-    html.push_str("<ol class=\"moments\">");
-    for moment in played.timeline() {
-        let _ = write!(html, "<li><time>{}</time> {}</li>", clock(moment.at), escape(&moment.what));
-    }
-    let _ = write!(
-        html,
-        "</ol>\n<p class=\"small\">{} records acknowledged. <a href=\"{}\">{what}</a></p></article>\n",
-        played.run().stats.acknowledged,
-        escape(link)
-    );
 }
 
-fn legend(lesson: &Lesson) -> String {
-    let counted = match lesson.number.count {
-        scenarios::Counted::Silence | scenarios::Counted::Redelivered => String::new(),
-        _ => format!("<i class=\"counted\"></i>{} ", escape(&lesson.number.what)),
-    };
-    format!(
-        "<p class=\"small legend\"><i class=\"fine\"></i>records acknowledged {counted}<i class=\"fault\"></i>a fault is active</p>\n"
-    )
+fn legend(lesson: &Lesson) -> Markup {
+    let is_drawn = !matches!(lesson.number.count, Counted::Silence | Counted::Redelivered);
+    html! {
+        p.small.legend {
+            i.fine {} "records acknowledged "
+            @if is_drawn { i.counted {} (lesson.number.what) " " }
+            i.fault {} "a fault is active"
+        }
+    }
 }
 
 /// What to take home: the guarantee, settings, where it has happened.
-fn practice(html: &mut String, lesson: &Lesson) {
-    let _ = write!(html, "<section><h2>Remember</h2>\n<p class=\"guarantee\">{}</p>\n", inline(&lesson.guarantee));
-    if let Some(invariant) = &lesson.invariant {
-        let _ = writeln!(html, "<p>Every run checks this with the invariant <i>{}</i>.</p>", escape(invariant));
-    }
-    if !lesson.settings.is_empty() {
-        html.push_str("<h3>In your own cluster</h3>\n<dl>");
-        for advice in &lesson.settings {
-            let _ = write!(html, "<dt><code>{}</code></dt><dd>{}</dd>", escape(&advice.name), inline(&advice.text));
+fn practice(lesson: &Lesson) -> Markup {
+    html! {
+        p.guarantee { (inline(&lesson.guarantee)) }
+        @if let Some(name) = &lesson.invariant { p { "Every run checks this with the invariant " i { (name) } "." } }
+        @if !lesson.settings.is_empty() {
+            h3 { "In your own cluster" }
+            dl { @for advice in &lesson.settings { dt { code { (advice.name) } } dd { (inline(&advice.text)) } } }
         }
-        html.push_str("</dl>\n");
+        @if let (Some(incident), Some(source)) = (&lesson.incident, &lesson.source) {
+            h3 { "In practice" } (paragraphs(incident, None)) p.small { (source) }
+        }
     }
-    if let (Some(incident), Some(source)) = (&lesson.incident, &lesson.source) {
-        let _ = write!(
-            html,
-            "<h3>In practice</h3>\n{}<p class=\"small\">{}</p>\n",
-            paragraphs(incident, ""),
-            escape(source)
-        );
-    }
-    html.push_str("</section>\n");
 }
 
 /// The scenario with the lines marked that are to be changed.
-fn marked(lesson: &Lesson) -> String {
+fn marked(lesson: &Lesson) -> Markup {
     let mut text = escape(&lesson.scenario);
     for change in &lesson.changes {
         let line = escape(&change.line);
         text = text.replacen(&line, &format!("<mark>{line}</mark>"), 1);
     }
-    text
+    PreEscaped(text)
 }
 
 fn sentence(text: &str) -> String {
@@ -208,13 +172,12 @@ fn sentence(text: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-fn paragraphs(text: &str, class: &str) -> String {
-    let class = if class.is_empty() { String::new() } else { format!(" class=\"{class}\"") };
-    text.trim().split("\n\n").map(|paragraph| format!("<p{class}>{}</p>\n", inline(paragraph))).collect()
+fn paragraphs(text: &str, class: Option<&str>) -> Markup {
+    html! { @for paragraph in text.trim().split("\n\n") { p class=[class] { (inline(paragraph)) } } }
 }
 
 /// Running text: `` `code` `` and `*stress*`.
-fn inline(text: &str) -> String {
+fn inline(text: &str) -> Markup {
     let wrap = |text: String, sign: char, tag: &str| {
         let mut html = String::new();
         for (place, part) in text.split(sign).enumerate() {
@@ -225,9 +188,5 @@ fn inline(text: &str) -> String {
         }
         html
     };
-    wrap(wrap(escape(text), '`', "code"), '*', "em")
-}
-
-pub(super) fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    PreEscaped(wrap(wrap(escape(text), '`', "code"), '*', "em"))
 }

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
+use page::escape;
 use scenarios::Lesson;
 
-use super::html::escape;
 use crate::commands::course::LessonRun;
 
 /// Bars of a picture.
