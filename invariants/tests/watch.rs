@@ -137,7 +137,12 @@ fn a_broker_that_is_down_is_a_fault_and_a_client_that_sleeps_is_none() {
         let builder = if node.starts_with("broker") {
             builder.says(1, node, Event::MetadataApplied { end: Offset(1), digest: 1 })
         } else {
-            builder
+            let kind = model::FatalError::Excluded;
+            builder.says(
+                1,
+                node,
+                Event::ClientFailed { request: "JoinGroup".into(), error: "FencedInstanceId".into(), kind },
+            )
         };
         builder.what(10, node, What::NodeCrashed).what(9000, node, What::NodeStarted).sends(20, 5000)
     };

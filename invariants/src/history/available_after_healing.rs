@@ -70,6 +70,7 @@ impl Calm {
             // Client events: a client that has finished must not count as a broker that is down.
             What::Witnessed(
                 Event::BatchSent { .. }
+                | Event::ClientFailed { .. }
                 | Event::CompactedRead { .. }
                 | Event::ConsumerCrossedEpochs { .. }
                 | Event::RecordsCompared { .. }

@@ -2,7 +2,7 @@
 //!
 //! Compares the disks at the end, after healing, with confirmed admin requests. Violated if (a) an assigned broker has
 //! no log; (b) a broker has a log that is not assigned to it, or whose topic was deleted; (c) a requested partition is
-//! on fewer or more brokers than its replication factor; (d) a removed replica's files outlast `file.delete.delay.ms`
+//! on fewer brokers than its replication factor; (d) a removed replica's files outlast `file.delete.delay.ms`
 //! plus [`SLACK`]. Not checked if several requests may have been last, or one got no response.
 //!
 //! Not checked for a replica whose disk failed or filled up, or whose log was lost. Nor for a topic deleted while the
