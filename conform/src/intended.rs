@@ -193,12 +193,6 @@ fn is_accepted(patterns: &[String], value: &Value) -> bool {
 }
 
 fn is_match(pattern: &str, text: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
-    let Some(last) = parts.next_back() else { return rest.is_empty() };
-    for part in parts {
-        let Some((_, after)) = rest.split_once(part) else { return false };
-        rest = after;
-    }
-    rest.ends_with(last)
+    // Only `*` is special.
+    wildmatch::WildMatchPattern::<'*', '\0'>::new(pattern).matches(text)
 }

@@ -9,7 +9,7 @@ pub(crate) mod replay;
 pub(crate) mod report;
 mod summary;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -217,48 +217,15 @@ fn expand(patterns: &[String]) -> miette::Result<Vec<String>> {
     Ok(files)
 }
 
+/// The files of a pattern, sorted. Only `*` is special, and it does not match hidden files.
 fn matches(pattern: &str) -> Vec<String> {
-    let start = if pattern.starts_with('/') { "/" } else { "" };
-    let mut parts: VecDeque<&str> = pattern.split('/').filter(|part| !part.is_empty()).collect();
-    let mut found = vec![start.to_owned()];
-    while let Some(part) = parts.pop_front() {
-        let mut next = Vec::new();
-        for folder in &found {
-            let join = |name: &str| match folder.as_str() {
-                "" | "/" => format!("{folder}{name}"),
-                _ => format!("{folder}/{name}"),
-            };
-            if !part.contains('*') {
-                next.push(join(part));
-                continue;
-            }
-            let listed = std::fs::read_dir(if folder.is_empty() { "." } else { folder }).into_iter().flatten();
-            let names = listed.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-            next.extend(names.filter(|name| is_match(part, name)).map(|name| join(&name)));
-        }
-        next.sort();
-        found = next;
+    let mut pattern = pattern.split('*').map(glob::Pattern::escape).collect::<Vec<_>>().join("*");
+    while pattern.contains("**") {
+        pattern = pattern.replace("**", "*");
     }
-    found.retain(|path| std::path::Path::new(path).is_file());
-    found
-}
-
-fn is_match(pattern: &str, name: &str) -> bool {
-    if name.starts_with('.') {
-        return false;
-    }
-    match pattern.split_once('*') {
-        None => pattern == name,
-        Some((head, tail)) => name.strip_prefix(head).is_some_and(|rest| {
-            (0..=rest.len()).filter(|at| rest.is_char_boundary(*at)).any(|at| {
-                rest.get(at..).is_some_and(|rest| if tail.is_empty() { rest.is_empty() } else { ends_like(tail, rest) })
-            })
-        }),
-    }
-}
-
-fn ends_like(pattern: &str, name: &str) -> bool {
-    if pattern.contains('*') { is_match(pattern, name) } else { pattern == name }
+    let options = glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
+    let paths = glob::glob_with(&pattern, options).into_iter().flatten().flatten();
+    paths.filter(|path| path.is_file()).map(|path| path.display().to_string()).collect()
 }
 
 #[cfg(test)]
@@ -267,15 +234,14 @@ mod tests {
 
     #[test]
     fn a_star_is_any_text() {
-        for (pattern, name, is_one) in [
-            ("*.toml", "leader.toml", true),
-            ("*.toml", "leader.txt", false),
-            ("l*r.t*l", "leader.toml", true),
-            ("*", "x", true),
-            ("*", ".hidden", false),
-            ("a*", "b", false),
-        ] {
-            assert_eq!(is_match(pattern, name), is_one, "{pattern} {name}");
+        let home = tempfile::tempdir().unwrap();
+        let path = |name: &str| format!("{}/[a]/{name}", home.path().display());
+        for name in ["leader.toml", "leader.txt", ".hidden.toml"] {
+            crate::commands::write_file(path(name).as_ref(), b"").unwrap();
         }
+        for pattern in ["*.toml", "l*r.t*l", "**.toml"] {
+            assert_eq!(matches(&path(pattern)), [path("leader.toml")], "{pattern}");
+        }
+        assert_eq!((matches(&path("*")).len(), matches(&path("a*")).len()), (2, 0));
     }
 }
