@@ -37,6 +37,8 @@ pub struct Log<D: Disk> {
     pub(crate) snapshots: Vec<Snapshot>,
     /// Position of the last snapshot in the active segment; zero if it is in an earlier one.
     pub(crate) told_position: u64,
+    /// `producers` may lack expired producers that wrote below this offset.
+    pub(crate) expired_below: Offset,
     /// The segment files are synced up to here.
     pub(crate) synced: Offset,
     /// The log is durable up to here through the journal.
@@ -111,6 +113,7 @@ impl<D: Disk> Log<D> {
             epochs,
             kept_epochs,
             producers,
+            expired_below: snapshots.last().map_or(Offset::ZERO, |snapshot| snapshot.offset),
             snapshots,
             told_position: 0,
             synced: Offset::ZERO,
@@ -353,7 +356,9 @@ impl<D: Disk> Log<D> {
         }
         self.epochs.truncate_to(end);
         if let Some(producers) = producers {
-            model::reached!("a truncation took batches of an idempotent producer");
+            if self.producers.reach_beyond(end) {
+                model::reached!("a truncation took batches of an idempotent producer");
+            }
             self.producers = producers;
         }
         let cut = self.segments[keep].cut(position, end);

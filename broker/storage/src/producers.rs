@@ -25,6 +25,7 @@ impl<D: Disk> Log<D> {
     /// Expires an idle producer. It reappears if the state is rebuilt from its batches.
     pub fn forget_producer(&mut self, id: ProducerId) {
         self.producers.forget(id);
+        self.expired_below = self.end();
     }
 
     /// Snapshots the producer state at the log's end. The next checkpoint writes it.
@@ -73,7 +74,9 @@ impl<D: Disk> Log<D> {
 
     /// The producer state after a truncation to `end`, or `None` if it is unchanged.
     pub(crate) fn producers_cut_at(&self, end: Offset) -> Result<Option<Producers>, StorageError> {
-        if !self.producers.reach_beyond(end) || self.config.planted.has(Bug::ProducersSurviveTruncation) {
+        // An expired producer leaves no sign of its marker, whose truncation opens the transaction again.
+        let may_change = self.producers.reach_beyond(end) || end < self.expired_below;
+        if !may_change || self.config.planted.has(Bug::ProducersSurviveTruncation) {
             return Ok(None);
         }
         self.producers_at(end).map(Some)

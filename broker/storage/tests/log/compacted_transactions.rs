@@ -230,3 +230,22 @@ fn no_snapshot_reopens_a_transaction_whose_marker_is_gone() {
     let log = open(&disk);
     assert_eq!(log.stable_end(log.end()), log.end());
 }
+
+#[test]
+fn truncating_the_marker_of_an_expired_producer_reopens_its_transaction() {
+    for (is_commit, restarts) in [(true, false), (false, false), (true, true), (false, true)] {
+        let disk = MemoryDisk::default();
+        let mut log = open(&disk);
+        write_in_transaction(&mut log, 1, 0);
+        end(&mut log, 0, is_commit);
+        log.forget_producer(PRODUCER);
+        fill_segments(&mut log);
+        if restarts {
+            log = open(&disk);
+        }
+        log.truncate_to(Offset(1)).unwrap();
+        let transactions = log.producers().transactions();
+        assert_eq!(transactions.all_open().collect::<Vec<_>>(), [(PRODUCER, Offset::ZERO)], "{is_commit} {restarts}");
+        assert_eq!(transactions.all_aborted().count(), 0);
+    }
+}
