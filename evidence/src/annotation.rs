@@ -24,6 +24,8 @@ pub enum Annotation {
     OffsetsRequested { topic: String, index: i32 },
     /// The responses to its last request.
     OffsetsListed { start: Offset, end: Offset },
+    /// An event of the user's application. `kind` is the path of its Rust type.
+    Emitted { kind: String, json: String },
 }
 
 /// What a fault does to one node.
@@ -64,6 +66,9 @@ impl fmt::Display for Annotation {
             Annotation::Fault { id, effects } => {
                 write!(f, "effects of fault {id}:")?;
                 effects.iter().try_for_each(|(effect, node)| write!(f, " {node} ({effect:?})"))
+            }
+            Annotation::Emitted { kind, json } => {
+                write!(f, "emits {} {json}", kind.rsplit("::").next().unwrap_or(kind))
             }
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

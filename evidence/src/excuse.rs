@@ -83,6 +83,8 @@ excuses! {
         DeletedTopic = "deleted-topic", covers: "the client history of that topic; other checks, from the deletion on";
         /// `run_program` sends raw requests, and does not trace its batches.
         ProgramTopic = "program-topic", covers: "the topics that the program creates";
+        /// The requests of your own application are not in the client history.
+        ApplicationTopic = "application-topic", covers: "the client history of a topic that an application writes to";
     }
     Simulator {
         /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being opened.

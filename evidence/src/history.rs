@@ -141,6 +141,11 @@ impl History {
 
     /// Takes out each topic that has a record which nobody here has sent: somebody else writes to it, too, and nobody wrote down what.
     pub fn forget_topics_of_others(&mut self) {
+        self.topics_of_others().iter().for_each(|topic| self.forget_topic(topic));
+    }
+
+    /// The topics with a record that no process of this history has sent.
+    pub fn topics_of_others(&self) -> BTreeSet<String> {
         let of_all = || self.operations.iter().flat_map(|operation| operation.action.micro_operations());
         let mut sent: BTreeSet<(&Key, &Value)> = BTreeSet::new();
         for micro in of_all() {
@@ -157,7 +162,7 @@ impl History {
             let topic = |(key, _): (&Key, _)| key.0.rsplit_once('/').map(|(topic, _)| topic.to_owned());
             others.extend(records.iter().filter(is_foreign).filter_map(topic));
         }
-        others.iter().for_each(|topic| self.forget_topic(topic));
+        others
     }
 
     /// Takes out whatever speaks of a topic: sends, what polls brought, ends.

@@ -15,6 +15,15 @@ use crate::{OperatorStep, Order, Probe};
 #[serde(transparent)]
 pub struct NodeName(pub Arc<str>);
 
+impl NodeName {
+    /// Begins the name of a node that runs the user's own code.
+    pub const APPLICATION: &str = "application ";
+
+    pub fn is_of_application(name: &str) -> bool {
+        name.starts_with(NodeName::APPLICATION)
+    }
+}
+
 impl fmt::Display for NodeName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)

@@ -227,7 +227,7 @@ impl Watch {
             first = first.or_else(|| self.convergence.violation.clone());
         }
         match &entry.what {
-            What::PowerLost => self.power_losses += 1,
+            What::PowerLost if !NodeName::is_of_application(&entry.node.0) => self.power_losses += 1,
             What::Witnessed(Event::TopicMade { topic, name }) => {
                 let known = self.world.topics_by_name().get(name);
                 if known.is_some_and(|known| known != topic) {

@@ -3,9 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::client::Acks;
 use crate::cluster::FlushPolicy;
 use crate::words::{Span, WordError, nearest, word};
+use crate::workload::Acks;
 
 /// What is expected of the run, in addition to the invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -10,6 +10,7 @@ use toml::Table;
 
 use crate::fault::{ExtendedFault, Trigger};
 use crate::scenario::Scenario;
+use crate::workload::Application;
 
 /// Everything that a scenario file can say.
 ///
@@ -21,6 +22,7 @@ pub struct ExtendedScenario {
     /// Its `faults` are those that have a [`FaultKind`](crate::FaultKind), without their triggers. To remove or reorder
     /// faults, use [`set_faults`](Self::set_faults).
     pub base: Scenario,
+    pub applications: Vec<Application>,
     /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
     slots: Vec<Slot>,
 }
@@ -33,19 +35,23 @@ enum Slot {
 }
 
 /// The top-level keys of a file that are not left to `Scenario`.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, schemars::JsonSchema)]
 pub(crate) struct Additions {
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    applications: Vec<Application>,
+    #[schemars(skip)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<ExtendedFault>,
 }
 
 impl Additions {
-    pub(crate) const KEYS: &[&str] = &["faults"];
+    pub(crate) const KEYS: &[&str] = &["applications", "faults"];
 }
 
 impl ExtendedScenario {
     pub(crate) fn new(base: Scenario, additions: Additions) -> ExtendedScenario {
         let mut scenario = ExtendedScenario::from(base);
+        scenario.applications = additions.applications;
         scenario.set_faults(additions.faults);
         scenario
     }
@@ -82,14 +88,15 @@ impl ExtendedScenario {
 
     /// Whether `base` is the whole scenario.
     pub fn is_base(&self) -> bool {
-        self.slots.is_empty()
+        self.slots.is_empty() && self.applications.is_empty()
     }
 
     pub(crate) fn to_table(&self) -> Table {
         // Plain data with text keys always has a TOML form.
         let mut table = Table::try_from(&self.base).unwrap_or_default();
         if !self.is_base() {
-            table.extend(Table::try_from(Additions { faults: self.all_faults() }).unwrap_or_default());
+            let additions = Additions { applications: self.applications.clone(), faults: self.all_faults() };
+            table.extend(Table::try_from(additions).unwrap_or_default());
         }
         table
     }
@@ -103,7 +110,7 @@ impl ExtendedScenario {
 
 impl From<Scenario> for ExtendedScenario {
     fn from(base: Scenario) -> ExtendedScenario {
-        ExtendedScenario { base, slots: Vec::new() }
+        ExtendedScenario { base, applications: Vec::new(), slots: Vec::new() }
     }
 }
 

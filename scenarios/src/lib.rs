@@ -11,8 +11,8 @@
 
 mod catalogue;
 mod change;
+#[macro_use]
 mod check;
-mod client;
 mod cluster;
 mod course;
 mod document;
@@ -21,10 +21,8 @@ mod expect;
 mod extended;
 mod fault;
 mod group;
-mod job;
 mod old;
 mod parse;
-mod pipeline;
 mod quiet;
 mod random;
 mod scenario;
@@ -32,12 +30,11 @@ mod security;
 mod set;
 mod shrink;
 mod words;
-mod worker;
+mod workload;
 mod write;
 
 pub use catalogue::{ScenarioFile, Tale, catalogue};
 pub use change::{AddPartitions, AlterTopic, Change, ChangeKind, Reassign};
-pub use client::{Acks, Codec, Consumer, Producer, ReadFrom, Sleep};
 pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Topic};
 pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 #[doc(hidden)]
@@ -52,9 +49,7 @@ pub use fault::{
     Requests, Roll, Sectors, Slow, SlowDisk, StopKind, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
-pub use job::Job;
 pub use old::Old;
-pub use pipeline::Pipeline;
 pub use quiet::Quiet;
 pub use random::{Profile, random, scenarios, with_exclusions};
 pub use scenario::{Format, Phase, Scenario, schema};
@@ -64,7 +59,7 @@ pub use shrink::{Happened, Step, unroll};
 pub use words::{
     Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
 };
-pub use worker::Worker;
+pub use workload::*;
 
 /// The earlier name of [`INVARIANTS`].
 pub const PROMISES: &[&str] = INVARIANTS;

@@ -7,18 +7,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::change::Change;
-use crate::client::{Consumer, Producer};
 use crate::cluster::{Cluster, Topic};
 use crate::expect::{Claims, Expect};
+use crate::extended::Additions;
 use crate::fault::{Fault, FaultKind, OperatorFault};
 use crate::group::Group;
-use crate::job::Job;
 use crate::old::Old;
-use crate::pipeline::Pipeline;
 use crate::quiet::Quiet;
 use crate::security::Security;
 use crate::words::{Range, Selector, WordError};
-use crate::worker::Worker;
+use crate::workload::{self, Consumer, Job, Pipeline, Producer, Worker, Workload};
 
 /// The world, who works in it, what goes wrong, and what must come of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -142,16 +140,12 @@ impl Scenario {
         if let Some(duration) = self.cluster.duration {
             return duration.0;
         }
-        let end = |during: &Option<String>, starts: &Option<Range>, lasts: &Option<Range>| {
-            let phase = during.as_deref().and_then(|name| self.phase(name)).map_or(Duration::ZERO, |phase| phase.from);
-            Some(phase + starts.map_or(Duration::ZERO, |starts| starts.to) + (*lasts)?.to)
+        let end = |Workload { during, starts, lasts, .. }| {
+            let phase = during.and_then(|name| self.phase(&name)).map_or(Duration::ZERO, |phase| phase.from);
+            Some(phase + starts.map_or(Duration::ZERO, |starts| starts.to) + lasts?.to)
         };
-        let producers = self.producers.iter().filter_map(|one| end(&one.during, &one.starts, &one.lasts));
-        let consumers = self.consumers.iter().filter_map(|one| end(&one.during, &one.starts, &one.lasts));
-        let pipelines = self.pipelines.iter().filter_map(|one| end(&one.during, &one.starts, &one.lasts));
-        let workers = self.workers.iter().filter_map(|one| end(&None, &one.starts, &one.lasts));
         let phases = (!self.phases.is_empty()).then(|| self.phases.iter().map(|phase| phase.lasts.to).sum());
-        producers.chain(consumers).chain(pipelines).chain(workers).chain(phases).max().unwrap_or(LENGTH_DEFAULT)
+        workload::of_base(self).filter_map(end).chain(phases).max().unwrap_or(LENGTH_DEFAULT)
     }
 
     /// When the phase of this name begins and ends, if every phase takes as long as it may.
@@ -190,5 +184,11 @@ impl Expect {
 
 /// The JSON Schema of scenario files, for editors.
 pub fn schema() -> serde_json::Value {
-    schemars::schema_for!(Scenario).to_value()
+    let mut generator = schemars::SchemaGenerator::default();
+    let additions = Additions::json_schema(&mut generator).to_value();
+    let mut schema = generator.into_root_schema_for::<Scenario>().to_value();
+    for (key, property) in additions["properties"].as_object().into_iter().flatten() {
+        schema["properties"][key] = property.clone();
+    }
+    schema
 }

@@ -18,6 +18,7 @@
 //!           random broker | random minority | random majority | any 2 brokers | all brokers
 //!           all nodes                              brokers and separate controllers
 //!           producer 1 | consumer 1                by place in the file, from 1
+//!           application billing                    by name
 //!           random client | all clients
 //!           broker 1 and controller                both, and so on
 //! log_dir   2  of orders/0                         a log directory of a broker, by number or by what is in it

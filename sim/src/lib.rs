@@ -49,7 +49,7 @@ pub use network::{
     WINDOW,
 };
 pub use node::Node;
-pub use panics::PANICKED;
+pub use panics::{PANICKED, message as panic_message};
 pub use process::SimHost;
 pub use run::{Failure, Observer, Options, Outcome, Reason, run, run_strict};
 pub use seam::DiskSeam;

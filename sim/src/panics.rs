@@ -51,7 +51,7 @@ pub(crate) fn caught<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-pub(crate) fn message(payload: &(dyn Any + Send)) -> String {
+pub fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| payload.downcast_ref::<String>().cloned()).unwrap_or_else(|| "no panic message".to_owned())
 }

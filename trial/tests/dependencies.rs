@@ -51,7 +51,11 @@ const ARROWS: &[(&str, &[&str])] = &[
             "conform",
         ],
     ),
-    ("trial/campaigns", &["model", "client", "evidence", "sim", "scenarios", "invariants", "reports", "runner"]),
+    ("examples/outbox", &["campaigns"]),
+    (
+        "trial/campaigns",
+        &["model", "host", "client", "evidence", "sim", "scenarios", "invariants", "reports", "runner"],
+    ),
     (
         "trial/gateway",
         &[
@@ -264,6 +268,15 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
         assert!(binary.contains(*name), "the binary no longer uses {name}: remove it from CLI_ONLY");
         assert!(!library.contains(*name), "the library depends on {name}: move it to the feature `cli`");
         assert!(!example.contains(*name), "examples/own-tale depends on {name}");
+    }
+}
+
+#[test]
+fn a_crate_that_simulates_its_own_code_builds_no_gateway() {
+    let names = dependency_tree(&["--package", "outbox", "--edges", "normal,build,dev"]);
+    assert!(names.contains("server"), "the tree is incomplete");
+    for name in ["gateway", "audit", "rustls"] {
+        assert!(!names.contains(name), "examples/outbox depends on {name}");
     }
 }
 

@@ -84,6 +84,8 @@ fn every_excuse_applies_somewhere() {
             used.extend(excuses.into_iter().map(|one| one.excuse));
         }
     }
+    let own_code = trial::Simulation::new(scenario(producers)).application("writer", crate::own_code::write_order);
+    used.extend(own_code.run(1).unwrap().branch.excuses.into_iter().map(|one| one.excuse));
     let unused: Vec<_> = Excuse::ALL.iter().filter(|excuse| !used.contains(excuse)).collect();
     assert!(unused.is_empty(), "{unused:?}");
 }

@@ -17,6 +17,7 @@ mod liveness;
 mod misuse;
 mod new;
 mod one_screen;
+mod own_code;
 mod permissions;
 mod planted;
 mod random;

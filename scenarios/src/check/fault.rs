@@ -4,15 +4,16 @@ use super::{
     Checked, between, in_time, known_partition, known_phase, never_nothing, no_topic, some_time, up_to, words, wrong,
 };
 use crate::expect::{Goal, Reach};
+use crate::extended::ExtendedScenario;
 use crate::fault::{
     Clock, ClockFault, Condition, DiskFault, ExtendedFault, ExtendedKind, FaultKind, Moment, NetworkFault, NodeFault,
     Reconfigure, Sectors, Trigger, When,
 };
 use crate::parse::Step;
-use crate::scenario::Scenario;
 use crate::words::{LogDir, Selector, nearest};
+use crate::workload::Workload;
 
-pub(super) fn fault(scenario: &Scenario, place: usize, fault: &ExtendedFault) -> Checked {
+pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedFault) -> Checked {
     let here = |key: &str| path!["faults", place, key];
     let phase = known_phase(scenario, here("during"), fault.during.as_deref())?;
     match fault.when {
@@ -39,7 +40,7 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &ExtendedFault) ->
         trigger(scenario, place, one, fault.moment)?;
     }
     let has_disk = fault.kind.base().is_none_or(|kind| match kind {
-        FaultKind::Node(fault) => !fault.of().means_clients(),
+        FaultKind::Node(fault) => have_disks(scenario, fault.of()),
         FaultKind::Disk(_) | FaultKind::Operator(_) => true,
         FaultKind::Network(_) | FaultKind::Clock(_) => false,
     });
@@ -52,7 +53,7 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &ExtendedFault) ->
         return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
     }
     match &fault.kind {
-        ExtendedKind::Base(FaultKind::Node(fault)) => node(here(key), fault),
+        ExtendedKind::Base(FaultKind::Node(fault)) => node(scenario, here(key), fault),
         ExtendedKind::Base(FaultKind::Network(fault)) => network(scenario, here(key), fault),
         ExtendedKind::Base(FaultKind::Disk(fault)) => disk(scenario, here(key), fault),
         ExtendedKind::DamagedFile(damaged) if damaged.of.means_clients() => no_disk(here(key), &damaged.of),
@@ -65,7 +66,7 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &ExtendedFault) ->
     }
 }
 
-fn trigger(scenario: &Scenario, place: usize, trigger: &Trigger, moment: Option<Moment>) -> Checked {
+fn trigger(scenario: &ExtendedScenario, place: usize, trigger: &Trigger, moment: Option<Moment>) -> Checked {
     let here = |key: &str| path!["faults", place, key];
     let brokers = scenario.cluster.brokers;
     match &trigger.after {
@@ -93,10 +94,10 @@ fn trigger(scenario: &Scenario, place: usize, trigger: &Trigger, moment: Option<
     }
 }
 
-fn node(mut path: Vec<Step>, fault: &NodeFault) -> Checked {
+fn node(scenario: &ExtendedScenario, mut path: Vec<Step>, fault: &NodeFault) -> Checked {
     match fault {
-        NodeFault::PowerLoss(clients) if clients.means_clients() => no_disk(path, clients),
-        NodeFault::Restart(clients) if clients.means_clients() => {
+        NodeFault::PowerLoss(clients) if !have_disks(scenario, clients) => no_disk(path, clients),
+        NodeFault::Restart(clients) if !have_disks(scenario, clients) => {
             wrong(path, "clients cannot be restarted", "use `crash` or `pause` for a client")
         }
         NodeFault::Reconfigure(Reconfigure { of, .. }) if of.means_clients() => {
@@ -114,9 +115,23 @@ fn node(mut path: Vec<Step>, fault: &NodeFault) -> Checked {
     }
 }
 
-fn disk(scenario: &Scenario, path: Vec<Step>, fault: &DiskFault) -> Checked {
-    if fault.of().means_clients() {
+fn disk(scenario: &ExtendedScenario, path: Vec<Step>, fault: &DiskFault) -> Checked {
+    if !have_disks(scenario, fault.of()) {
         return no_disk(path, fault.of());
+    }
+    let needs_logs = fault.log_dir().is_some()
+        || !matches!(
+            fault,
+            DiskFault::Full(_)
+                | DiskFault::Quota(_)
+                | DiskFault::NoInodes(_)
+                | DiskFault::Error(_)
+                | DiskFault::Stalled(_)
+                | DiskFault::Slow(_)
+        );
+    if needs_logs && fault.of().means_clients() {
+        let help = "use full_disk, disk_quota, no_inodes, disk_error, stalled_disk or slow_disk, without `log_dir`";
+        return wrong(path, "this fault needs the log directories of a broker", help);
     }
     let here = |key: &str| [&path[..], &[key.into()]].concat();
     if let Some(named) = fault.log_dir() {
@@ -139,7 +154,7 @@ fn disk(scenario: &Scenario, path: Vec<Step>, fault: &DiskFault) -> Checked {
     }
 }
 
-fn log_dir(scenario: &Scenario, path: Vec<Step>, log_dir: &LogDir, is_wiped: bool) -> Checked {
+fn log_dir(scenario: &ExtendedScenario, path: Vec<Step>, log_dir: &LogDir, is_wiped: bool) -> Checked {
     let most = scenario.cluster.log_dirs;
     match log_dir {
         LogDir::Number(1) if is_wiped => {
@@ -169,11 +184,21 @@ fn clock(path: Vec<Step>, fault: &ClockFault) -> Checked {
     }
 }
 
+fn workload(scenario: &ExtendedScenario, selector: &Selector) -> Option<Workload> {
+    let name = selector.to_string();
+    scenario.workloads().find(|workload| workload.name == name)
+}
+
+fn have_disks(scenario: &ExtendedScenario, selector: &Selector) -> bool {
+    let has_disk = |one: &Selector| !one.means_clients() || workload(scenario, one).is_some_and(|one| one.has_disk);
+    selector.parts().iter().all(has_disk)
+}
+
 fn no_disk(path: Vec<Step>, clients: &Selector) -> Checked {
     wrong(path, format!("{clients} has no disk"), "name a broker, or use `crash` or `pause` for a client")
 }
 
-fn network(scenario: &Scenario, mut path: Vec<Step>, fault: &NetworkFault) -> Checked {
+fn network(scenario: &ExtendedScenario, mut path: Vec<Step>, fault: &NetworkFault) -> Checked {
     let nodes = scenario.cluster.brokers + scenario.cluster.controllers;
     match fault {
         NetworkFault::Partition(cut) | NetworkFault::Hold(cut)
@@ -214,19 +239,17 @@ const BRIDGE_MIN: u32 = 3;
 /// In a smaller one the neighbours are all.
 const RING_MIN: u32 = 4;
 
-pub(super) fn selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Checked {
+pub(super) fn selector(scenario: &ExtendedScenario, path: Vec<Step>, selector: &Selector) -> Checked {
     selector.parts().iter().try_for_each(|one| one_selector(scenario, path.clone(), one))
 }
 
-fn one_selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Checked {
+fn one_selector(scenario: &ExtendedScenario, path: Vec<Step>, selector: &Selector) -> Checked {
     if let Some(partition) = selector.partition() {
         let Some(topic) = scenario.topic(&partition.topic) else {
             return no_topic(scenario, path, &partition.topic);
         };
         return known_partition(path, topic, partition.index);
     }
-    // A number names a table, with all of its copies.
-    let (producers, consumers) = (scenario.producers.len() as u32, scenario.consumers.len() as u32);
     let there = |noun: &str, number: u32, there: u32| {
         if (1..=there).contains(&number) {
             return Ok(());
@@ -238,16 +261,30 @@ fn one_selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Ch
         };
         wrong(path.clone(), format!("there is no {noun} {number}"), help)
     };
+    // A number names a table, with all its instances.
+    let tables = |kind| scenario.workloads().filter(|workload| workload.kind == kind).count() as u32;
     match selector {
         Selector::Broker(number) => there("broker", *number, scenario.cluster.brokers),
         Selector::AnyBrokers(count) if !(1..=scenario.cluster.brokers).contains(count) => {
             let (message, most) = (format!("cannot select {count} brokers"), scenario.cluster.brokers);
             wrong(path, message, format!("write \"any 1 brokers\" to \"any {most} brokers\", or add brokers"))
         }
-        Selector::Producer(number) => there("producer", *number, producers),
-        Selector::Consumer(number) => there("consumer", *number, consumers),
-        Selector::Worker(number) => there("worker", *number, scenario.workers.len() as u32),
-        Selector::Pipeline(number) => there("pipeline", *number, scenario.pipelines.len() as u32),
+        Selector::Producer(number) => there("producer", *number, tables("producer")),
+        Selector::Consumer(number) => there("consumer", *number, tables("consumer")),
+        Selector::Worker(number) => there("worker", *number, tables("worker")),
+        Selector::Pipeline(number) => there("pipeline", *number, tables("pipeline")),
+        _ if selector.named_workload().is_some() && workload(scenario, selector).is_none() => {
+            let name = selector.to_string();
+            let names: Vec<String> = scenario.workloads().map(|workload| workload.name).collect();
+            let kind = name.split(' ').next().unwrap_or_default();
+            let meant = nearest(&name, names.iter().map(String::as_str))
+                .map(|meant| format!("did you mean \"{meant}\"? If not, "));
+            wrong(
+                path,
+                format!("there is no {name}"),
+                format!("{}declare it under [[{kind}s]]", meant.unwrap_or_default()),
+            )
+        }
         Selector::TransactionCoordinatorOf(name) if !scenario.pipelines.iter().any(|one| one.name == *name) => {
             let names = || scenario.pipelines.iter().map(|one| one.name.as_str());
             let help = match nearest(name, names()) {

@@ -4,12 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::change::{Change, ChangeKind};
-use crate::client::{Acks, Consumer, Producer, ReadFrom, Sleep};
 use crate::cluster::Topic;
 use crate::error::Mistake;
 use crate::expect::INVARIANTS;
 use crate::extended::ExtendedScenario;
-use crate::group::GroupProtocol;
 use crate::parse::Step;
 use crate::scenario::{Phase, Scenario};
 use crate::words::{Range, Span, nearest};
@@ -18,13 +16,13 @@ const LOG_DIRS_MAX: u32 = 8;
 const BROKERS_MAX: u32 = 15;
 const CONTROLLERS_MAX: u32 = 9;
 const PARTITIONS_MAX: u32 = 1000;
-const CLIENTS_MAX: u32 = 100;
+
 /// Kafka's own bound on a topic's name.
 const TOPIC_NAME_MAX: usize = 249;
 
 /// A place in the file and what is wrong there.
 pub(crate) type Found = (Vec<Step>, Mistake);
-type Checked = Result<(), Found>;
+pub(crate) type Checked = Result<(), Found>;
 
 /// The first mistake, and the path to it.
 pub(crate) fn first_mistake(scenario: &ExtendedScenario) -> Option<Found> {
@@ -37,20 +35,19 @@ pub(crate) fn first_mistake_of_ground(scenario: &ExtendedScenario) -> Option<Fou
 }
 
 macro_rules! path {
-    ($($step:expr),*) => { vec![$(Step::from($step)),*] };
+    ($($step:expr),*) => { vec![$($crate::parse::Step::from($step)),*] };
 }
 
 // After the macro, which it uses.
 mod configuration;
 mod fault;
-mod job;
+
 mod old;
 mod operator;
-mod pipeline;
-mod security;
-mod worker;
 
-fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into<String>) -> Checked {
+mod security;
+
+pub(crate) fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into<String>) -> Checked {
     Err((path, Mistake::new(message, help)))
 }
 
@@ -71,23 +68,9 @@ fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
     for (place, one) in scenario.topics.iter().enumerate() {
         topic(scenario, place, one)?;
     }
-    for (place, one) in scenario.producers.iter().enumerate() {
-        producer(scenario, place, one)?;
-    }
-    for (place, one) in scenario.consumers.iter().enumerate() {
-        consumer(scenario, place, one)?;
-    }
-    for (place, one) in scenario.pipelines.iter().enumerate() {
-        pipeline::pipeline(scenario, place, one)?;
-    }
+    crate::workload::check(scenario)?;
     if let Some(security) = &scenario.security {
         security::check(scenario, security)?;
-    }
-    for (place, one) in scenario.jobs.iter().enumerate() {
-        job::check(scenario, place, one)?;
-    }
-    for (place, one) in scenario.workers.iter().enumerate() {
-        worker::check(scenario, place, one)?;
     }
     let names: BTreeSet<&str> = scenario.consumers.iter().filter_map(|one| one.group.as_deref()).collect();
     for (place, group) in scenario.groups.iter().enumerate() {
@@ -106,13 +89,12 @@ fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
     expect(scenario)
 }
 
-/// A run of its own needs somebody who does something.
-fn work(scenario: &Scenario) -> Checked {
+/// Only a served cluster can do without topics and clients.
+fn work(scenario: &ExtendedScenario) -> Checked {
     if scenario.topics.is_empty() {
         return wrong(path![], "the scenario has no topic", "add a [[topics]] with a name");
     }
-    let Scenario { producers, consumers, pipelines, jobs, workers, .. } = scenario;
-    if producers.is_empty() && consumers.is_empty() && pipelines.is_empty() && jobs.is_empty() && workers.is_empty() {
+    if scenario.workloads().next().is_none() {
         return wrong(path![], "the scenario has no client", "add a [[producers]] or a [[consumers]]");
     }
     Ok(())
@@ -144,7 +126,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     };
     let Some(topic) = change.topic() else { return Ok(()) };
     if matches!(change.kind, ChangeKind::ElectUnclean(_))
-        && topic == crate::worker::STATE_TOPIC
+        && topic == crate::workload::STATE_TOPIC
         && !scenario.workers.is_empty()
         && scenario.claims.unclean_election == Some(true)
     {
@@ -218,7 +200,7 @@ fn may_vote(scenario: &Scenario, here: Vec<Step>, node: u32) -> Checked {
     wrong(here, format!("node {node} is not a controller"), help)
 }
 
-fn quiet(scenario: &Scenario) -> Checked {
+fn quiet(scenario: &ExtendedScenario) -> Checked {
     for (place, one) in scenario.quiet.leave.iter().enumerate() {
         let here = path!["quiet", "leave", place];
         if one.means_clients() {
@@ -284,96 +266,6 @@ fn topic(scenario: &Scenario, place: usize, topic: &Topic) -> Checked {
     Ok(())
 }
 
-fn producer(scenario: &Scenario, place: usize, producer: &Producer) -> Checked {
-    let here = |key: &str| path!["producers", place, key];
-    let topic = known_topic(scenario, here("topic"), &producer.topic)?;
-    if let Some(partition) = producer.partition {
-        known_partition(here("partition"), topic, partition)?;
-        if producer.keys.is_some() {
-            let help = "write `partition` to send to one, or `keys` to spread";
-            return wrong(here("partition"), "both `keys` and `partition` choose the partition", help);
-        }
-    }
-    if producer.tombstones.is_some() && producer.keys.is_none() {
-        let help = "write `keys`, or leave `tombstones` out";
-        return wrong(here("tombstones"), "tombstones need keys", help);
-    }
-    if producer.tombstones == Some(0) {
-        return wrong(here("tombstones"), "`tombstones` cannot be 0", "write tombstones = 1 or more, or leave it out");
-    }
-    if producer.keys == Some(0) {
-        return wrong(here("keys"), "`keys` cannot be 0", "write keys = 1 or more, or leave it out");
-    }
-    if producer.idempotent && producer.acks != Acks::All {
-        let message = format!("an idempotent producer cannot have acks = \"{}\"", producer.acks);
-        return wrong(here("acks"), message, "write acks = \"all\", or leave idempotent out");
-    }
-    if producer.idempotent && producer.retries == Some(0) {
-        let message = "an idempotent producer needs retries";
-        return wrong(here("retries"), message, "remove `retries` or `idempotent`");
-    }
-    between(here("count"), "count", producer.count, 1, CLIENTS_MAX)?;
-    let phase = known_phase(scenario, here("during"), producer.during.as_deref())?;
-    starts_in_time(scenario, here("starts"), phase, producer.starts)?;
-    some_time(here("for"), producer.lasts)
-}
-
-fn consumer(scenario: &Scenario, place: usize, consumer: &Consumer) -> Checked {
-    let here = |key: &str| path!["consumers", place, key];
-    if consumer.topics.is_empty() {
-        return wrong(here("topics"), "the consumer has no topic", "write topics = [\"orders\"]");
-    }
-    for (item, topic) in consumer.topics.iter().enumerate() {
-        known_topic(scenario, path!["consumers", place, "topics", item], topic)?;
-    }
-    if consumer.group.as_deref() == Some("") {
-        return wrong(here("group"), "the group has no name", "give it one, or leave `group` out");
-    }
-    let habits = [
-        ("from", consumer.from == ReadFrom::Anywhere),
-        ("fetch_bytes", consumer.fetch_bytes.is_some()),
-        ("looks", consumer.looks.is_some()),
-    ];
-    if let Some((key, _)) = habits.iter().find(|(_, is_there)| *is_there && consumer.group.is_some()) {
-        let help = format!("remove `{key}` or `group`");
-        return wrong(here(key), "this key is not supported for members of a group", help);
-    }
-    if consumer.works.is_some() && consumer.group.is_none() {
-        return wrong(here("works"), "`works` needs a group", "name its `group`, or leave `works` out");
-    }
-    if let Some(own) = consumer.protocol {
-        let of_group = scenario.groups.iter().find(|group| Some(&group.name) == consumer.group.as_ref());
-        let of_group = of_group.map_or(GroupProtocol::default(), |group| group.protocol);
-        if consumer.group.is_none() {
-            return wrong(here("protocol"), "`protocol` needs a group", "name its `group`, or leave `protocol` out");
-        }
-        if own != of_group && ![own, of_group].contains(&GroupProtocol::Consumer) {
-            let help = "use one of the two for the whole group; `consumer` can be mixed with either";
-            return wrong(here("protocol"), "`classic` and `cooperative` members have no assignor in common", help);
-        }
-    }
-    let racks = &scenario.cluster.racks;
-    if let Some(rack) = consumer.rack.as_ref().filter(|rack| !racks.contains(rack)) {
-        let help = match nearest(rack, racks.iter().map(String::as_str)) {
-            Some(meant) => format!("did you mean \"{meant}\"?"),
-            None if racks.is_empty() => format!("write racks = [\"{rack}\", …] under [cluster]"),
-            None => format!("the racks are: {}", words(racks.iter().map(String::as_str))),
-        };
-        return wrong(here("rack"), format!("no broker is in rack \"{rack}\""), help);
-    }
-    between(here("count"), "count", consumer.count, 1, CLIENTS_MAX)?;
-    let phase = known_phase(scenario, here("during"), consumer.during.as_deref())?;
-    starts_in_time(scenario, here("starts"), phase, consumer.starts)?;
-    some_time(here("for"), consumer.lasts)?;
-    match consumer.sleeps {
-        None => Ok(()),
-        Some(Sleep::Once { at, .. }) => {
-            in_time(scenario, path!["consumers", place, "sleeps", "at"], phase, "the sleep begins", at.to)
-        }
-        Some(Sleep::Repeated { every, .. }) => never_nothing(path!["consumers", place, "sleeps", "every"], every),
-    }
-}
-
 fn expect(scenario: &Scenario) -> Checked {
     if scenario.expect.unavailable_at_most == Some(Span(Duration::ZERO)) {
         let help = "write a span such as \"12s\", or leave it out";
@@ -405,7 +297,7 @@ fn invariants(key: &str, invariants: &[String]) -> Checked {
     Ok(())
 }
 
-fn between(path: Vec<Step>, what: &str, number: u32, min: u32, max: u32) -> Checked {
+pub(crate) fn between(path: Vec<Step>, what: &str, number: u32, min: u32, max: u32) -> Checked {
     if (min..=max).contains(&number) {
         return Ok(());
     }
@@ -416,7 +308,7 @@ fn up_to(max: u32) -> String {
     if max == 1 { "1".into() } else { format!("1 to {max}") }
 }
 
-fn known_topic<'a>(scenario: &'a Scenario, path: Vec<Step>, name: &str) -> Result<&'a Topic, Found> {
+pub(crate) fn known_topic<'a>(scenario: &'a Scenario, path: Vec<Step>, name: &str) -> Result<&'a Topic, Found> {
     match scenario.topic(name) {
         Some(topic) => Ok(topic),
         None => no_topic(scenario, path, name).map(|()| &scenario.topics[0]),
@@ -432,7 +324,7 @@ fn no_topic(scenario: &Scenario, path: Vec<Step>, name: &str) -> Checked {
     wrong(path, format!("there is no topic \"{name}\""), help)
 }
 
-fn known_partition(path: Vec<Step>, topic: &Topic, partition: u32) -> Checked {
+pub(crate) fn known_partition(path: Vec<Step>, topic: &Topic, partition: u32) -> Checked {
     if partition < topic.partitions {
         return Ok(());
     }
@@ -464,7 +356,11 @@ fn phases(scenario: &Scenario) -> Checked {
 }
 
 /// The phase that `during` names.
-fn known_phase<'a>(scenario: &'a Scenario, path: Vec<Step>, name: Option<&str>) -> Result<Option<&'a Phase>, Found> {
+pub(crate) fn known_phase<'a>(
+    scenario: &'a Scenario,
+    path: Vec<Step>,
+    name: Option<&str>,
+) -> Result<Option<&'a Phase>, Found> {
     let Some(name) = name else { return Ok(None) };
     let phase = scenario.phases.iter().find(|phase| phase.name == name);
     if phase.is_some() {
@@ -479,12 +375,23 @@ fn known_phase<'a>(scenario: &'a Scenario, path: Vec<Step>, name: Option<&str>) 
     wrong(path, format!("there is no phase \"{name}\""), help).map(|()| None)
 }
 
-fn starts_in_time(scenario: &Scenario, path: Vec<Step>, phase: Option<&Phase>, starts: Option<Range>) -> Checked {
+pub(crate) fn starts_in_time(
+    scenario: &Scenario,
+    path: Vec<Step>,
+    phase: Option<&Phase>,
+    starts: Option<Range>,
+) -> Checked {
     starts.map_or(Ok(()), |starts| in_time(scenario, path, phase, "the client starts", starts.to))
 }
 
 /// Refuses what would begin when the run, or its phase, is over.
-fn in_time(scenario: &Scenario, path: Vec<Step>, phase: Option<&Phase>, what: &str, at: Duration) -> Checked {
+pub(crate) fn in_time(
+    scenario: &Scenario,
+    path: Vec<Step>,
+    phase: Option<&Phase>,
+    what: &str,
+    at: Duration,
+) -> Checked {
     if let Some(phase) = phase {
         if at < phase.lasts.to {
             return Ok(());
@@ -501,7 +408,7 @@ fn in_time(scenario: &Scenario, path: Vec<Step>, phase: Option<&Phase>, what: &s
     wrong(path, message, "begin earlier, or set `duration` in [cluster]")
 }
 
-fn some_time(path: Vec<Step>, lasts: Option<Range>) -> Checked {
+pub(crate) fn some_time(path: Vec<Step>, lasts: Option<Range>) -> Checked {
     match lasts {
         Some(lasts) if lasts.to.is_zero() => {
             wrong(path, "`for` must be longer than zero", "write a span such as \"3s\", or leave `for` out")
@@ -510,7 +417,7 @@ fn some_time(path: Vec<Step>, lasts: Option<Range>) -> Checked {
     }
 }
 
-fn never_nothing(path: Vec<Step>, every: Range) -> Checked {
+pub(crate) fn never_nothing(path: Vec<Step>, every: Range) -> Checked {
     if every.from < EVERY_MIN {
         let help = format!("write a span of at least {}, such as \"5s..9s\"", Span(EVERY_MIN));
         return wrong(path, format!("every {every} is too short an interval"), help);
@@ -521,6 +428,6 @@ fn never_nothing(path: Vec<Step>, every: Range) -> Checked {
 /// Faults and sleeps that follow each other faster than this are one.
 const EVERY_MIN: Duration = Duration::from_millis(10);
 
-fn words<'a>(words: impl Iterator<Item = &'a str>) -> String {
+pub(crate) fn words<'a>(words: impl Iterator<Item = &'a str>) -> String {
     words.map(|word| format!("\"{word}\"")).collect::<Vec<_>>().join(", ")
 }

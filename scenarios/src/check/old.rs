@@ -3,7 +3,7 @@
 use super::{Checked, between, wrong};
 use crate::cluster::RELEASE;
 use crate::old::Old;
-use crate::parse::Step;
+
 use crate::scenario::Scenario;
 
 /// Leaves as many offsets as it takes.

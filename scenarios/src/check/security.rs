@@ -1,7 +1,7 @@
 //! Checks the table `security`.
 
 use super::{Checked, wrong};
-use crate::parse::Step;
+
 use crate::scenario::Scenario;
 use crate::security::{Security, SecurityAction};
 

@@ -9,9 +9,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::pace::{LENGTH, span};
-use crate::client::{Acks, Consumer, Producer, ReadFrom, Sleep};
 use crate::cluster::Topic;
 use crate::words::{Chance, Range, Rate};
+use crate::workload::{Acks, Consumer, Producer, ReadFrom, Sleep};
 
 const NAMES: [&str; 2] = ["orders", "payments"];
 

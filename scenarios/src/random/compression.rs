@@ -9,9 +9,9 @@ use proptest::strategy::BoxedStrategy;
 use super::pace::span;
 use super::{CHANGES_FROM, CHANGES_TO, told};
 use crate::change::Change;
-use crate::client::Codec;
 use crate::cluster::Topic;
 use crate::scenario::Scenario;
+use crate::workload::Codec;
 
 const CODECS: &[Codec] = &[Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 

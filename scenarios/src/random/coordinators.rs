@@ -12,15 +12,13 @@ use super::exclusions::{excluded, keep_faults};
 use super::pace::{once, repeated, span};
 use super::{Profile, knobs, workers};
 use crate::change::{Change, ChangeKind};
-use crate::client::{Consumer, Producer, ReadFrom};
 use crate::cluster::Topic;
 use crate::expect::Expect;
 use crate::fault::{Atlas, Clients, Cut, Direction, DiskFault, Fault, FaultKind, NetworkFault, Wiped};
 use crate::group::{Commits, Group, GroupProtocol};
-use crate::job::Job;
 use crate::scenario::Scenario;
 use crate::words::{Chance, PartitionName, Range, Rate, Selector, Span};
-use crate::worker::{STATE_TOPIC, Worker};
+use crate::workload::{Consumer, Job, Producer, ReadFrom, STATE_TOPIC, Worker};
 
 pub(super) const TOPIC: &str = "tasks";
 const SHORT_SESSIONS: &[(&str, i64)] = &[("broker.heartbeat.interval.ms", 100), ("broker.session.timeout.ms", 600)];

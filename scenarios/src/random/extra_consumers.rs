@@ -6,9 +6,9 @@ use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::pace::span;
-use crate::client::{Consumer, ReadFrom};
 use crate::scenario::Scenario;
 use crate::words::Range;
+use crate::workload::{Consumer, ReadFrom};
 
 /// Less than a record, some records, some batches.
 const BYTES: &[u32] = &[1, 500, 5_000];

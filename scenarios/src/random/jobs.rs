@@ -9,9 +9,9 @@ use super::Profile;
 use super::exclusions::excluded;
 use super::pace::span;
 use crate::change::Change;
-use crate::job::Job;
 use crate::scenario::Scenario;
 use crate::words::Chance;
+use crate::workload::Job;
 
 pub(super) fn job(profile: Profile) -> BoxedStrategy<Option<Job>> {
     if !matches!(profile, Profile::Standard | Profile::Long) {

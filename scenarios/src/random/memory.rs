@@ -11,10 +11,10 @@ use proptest::sample::select;
 use super::Profile;
 use super::exclusions::excluded;
 use crate::change::ChangeKind;
-use crate::client::{Consumer, Producer};
 use crate::cluster::ConfigValue;
 use crate::scenario::Scenario;
 use crate::words::{Chance, Range, Rate};
+use crate::workload::{Consumer, Producer};
 
 /// Together their requests need more than the budget.
 const PRODUCERS: u32 = 24;

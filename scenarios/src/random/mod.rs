@@ -36,6 +36,7 @@
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
 //! permanently.
 
+mod added_faults;
 mod admin_requests;
 mod aim;
 mod changes;

@@ -17,7 +17,6 @@ use super::groups::{Groups, groups};
 use super::pace::once;
 use super::{Profile, knobs};
 use crate::change::{Change, ChangeKind};
-use crate::client::Producer;
 use crate::cluster::ConfigValue;
 use crate::fault::{
     Atlas, Backup, FaultKind, LostVoters, Misconfigure, OldDisk, OperatorFault, Roll, Taken, Unmounted,
@@ -25,6 +24,7 @@ use crate::fault::{
 use crate::quiet::Quiet;
 use crate::scenario::Scenario;
 use crate::words::{Range, Rate, Selector};
+use crate::workload::Producer;
 
 /// The share of standard and long runs with an operator.
 const SHARE: f64 = 0.15;

@@ -13,9 +13,9 @@ use super::pace::{Pace, repeated, span};
 use crate::cluster::Topic;
 use crate::fault::{Fault, FaultKind, NodeFault};
 use crate::group::GroupProtocol;
-use crate::pipeline::Pipeline;
 use crate::scenario::Scenario;
 use crate::words::{Chance, Range, Selector, Span};
+use crate::workload::Pipeline;
 
 const NAME: &str = "copier";
 const RESULTS: &str = "results";

@@ -12,9 +12,9 @@ use proptest::strategy::BoxedStrategy;
 
 use super::told;
 use crate::change::Change;
-use crate::client::Producer;
 use crate::cluster::{Cluster, ConfigValue, Topic};
 use crate::words::Range;
+use crate::workload::Producer;
 
 /// Topics are told what to keep before anything else, and before anybody writes to them.
 pub(super) const TOLD_AT: Duration = Duration::from_millis(100);

@@ -7,9 +7,9 @@ use proptest::prelude::*;
 
 use super::pace::FAULTS_FROM;
 use super::{Profile, knobs};
-use crate::client::Producer;
 use crate::scenario::Scenario;
 use crate::words::{Chance, Range, Rate};
+use crate::workload::Producer;
 
 /// A fetch returns about one batch.
 const SMALL_FETCHES: &[(&str, i64)] =

@@ -11,13 +11,12 @@ use super::exclusions::keep_faults;
 use super::pace::once;
 use super::retention::TOLD_AT;
 use super::{Profile, knobs, told};
-use crate::client::Producer;
 use crate::cluster::Topic;
 use crate::fault::{FaultKind, NodeFault};
-use crate::pipeline::Pipeline;
 use crate::quiet::Quiet;
 use crate::scenario::Scenario;
 use crate::words::{PartitionName, Range, Rate, Selector, Span};
+use crate::workload::{Pipeline, Producer};
 
 const INPUT: &str = "jobs";
 const OUTPUT: &str = "reports";

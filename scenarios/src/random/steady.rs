@@ -12,16 +12,15 @@ use proptest::sample::select;
 
 use super::retention::TOLD_AT;
 use super::{knobs, old, told};
-use crate::client::{Acks, Producer};
 use crate::cluster::{Cluster, Topic};
 use crate::expect::{Claims, Expect};
 use crate::fault::{Fault, FaultKind, NodeFault, When};
 use crate::group::GroupProtocol;
-use crate::job::Job;
 use crate::old::Old;
 use crate::quiet::Quiet;
 use crate::scenario::{Format, Scenario};
 use crate::words::{Chance, Range, Rate, Selector, Span};
+use crate::workload::{Acks, Job, Producer};
 
 const MINUTE_MS: i64 = 60_000;
 const LENGTH: Duration = minutes(48 * 60);

@@ -10,12 +10,11 @@ use proptest::sample::select;
 use super::exclusions::excluded;
 use super::pace::{repeated, span};
 use super::{Profile, knobs};
-use crate::client::ReadFrom;
 use crate::expect::Isolation;
 use crate::fault::{Fault, FaultKind, NodeFault};
 use crate::scenario::Scenario;
 use crate::words::{Chance, Range, Selector};
-use crate::worker::Worker;
+use crate::workload::{ReadFrom, Worker};
 
 #[derive(Clone, Debug)]
 pub(super) struct Workers {

@@ -4,46 +4,15 @@ use toml::{Table, Value};
 
 use super::{drop_key, items, with, with_items_changed, without, without_parts};
 use crate::words::Rate;
-
-/// What a client does without: it then does as clients do by themselves.
-const HABITS: &[&str] = &[
-    "count",
-    "sleeps",
-    "starts",
-    "tombstones",
-    "keys",
-    "partition",
-    "retries",
-    "idempotent",
-    "large",
-    "protocol",
-    "works",
-    "fetch_bytes",
-    "looks",
-    "aborts",
-    "shares_id",
-    "timeout",
-    "group",
-    "rack",
-    "compression",
-    "reads",
-    "new_names",
-    "takes",
-    "renews",
-    "oversleeps",
-    "releases",
-    "rejects",
-    "poison_every",
-    "rewinds",
-];
+use crate::workload::LISTS;
 
 pub(super) fn fewer(table: &Table) -> Vec<Table> {
     let mut tables = Vec::new();
-    for list in ["workers", "jobs", "pipelines", "consumers", "producers"] {
-        tables.extend(without_parts(table, list));
+    for list in LISTS.iter().rev().filter(|list| list.is_removable) {
+        tables.extend(without_parts(table, list.key));
     }
-    for list in ["producers", "consumers", "pipelines", "jobs", "workers"] {
-        tables.extend(with_items_changed(table, list, simpler));
+    for list in LISTS {
+        tables.extend(with_items_changed(table, list.key, |client| simpler(client, list.optional_keys)));
     }
     // A group without members is refused, so the two must go in one step.
     for (place, group) in items(table, "groups").iter().enumerate() {
@@ -53,8 +22,8 @@ pub(super) fn fewer(table: &Table) -> Vec<Table> {
     tables
 }
 
-fn simpler(client: &Table) -> Vec<Table> {
-    let mut clients: Vec<Table> = HABITS.iter().filter_map(|habit| drop_key(client, habit)).collect();
+fn simpler(client: &Table, optional_keys: &[&str]) -> Vec<Table> {
+    let mut clients: Vec<Table> = optional_keys.iter().filter_map(|key| drop_key(client, key)).collect();
     let rate = client.get("rate").and_then(Value::as_str).and_then(|rate| rate.parse::<Rate>().ok());
     for divisor in [10, 2] {
         if let Some(rate) = rate.filter(|rate| rate.count >= divisor) {

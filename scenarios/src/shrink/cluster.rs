@@ -3,13 +3,18 @@
 use toml::{Table, Value};
 
 use super::{drop_key, items, with};
+use crate::workload::LISTS;
 
 /// Brokers of a small cluster: as many as the replicas that most topics have.
 const BROKERS: i64 = 3;
 
 pub(super) fn smaller(table: &Table) -> Vec<Table> {
-    let mut tables = fewer_topics(table);
-    tables.extend(one_partition(table));
+    let mut tables = Vec::new();
+    // The file does not say which partitions an application uses.
+    if items(table, "applications").is_empty() {
+        tables.extend(fewer_topics(table));
+        tables.extend(one_partition(table));
+    }
     tables.extend(younger(table));
     let Some(cluster) = table.get("cluster").and_then(Value::as_table) else { return tables };
     let mut clusters: Vec<Table> = ["controllers", "voters", "log_dirs", "config", "racks"]
@@ -49,7 +54,7 @@ fn fewer_topics(table: &Table) -> Vec<Table> {
 /// Without the clients and faults of a topic.
 fn without_mentions(table: &Table, gone: &str) -> Table {
     let mut table = table.clone();
-    for list in ["producers", "consumers", "jobs", "workers", "faults"] {
+    for list in LISTS.iter().map(|list| list.key).chain(["faults"]) {
         let mentions = |item: &Value| any_text(item, &|text| text == gone || text.contains(&format!(" {gone}/")));
         let left = items(&table, list).iter().filter_map(|item| {
             let mut item = item.clone();
@@ -66,7 +71,7 @@ fn without_mentions(table: &Table, gone: &str) -> Table {
 /// Whatever speaks of a topic speaks of another one, of whose partitions the first is always there.
 fn turned(table: &Table, from: &str, to: &str) -> Table {
     let mut table = table.clone();
-    for list in ["producers", "consumers", "jobs", "workers", "faults"] {
+    for list in LISTS.iter().map(|list| list.key).chain(["faults"]) {
         let turned = items(&table, list).iter().map(|item| {
             let mut item = map_text(item, &|text| if text == from { to.to_owned() } else { first_of(text, from, to) });
             if let Some(topics) = item.get_mut("topics").and_then(Value::as_array_mut) {

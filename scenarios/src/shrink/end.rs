@@ -6,6 +6,7 @@ use toml::{Table, Value};
 
 use super::{items, with};
 use crate::words::{Range, Span};
+use crate::workload::LISTS;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -22,7 +23,7 @@ fn cut(table: &Table, length: Duration) -> Table {
     let mut cluster = table.get("cluster").and_then(Value::as_table).cloned().unwrap_or_default();
     cluster.insert("duration".into(), Value::String(Span(length).to_string()));
     let mut table = with(table, "cluster", Value::Table(cluster));
-    for list in ["producers", "consumers"] {
+    for list in LISTS.iter().map(|list| list.key) {
         let clients = items(&table, list).iter().cloned().map(|mut client| {
             if let Some(client) =
                 client.as_table_mut().filter(|client| span(client, "for").is_some_and(|span| length <= span.to))

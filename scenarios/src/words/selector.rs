@@ -59,7 +59,7 @@ pub enum Selector {
 word!(
     Selector,
     "a selector such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
-    r"^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients))( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients)))*$"
+    r"^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients))( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients)))*$"
 );
 
 const FIXED: [(&str, Selector); 8] = [
@@ -73,7 +73,24 @@ const FIXED: [(&str, Selector); 8] = [
     ("all clients", Selector::AllClients),
 ];
 
+/// `Selector` is released and cannot get a variant. So a workload with a name is held as `CoordinatorOf`, after this
+/// character, which the parser refuses in the name of a group.
+const NAMED: char = '\0';
+
 impl Selector {
+    /// All instances of the application with this name.
+    pub fn application(name: &str) -> Selector {
+        Selector::CoordinatorOf(format!("{NAMED}application {name}"))
+    }
+
+    /// The workload that it selects by name, such as `application billing`. Call it before you match `CoordinatorOf`.
+    pub fn named_workload(&self) -> Option<&str> {
+        match self {
+            Selector::CoordinatorOf(name) => name.strip_prefix(NAMED),
+            _ => None,
+        }
+    }
+
     /// The partition that it speaks of.
     pub fn partition(&self) -> Option<&PartitionName> {
         match self {
@@ -106,7 +123,7 @@ impl Selector {
                     | Selector::Worker(_)
                     | Selector::RandomClient
                     | Selector::AllClients
-            )
+            ) || one.named_workload().is_some()
         };
         self.parts().iter().any(is_client)
     }
@@ -134,6 +151,9 @@ impl FromStr for PartitionName {
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(name) = self.named_workload() {
+            return f.write_str(name);
+        }
         match self {
             Selector::LeaderOf(partition) => write!(f, "leader of {partition}"),
             Selector::FollowerOf(partition) => write!(f, "follower of {partition}"),
@@ -181,11 +201,16 @@ impl FromStr for Selector {
             Some(("replicas", partition)) => return partition.parse().map(Selector::ReplicasOf),
             Some(("follower in sync", partition)) => return partition.parse().map(Selector::FollowerInSyncOf),
             Some(("followers in sync", partition)) => return partition.parse().map(Selector::FollowersInSyncOf),
-            Some(("coordinator", group)) if !group.is_empty() => return Ok(Selector::CoordinatorOf(group.into())),
+            Some(("coordinator", group)) if !group.is_empty() && !group.starts_with(NAMED) => {
+                return Ok(Selector::CoordinatorOf(group.into()));
+            }
             Some(("transaction coordinator", pipeline)) if !pipeline.is_empty() => {
                 return Ok(Selector::TransactionCoordinatorOf(pipeline.into()));
             }
             _ => {}
+        }
+        if let Some(name) = text.strip_prefix("application ") {
+            return Ok(Selector::application(name));
         }
         if let Some(count) = text.strip_prefix("any ").and_then(|rest| rest.strip_suffix(" brokers")) {
             return count.parse().map(Selector::AnyBrokers).map_err(|_| unknown(text));

@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -222,47 +222,61 @@ impl SimWriter {
         }
         Ok(())
     }
+
+    fn begin_write(&mut self, parts: &[Bytes]) -> io::Result<()> {
+        if self.is_shut {
+            return Err(io::ErrorKind::BrokenPipe.into());
+        }
+        if self.socket.fabric.hooks.watches_steps() { self.step(parts) } else { Ok(()) }
+    }
+
+    /// Sends as many bytes as the window has room for, as `write(2)` does.
+    pub fn poll_write(&mut self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let parts = [Bytes::copy_from_slice(&bytes[..bytes.len().min(super::WINDOW)])];
+        self.begin_write(&parts)?;
+        let mut rest = Rest { parts: &parts, taken: 0 };
+        match self.poll_send(context, &mut rest) {
+            Poll::Pending if 0 < rest.taken => Poll::Ready(Ok(rest.taken)),
+            sent => sent.map_ok(|()| parts[0].len()),
+        }
+    }
+
+    fn poll_send(&self, context: &mut Context<'_>, rest: &mut Rest<'_>) -> Poll<io::Result<()>> {
+        let Socket { fabric, id, side, .. } = &self.socket;
+        let now = fabric.clock.now();
+        let state = &mut *fabric.state();
+        let Some(connection) = state.find(*id) else {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
+        };
+        if connection.gives_up(*side) <= now {
+            state.give_up_if_due(id.slot, *side, now);
+            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+        }
+        let next = connection.next_for_writer(*side);
+        let end = &mut connection.ends[*side];
+        let (reset, finish) = (connection.pipes[*side].reset, connection.pipes[*side].finish);
+        if reset <= now {
+            return Poll::Ready(Err(end.reset_error(finish <= now)));
+        }
+        let room = connection.pipes[1 - side].room();
+        let (now_sent, length) = rest.split(room);
+        if rest.is_empty() {
+            end.writer.done();
+        } else {
+            end.writer.wait(context.waker(), next, &fabric.clock);
+        }
+        if length > 0 {
+            state.send(*id, *side, now, now_sent, length);
+        }
+        if rest.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending }
+    }
 }
 
 impl host::Writer for SimWriter {
     async fn write(&mut self, parts: &[Bytes]) -> io::Result<()> {
-        if self.is_shut {
-            return Err(io::ErrorKind::BrokenPipe.into());
-        }
-        if self.socket.fabric.hooks.watches_steps() {
-            self.step(parts)?;
-        }
-        let Socket { fabric, id, side, .. } = &self.socket;
+        self.begin_write(parts)?;
         let mut rest = Rest { parts, taken: 0 };
-        poll_fn(|context| {
-            let now = fabric.clock.now();
-            let state = &mut *fabric.state();
-            let Some(connection) = state.find(*id) else {
-                return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
-            };
-            if connection.gives_up(*side) <= now {
-                state.give_up_if_due(id.slot, *side, now);
-                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
-            }
-            let next = connection.next_for_writer(*side);
-            let end = &mut connection.ends[*side];
-            let (reset, finish) = (connection.pipes[*side].reset, connection.pipes[*side].finish);
-            if reset <= now {
-                return Poll::Ready(Err(end.reset_error(finish <= now)));
-            }
-            let room = connection.pipes[1 - side].room();
-            let (now_sent, length) = rest.split(room);
-            if rest.is_empty() {
-                end.writer.done();
-            } else {
-                end.writer.wait(context.waker(), next, &fabric.clock);
-            }
-            if length > 0 {
-                state.send(*id, *side, now, now_sent, length);
-            }
-            if rest.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending }
-        })
-        .await
+        poll_fn(|context| self.poll_send(context, &mut rest)).await
     }
 
     async fn shutdown(&mut self) -> io::Result<()> {

@@ -31,7 +31,7 @@ use runner::reach_goals;
 const SLOW_RUN: Duration = Duration::from_secs(5);
 
 /// How long a failing scenario is shrunk if `TRIAL_SHRINK` is not set.
-const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
+pub(crate) const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
 
 /// Runs a scenario file with the seed that it pins, or with seed 1. `TRIAL_SEED`, `TRIAL_SEEDS` and `TRIAL_BUDGET`
 /// override that. Without `TRIAL_SEED`, a seed that misses only a goal is followed by further ones: see [`reach_goals`].
@@ -113,7 +113,7 @@ fn assert_finished(
 }
 
 /// A line for each reason why the run failed.
-fn explain(finished: &Finished, judged: &Result<(), String>) -> String {
+pub(crate) fn explain(finished: &Finished, judged: &Result<(), String>) -> String {
     let reasons = finished.reasons().into_iter().map(|(reason, detail)| match reason.promise {
         Some(invariant) => format!("violated: {invariant}: {detail}\n"),
         None => format!("failed: {detail}\n"),
@@ -146,14 +146,14 @@ fn shrunk_scenario(
     }
 }
 
-fn seen(finished: &Finished, judged: Result<(), String>) -> Seen {
+pub(crate) fn seen(finished: &Finished, judged: Result<(), String>) -> Seen {
     let mut reasons = finished.reasons();
     reasons.extend(judged.err().map(|missed| (Reason::missed(&finished.run.scenario, &missed), missed)));
     Seen { reasons, happened: finished.happened(), ended: finished.ended() }
 }
 
 /// The command that repeats the current test with this seed.
-fn test_command(seed: u64) -> String {
+pub(crate) fn test_command(seed: u64) -> String {
     // The harness names each thread after its test.
     let thread = std::thread::current();
     let test = thread.name().filter(|name| *name != "main").map(|name| format!(" {name}")).unwrap_or_default();
@@ -161,7 +161,7 @@ fn test_command(seed: u64) -> String {
 }
 
 /// Calls `run`, and reports the seed if that takes long.
-fn report_if_slow<T>(seed: u64, run: impl FnOnce() -> T) -> T {
+pub(crate) fn report_if_slow<T>(seed: u64, run: impl FnOnce() -> T) -> T {
     let (running, over) = mpsc::channel::<()>();
     let test_command = test_command(seed);
     #[allow(clippy::disallowed_methods, reason = "it watches a run from outside")]
@@ -180,7 +180,7 @@ fn report_now(line: &str) {
     let _closed = writeln!(std::io::stderr(), "trial: {line}");
 }
 
-fn read(path: &Path) -> ExtendedScenario {
+pub(crate) fn read(path: &Path) -> ExtendedScenario {
     #[allow(clippy::disallowed_methods, reason = "the scenario files of the caller")]
     let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()));
     ExtendedScenario::parse(&path.display().to_string(), &text).unwrap_or_else(|error| match error.remedy() {
@@ -190,7 +190,7 @@ fn read(path: &Path) -> ExtendedScenario {
 }
 
 /// The seeds of a test, one after the other.
-struct Seeds {
+pub(crate) struct Seeds {
     next: Option<u64>,
     last: u64,
     deadline: Option<Instant>,
@@ -200,7 +200,7 @@ struct Seeds {
 
 impl Seeds {
     #[allow(clippy::disallowed_methods, reason = "a budget is of real time")]
-    fn new(requested: RangeInclusive<u64>, pinned: Option<u64>) -> Seeds {
+    pub(crate) fn new(requested: RangeInclusive<u64>, pinned: Option<u64>) -> Seeds {
         let variable = |name: &str| std::env::var(name).ok();
         let overrides = Overrides::read(variable).unwrap_or_else(|error| panic!("{error}"));
         let (first, last) = overrides.seeds(requested, pinned);

@@ -1,7 +1,30 @@
-//! Many runs of a scenario: assertions for `cargo test`, and shrinking.
+//! Simulations from `cargo test`: assertions, your own code, fuzzing, shrinking, exploring and explaining.
+//!
+//! `trial` re-exports all of this, and adds the gateway for real processes. A crate that needs no gateway builds faster
+//! with `trial = { package = "campaigns", … }`. The hidden modules serve the `trial` binary, and are no API.
 
 mod assert;
+#[doc(hidden)]
+pub mod explore;
+#[doc(hidden)]
+pub mod replay;
+#[doc(hidden)]
+pub mod shard;
 mod shrink;
+mod simulation;
+#[doc(hidden)]
+pub mod why;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
+pub use runner::workload::application::{ApplicationResult, Context, Emitted, Observed};
+pub use runner::{Finished, StepFault};
 pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, Small, shrink, shrink_extended};
+pub use simulation::{Explore, FailedRun, Simulation};
+pub use {client, scenarios};
+
+/// The types and traits behind a [`Context`].
+pub mod machine {
+    pub use host::{Disk, File, Host};
+    pub use runner::workload::application::{TcpListener, TcpStream};
+    pub use sim::{SimDisk, SimFile, SimHost};
+}

@@ -80,6 +80,10 @@ fn read_with_parser(
         shown = format!("{name} with --set");
     }
     let scenario = parse(&shown, &text)?;
+    if let Some(application) = scenario.applications.first() {
+        let help = "run it from `cargo test` with trial::Simulation; see docs/own-code.md";
+        return Err(miette!(help = help, "{shown} needs the code of application {}", application.name));
+    }
     // Built-in scenarios use unsafe timeouts on purpose.
     if path.exists() || !settings.is_empty() {
         scenario.config_warnings(&shown, &text).iter().for_each(|warning| eprintln!("warning: {warning}"));

@@ -51,6 +51,9 @@ pub struct Branch {
     pub until: Option<Time>,
     /// Lists where another fault can be placed, after the last [`Fork::Step`].
     pub list_placements: bool,
+    /// Lists only the steps of the user's applications.
+    #[serde(default)]
+    pub only_applications: bool,
     /// Keeps the state of the coordinators at this event.
     pub inspect_at: Option<u64>,
     /// Lists the changes in the state of coordinators and in metadata images.

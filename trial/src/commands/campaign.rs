@@ -6,16 +6,15 @@ pub(crate) mod fuzz;
 mod guided_search;
 pub(crate) mod hunt;
 pub(crate) mod interrupt;
-mod shard;
+
 pub(crate) mod shrink;
 pub(crate) mod why;
 pub(crate) mod worker;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use campaigns::replay::{is_same_failure, without_expectations};
 use miette::{IntoDiagnostic, WrapErr};
-use scenarios::{Expect, ExtendedScenario};
-use trial::Reason;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A hash of this executable. Another build gives other runs, so a campaign cannot resume its results.
@@ -25,19 +24,6 @@ fn build_id() -> miette::Result<String> {
     let bytes =
         std::fs::read(&path).into_diagnostic().wrap_err("cannot read the trial executable to identify its build")?;
     Ok(format!("{:016x}", xxh3_64(&bytes)))
-}
-
-/// Bounds and goals describe the scenario as it was written. With other faults or seeds only the invariants must hold.
-fn without_expectations(mut scenario: ExtendedScenario) -> ExtendedScenario {
-    let allowed = scenario.expect.tolerated().cloned().collect();
-    scenario.expect = Expect { allowed, ..Expect::default() };
-    scenario.make_triggers_optional();
-    scenario
-}
-
-/// The details of a violation depend on the run, so any violation of the same invariant counts.
-fn is_same_failure(reason: &Reason, other: &Reason) -> bool {
-    if reason.promise.is_some() { reason.promise == other.promise } else { reason.is_same(other) }
 }
 
 /// Reads `--from`. `new` is the time in microseconds, which grows faster than any campaign uses seeds.

@@ -1,4 +1,4 @@
-//! `trial new`: creates a crate with a first scenario and a first test.
+//! `trial new`: creates a crate with an example service, scenarios and tests.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use super::{Exit, print, write_file};
 /// The crate that this program was built from.
 const HERE: &str = env!("CARGO_MANIFEST_DIR");
 
-const LIBRARY: &str = "//! Your code goes here. `tests/first.rs` runs a scenario on a simulated cluster.\n";
+const LIBRARY: &str = "//! Your code goes here. `tests/outbox.rs` shows how to run it in a simulation.\n";
 
 const CONFIG: &str = r#"# The simulator is built on madsim, which needs this flag.
 [build]
@@ -78,7 +78,9 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
     let manifest = format!(
         "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\n\n[dev-dependencies]\n\
          # The default features add the command line, which tests do not need.\n\
-         trial = {{ {source}, default-features = false }}\n\n\
+         trial = {{ {source}, default-features = false }}\n\
+         serde = {{ version = \"1\", features = [\"derive\"] }}\n\
+         tokio = {{ version = \"1\", features = [\"io-util\", \"macros\"] }}\n\n\
          # Simulated clusters are slow without optimization.\n[profile.test]\nopt-level = 1\n\n[workspace]\n"
     );
     for (file, text) in [
@@ -88,11 +90,15 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
         ("src/lib.rs", LIBRARY),
         ("scenarios/first.toml", SCENARIO),
         ("tests/first.rs", TEST),
+        // Links to examples/outbox, since a package cannot include files from outside its folder.
+        ("scenarios/outbox.toml", include_str!("../../template/outbox.toml")),
+        ("tests/outbox.rs", include_str!("../../template/outbox.rs")),
     ] {
         write_file(&folder.join(file), text.as_bytes())?;
     }
     print(&format!(
-        "Created {0}, with a scenario (scenarios/first.toml) and a test that runs it.\n\nTry next:\n  cd {0} && cargo test\n",
+        "Created {0}. tests/outbox.rs simulates a service of its own, and tests/first.rs runs a scenario file.\n\n\
+         Try next:\n  cd {0} && cargo test\n",
         folder.display()
     ));
     Ok(Exit::AsExpected)

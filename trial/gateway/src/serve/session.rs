@@ -21,7 +21,6 @@ use runner::cluster;
 use runner::driver::drive::Workload;
 use runner::driver::{Clients, Options, Simulation, recover, setup, simulate};
 use runner::nodes::Role;
-use runner::workload::clients;
 
 /// Replaces the scenario's duration: in practice a session lasts until it is stopped.
 pub(super) const SESSION_MAX: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -135,7 +134,9 @@ async fn steps(
     }
     workload.end_now(simulation);
     // Without the gateway, simulated time no longer waits for real time.
-    clients::end(&workload.nodes, |role| role == Role::Gateway, &simulation.recorder);
+    if let Some(gateway) = workload.nodes.roles().iter().position(|role| *role == Role::Gateway) {
+        workload.nodes.crash(gateway, &simulation.recorder);
+    }
 
     commands.injector.give_up_armed();
     let Remarks { mut missed, notes } = director.map(Director::finish).unwrap_or_default();

@@ -244,7 +244,7 @@ fn is_voter(role: Role, controllers: u32) -> bool {
     match role {
         Role::Broker(_) => controllers == 0,
         Role::Controller(_) => true,
-        Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Worker(_) | Role::Gateway => false,
+        Role::Client(_) | Role::Gateway => false,
     }
 }
 

@@ -5,8 +5,6 @@ use std::sync::Arc;
 use evidence::{Order, What};
 use model::Time;
 use scenarios::Fault;
-use sim::Node;
-use tokio::sync::watch;
 
 use super::Simulation;
 use super::setup::ReadyCluster;
@@ -19,11 +17,9 @@ use crate::view::ClusterView;
 use crate::workload::WorkloadContext;
 use crate::workload::admin_log::{self, AdminLog};
 use crate::workload::changes::Changes;
-use crate::workload::clients::ClientStarter;
-use crate::workload::consumer::EndOffsets;
+use crate::workload::clients::{Readers, Running, Starter};
 use crate::workload::phases::Windows;
 use crate::workload::written::Written;
-use crate::workload::{job, security};
 
 /// A cluster under its workload and its faults.
 pub struct Workload {
@@ -32,11 +28,8 @@ pub struct Workload {
     pub(super) operator: Operator,
     pub(super) changes: Changes,
     pub context: WorkloadContext,
-    /// Tells the consumers up to which offsets they must read before they stop.
-    pub(super) consumer_ends: watch::Sender<EndOffsets>,
-    /// The same for each pipeline of the scenario.
-    pub(super) pipeline_ends: Vec<watch::Sender<EndOffsets>>,
-    pub(super) jobs: Vec<Node>,
+    /// Those that have not finished.
+    pub(super) clients: Vec<Running>,
     start: Time,
     end: Time,
 }
@@ -44,7 +37,7 @@ pub struct Workload {
 impl Workload {
     /// Starts the clients and the changes, and schedules the faults. This is the scenario's time zero.
     pub fn start(simulation: &mut Simulation, cluster: ReadyCluster) -> Workload {
-        let Simulation { world, scenario, recorder, monitor, progress, triggers, .. } = simulation;
+        let Simulation { world, scenario, recorder, monitor, progress, triggers, code, .. } = simulation;
         let ReadyCluster { mut nodes, bootstrap, topics } = cluster;
         let (start, end) = (world.now(), world.now() + scenario.length());
         world.count_points_anew();
@@ -73,20 +66,23 @@ impl Workload {
             written: Written::new(scenario),
             compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
         };
-        let consumer_ends = watch::Sender::new(EndOffsets::None);
-        let mut starter = ClientStarter { nodes: &mut nodes, scenario, context: &context, windows: &windows };
-        starter.producers();
-        let (readers, sleepers) = starter.consumers(&consumer_ends);
-        let pipeline_ends = starter.pipelines();
-        starter.workers();
-        let mut jobs = job::start_all(world, scenario, &context, end);
-        jobs.extend(security::start_all(world, scenario, &context, end));
+        let mut starter = Starter {
+            nodes: &mut nodes,
+            scenario,
+            context: &context,
+            windows: &windows,
+            code,
+            readers: Readers::default(),
+            sleepers: Vec::new(),
+        };
+        let clients = starter.start_all();
+        let Starter { readers, sleepers, .. } = starter;
         if scenario.expect.levels_off {
             world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
         }
         sleepers.into_iter().for_each(|sleeper| faults.add_sleeper(sleeper, &nodes));
         (progress.workload, progress.readers) = (Some((start, end)), readers);
-        Workload { nodes, faults, operator, changes, context, consumer_ends, pipeline_ends, jobs, start, end }
+        Workload { nodes, faults, operator, changes, context, clients, start, end }
     }
 
     /// Injects each fault when it is due, until the scenario's time is up.

@@ -1,6 +1,6 @@
 //! Checks the real heap use of each server against what its memory budget allows, whatever the server accounts for.
 
-use scenarios::Scenario;
+use scenarios::ExtendedScenario;
 use sim::Heaps;
 
 use crate::cluster::{self, Plan};
@@ -13,13 +13,9 @@ const BUDGETS: usize = 3;
 const ITEM_BYTES: usize = 32 << 10;
 
 /// A sentence about the first server that took too much.
-pub(super) fn exceeded(scenario: &Scenario, heaps: &Heaps) -> Option<String> {
-    let items = (scenario.topics.iter().map(|topic| topic.partitions))
-        .chain(scenario.producers.iter().map(|one| one.count))
-        .chain(scenario.consumers.iter().map(|one| one.count))
-        .chain(scenario.pipelines.iter().map(|one| one.count))
-        .chain(scenario.workers.iter().map(|one| one.count));
-    let items = items.sum::<u32>() as usize + scenario.jobs.len();
+pub(super) fn exceeded(scenario: &ExtendedScenario, heaps: &Heaps) -> Option<String> {
+    let partitions = scenario.topics.iter().map(|topic| topic.partitions);
+    let items = partitions.chain(scenario.workloads().map(|workload| workload.count)).sum::<u32>() as usize;
     cluster::plans_of(scenario).into_iter().find_map(|Plan { name, config, .. }| {
         let internal = (config.groups.partitions + config.transactions.partitions + config.shares.partitions) as usize;
         let (used, budget) = (heaps.largest(&name), config.memory_bytes_max);

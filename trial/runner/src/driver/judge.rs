@@ -1,6 +1,6 @@
 //! Step 4: turns the trace and the history of a run into verdicts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::history::Kind;
@@ -34,6 +34,7 @@ pub(super) fn judge(
         readers,
         has_consumer_slept,
         last_reader,
+        records,
         external,
         mut branch,
         heaps,
@@ -45,6 +46,8 @@ pub(super) fn judge(
     let topic_names = invariants.names_of_topics();
     topics.iter().for_each(|(name, info)| invariants.name_topic(name, info.id));
     restores.into_iter().for_each(|(backup, restored)| history.forget_rolled_back(backup, restored));
+    let of_applications = if scenario.applications.is_empty() { BTreeSet::new() } else { history.topics_of_others() };
+    of_applications.iter().for_each(|topic| history.forget_topic(topic));
     excuse_intended_losses(&mut history, scenario, clients, &invariants);
     let mut table = tabulate(&invariants, &history, &mut missed);
 
@@ -72,10 +75,15 @@ pub(super) fn judge(
         table = tabulate(&invariants, &history, &mut missed);
     }
 
-    let (verdicts, clues, excuses) = invariants.finish_with_excuses(&history, &table);
+    let (mut verdicts, clues, mut excuses) = invariants.finish_with_excuses(&history, &table);
+    if let Clients::Simulated(_, code) = clients {
+        verdicts.extend(code.judge(&outcome.entries, records.as_ref()));
+    }
     let forgotten =
-        |topic: &str| Excused::new(Excuse::DeletedTopic, None, Some(topic.into()), Time::ZERO, outcome.world_time);
-    branch.excuses = excuses.into_iter().chain(lost_topics(scenario).map(forgotten)).collect();
+        |excuse, topic: &str| Excused::new(excuse, None, Some(topic.into()), Time::ZERO, outcome.world_time);
+    excuses.extend(lost_topics(scenario).map(|topic| forgotten(Excuse::DeletedTopic, topic)));
+    excuses.extend(of_applications.iter().map(|topic| forgotten(Excuse::ApplicationTopic, topic)));
+    branch.excuses = excuses;
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {
         scenario: scenario.base.clone(),
@@ -170,7 +178,7 @@ fn replay_command(options: &Options, clients: Clients, seed: u64) -> String {
     let settings: String = options.settings.iter().map(|setting| format!(" --set {}", quoted(setting))).collect();
     let plant = options.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
     let mut command = format!("trial run {} --seed {seed}{settings}{plant}", options.source);
-    if let Clients::Simulated(branch) = clients {
+    if let Clients::Simulated(branch, _) = clients {
         command.extend(branch.forks.iter().map(|fork| format!(" --fork {}", quoted(fork))));
         command.extend(options.to_the_end.then_some(" --keep-going"));
     }

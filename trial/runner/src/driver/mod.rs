@@ -41,7 +41,9 @@ use crate::results::branch::BranchResults;
 use crate::results::reach::Reached;
 use crate::results::{Finished, bounds};
 use crate::view::ClusterView;
+use crate::workload::application::UserCode;
 use crate::workload::clients::Readers;
+use crate::workload::tasks::FinalRecords;
 use crate::{cluster, old};
 
 /// Added to the time limit, for the short waits between the steps.
@@ -81,7 +83,18 @@ pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options) -
 
 /// As [`run_branch`], for everything that a scenario file can say.
 pub fn run_extended_branch(scenario: &ExtendedScenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
-    simulate(scenario, seed, options, Clients::Simulated(branch), async |simulation| {
+    run_with_code(scenario, seed, options, branch, &UserCode::default())
+}
+
+/// The same with the user's applications and invariants.
+pub fn run_with_code(
+    scenario: &ExtendedScenario,
+    seed: u64,
+    options: &Options,
+    branch: &Branch,
+    code: &UserCode,
+) -> Finished {
+    simulate(scenario, seed, options, Clients::Simulated(branch, code), async |simulation| {
         let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
         let mut workload = Workload::start(simulation, cluster);
         workload.run(simulation).await;
@@ -95,7 +108,7 @@ pub fn run_extended_branch(scenario: &ExtendedScenario, seed: u64, options: &Opt
 #[derive(Clone, Copy)]
 pub enum Clients<'a> {
     /// Only those of the scenario, so the run can be forked.
-    Simulated(&'a Branch),
+    Simulated(&'a Branch, &'a UserCode),
     /// External ones too. They write no trace events, and their clocks read `epoch` when the run starts.
     External { epoch: Timestamp },
 }
@@ -108,6 +121,7 @@ pub struct Simulation {
     monitor: Monitor,
     forks: Forks,
     triggers: Triggers,
+    code: UserCode,
     progress: Progress,
 }
 
@@ -125,6 +139,8 @@ struct Progress {
     has_consumer_slept: bool,
     /// The history process that read every record at the end, if it finished.
     last_reader: Option<u64>,
+    /// What it read, for the user's invariants.
+    records: Option<FinalRecords>,
     /// What external clients did, if it is known.
     external: Option<History>,
     branch: BranchResults,
@@ -143,9 +159,9 @@ pub fn simulate(
     let started = Instant::now();
     let recorder = Recorder::new(claims::claims(scenario));
     let monitor = Monitor::new(scenario, options, clients);
-    let forks = match clients {
-        Clients::Simulated(branch) => Forks::new(branch),
-        Clients::External { .. } => Forks::new(&Branch::default()),
+    let (forks, code) = match clients {
+        Clients::Simulated(branch, code) => (Forks::new(branch), code.clone()),
+        Clients::External { .. } => (Forks::new(&Branch::default()), UserCode::default()),
     };
     let (triggers, mut events) = (Triggers::new(scenario), Reached::default());
     events.begin();
@@ -164,7 +180,8 @@ pub fn simulate(
     let result = sim::run(sim_options, move |world| {
         let (scenario, recorder) = moved;
         forks.watch_states(&world);
-        Simulation { world, scenario, recorder, monitor, forks, triggers, progress: Progress::default() }.execute(steps)
+        Simulation { world, scenario, recorder, monitor, forks, triggers, code, progress: Progress::default() }
+            .execute(steps)
     });
     let outcome = result.unwrap_or_else(|failure| salvage(failure, Monitor::new(scenario, options, clients)));
     judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed())
@@ -219,13 +236,13 @@ impl Simulation {
     }
 }
 
-fn time_limit(scenario: &Scenario) -> Duration {
+fn time_limit(scenario: &ExtendedScenario) -> Duration {
     setup::STARTUP_MAX + old::duration_max(scenario) + scenario.length() + recover::duration_max(scenario) + SLACK
 }
 
-fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
+fn sim_options(scenario: &ExtendedScenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
     let (more_bugs, epoch) = match clients {
-        Clients::Simulated(branch) => (&branch.plant[..], WORLD_EPOCH),
+        Clients::Simulated(branch, _) => (&branch.plant[..], WORLD_EPOCH),
         Clients::External { epoch } => (&[][..], epoch),
     };
     sim::Options {
@@ -235,7 +252,7 @@ fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clien
         buggify: scenario.cluster.buggify,
         epoch,
         record: options.record,
-        keep_trace: !options.without_trace || bounds::need_trace(&scenario.expect),
+        keep_trace: !options.without_trace || !scenario.applications.is_empty() || bounds::need_trace(&scenario.expect),
         ..sim::Options::new(seed)
     }
 }
@@ -264,7 +281,7 @@ mod tests {
             &catalogue()[0].extended().unwrap(),
             1,
             &Options::default(),
-            Clients::Simulated(&Branch::default()),
+            Clients::Simulated(&Branch::default(), &UserCode::default()),
             steps,
         )
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use evidence::{Entry, NodeName, OperatorStep, What};
 use invariants::{Violation, Watch};
 use model::{Time, TopicId};
-use scenarios::{ChangeKind, Scenario};
+use scenarios::{ChangeKind, ExtendedScenario};
 use sim::Confined;
 
 use super::{Clients, Options, claims};
@@ -28,6 +28,8 @@ struct State {
     /// No violation ends the run.
     to_the_end: bool,
     last_backup: Time,
+    /// A fault or an administrative change may make an application fail.
+    is_disturbed: bool,
     /// None once the run has ended.
     observations: Option<Observations>,
 }
@@ -47,11 +49,11 @@ pub(super) struct Observations {
 }
 
 impl Monitor {
-    pub(super) fn new(scenario: &Scenario, options: &Options, clients: Clients) -> Monitor {
+    pub(super) fn new(scenario: &ExtendedScenario, options: &Options, clients: Clients) -> Monitor {
         let expectations = claims::expectations(scenario);
         let mut invariants = match clients {
-            Clients::Simulated(_) => Watch::new(expectations),
-            Clients::External { .. } => Watch::with_external_clients(expectations),
+            Clients::Simulated(..) if scenario.applications.is_empty() => Watch::new(expectations),
+            Clients::Simulated(..) | Clients::External { .. } => Watch::with_external_clients(expectations),
         };
         if scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_))) {
             invariants.expect_programs();
@@ -59,7 +61,7 @@ impl Monitor {
         if scenario.cluster.buggify {
             invariants.expect_rare_paths();
         }
-        if matches!(clients, Clients::Simulated(_)) && scenario.operator_faults().next().is_none() {
+        if matches!(clients, Clients::Simulated(..)) && scenario.operator_faults().next().is_none() {
             let plans = cluster::plans_of(scenario);
             invariants.expect_voters(plans.iter().flat_map(|plan| &plan.config.voters).map(|voter| voter.id).collect());
         }
@@ -76,13 +78,14 @@ impl Monitor {
             tolerated: scenario.expect.tolerated().cloned().collect(),
             to_the_end: options.to_the_end,
             last_backup: Time::ZERO,
+            is_disturbed: scenario.cluster.buggify || !scenario.changes.is_empty(),
             observations: Some(observations),
         })))
     }
 
     /// Takes the next trace event. Breaks if it ends the run.
     pub(super) fn observe(&self, entry: &Entry) -> ControlFlow<()> {
-        let State { view, tolerated, to_the_end, last_backup, observations } = &mut *self.0.lock();
+        let State { view, tolerated, to_the_end, last_backup, is_disturbed, observations } = &mut *self.0.lock();
         let transitions = view.observe(entry);
         let Some(observations) = observations else { return ControlFlow::Continue(()) };
         observations.reached.observe(entry, &transitions);
@@ -90,9 +93,12 @@ impl Monitor {
             What::Note { text } if text == WORKLOAD_BEGINS => observations.reached.begin(),
             What::Operator(OperatorStep::BackupTaken) => *last_backup = entry.time,
             What::Operator(OperatorStep::BackupRestored) => observations.restores.push((*last_backup, entry.time)),
+            What::FaultBegan { .. } => *is_disturbed = true,
             What::NodeStopped { error: Some(error) } => {
                 // No fault excuses a panic.
-                let is_excused = !error.starts_with(sim::PANICKED) && observations.invariants.excuses_stop(&entry.node);
+                let is_excused = !error.starts_with(sim::PANICKED)
+                    && (*is_disturbed && NodeName::is_of_application(&entry.node.0)
+                        || observations.invariants.excuses_stop(&entry.node));
                 let stop = format!("{} stopped unexpectedly: {error}", entry.node);
                 // A node that is restarted may fail in the same way each time.
                 if !is_excused && !observations.unexpected_stops.contains(&stop) {
@@ -134,6 +140,11 @@ impl Monitor {
         if let Some(observations) = &mut state.observations {
             observations.invariants.name_topic(name, id);
         }
+    }
+
+    /// Announces a fault whose effects may come before its trace event.
+    pub(super) fn expect_fault(&self) {
+        self.0.lock().is_disturbed = true;
     }
 
     /// Announces a disk error that may stop the node before the trace has the fault.

@@ -25,7 +25,8 @@ pub struct ReadyCluster {
 
 /// Starts the servers of `plans`, except those that the operator adds later, and waits until the topics are ready.
 pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) -> Result<ReadyCluster, String> {
-    let Simulation { world, scenario, monitor, progress, .. } = simulation;
+    let Simulation { world, scenario, monitor, progress, code, .. } = simulation;
+    code.check_covers(scenario)?;
     let mut nodes = Nodes::new(world.clone());
     operator::prepare(&mut plans, scenario);
     let late = scenario.late_brokers();

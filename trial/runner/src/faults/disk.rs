@@ -203,7 +203,8 @@ fn without(members: Vec<usize>, is_done: impl Fn(usize) -> bool) -> Vec<usize> {
 /// Does what an operator would with a node that stopped with an error: removes its damaged logs and starts it. Returns
 /// false if that must wait.
 pub(crate) fn restart_if_failed(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
-    if !view.stopped_with_error(nodes.node(member).name()) {
+    // An application restarts by itself.
+    if nodes.is_application(member) || !view.stopped_with_error(nodes.node(member).name()) {
         return true;
     }
     let disk = nodes.node(member).disk();

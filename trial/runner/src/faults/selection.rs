@@ -43,7 +43,9 @@ pub(crate) fn select(
         up.sort_unstable();
         up
     };
+    let instances = || having(&|role| role == Role::client(&selector.to_string()));
     match selector {
+        _ if selector.named_workload().is_some() => instances(),
         Selector::LeaderOf(partition) => {
             nodes(view.partition(partition).and_then(|state| state.leader).into_iter().collect())
         }
@@ -77,10 +79,7 @@ pub(crate) fn select(
         }
         Selector::AllBrokers => brokers(),
         Selector::AllNodes => having(&|role| !role.is_client()),
-        Selector::Producer(number) => having(&|role| role == Role::Producer(*number)),
-        Selector::Consumer(number) => having(&|role| role == Role::Consumer(*number)),
-        Selector::Worker(number) => having(&|role| role == Role::Worker(*number)),
-        Selector::Pipeline(number) => having(&|role| role == Role::Pipeline(*number)),
+        Selector::Producer(_) | Selector::Consumer(_) | Selector::Worker(_) | Selector::Pipeline(_) => instances(),
         Selector::RandomClient => some(having(&Role::is_client), 1, stream),
         Selector::AllClients => having(&Role::is_client),
         Selector::Several(parts) => {
@@ -103,21 +102,25 @@ mod tests {
 
     use super::*;
 
-    const ROLES: [Role; 8] = [
-        Role::Broker(BrokerId(1)),
-        Role::Broker(BrokerId(2)),
-        Role::Broker(BrokerId(3)),
-        Role::Broker(BrokerId(4)),
-        Role::Broker(BrokerId(5)),
-        Role::Controller(BrokerId(6)),
-        Role::Producer(1),
-        Role::Consumer(1),
-    ];
+    fn roles() -> [Role; 8] {
+        [
+            Role::Broker(BrokerId(1)),
+            Role::Broker(BrokerId(2)),
+            Role::Broker(BrokerId(3)),
+            Role::Broker(BrokerId(4)),
+            Role::Broker(BrokerId(5)),
+            Role::Controller(BrokerId(6)),
+            Role::client("producer 1"),
+            Role::client("consumer 1"),
+        ]
+    }
 
     fn draws(text: &str) -> Vec<Vec<usize>> {
         let selector = text.parse().unwrap();
         let mut stream = Streams::new(1).stream("faults");
-        (0..200).map(|_| select(&selector, &ROLES, &|index| index != 4, &ClusterView::default(), &mut stream)).collect()
+        (0..200)
+            .map(|_| select(&selector, &roles(), &|index| index != 4, &ClusterView::default(), &mut stream))
+            .collect()
     }
 
     #[test]

@@ -60,18 +60,20 @@ struct Member {
 pub enum Role {
     Broker(BrokerId),
     Controller(BrokerId),
-    /// By its place in the file, from 1.
-    Producer(u32),
-    Consumer(u32),
-    Pipeline(u32),
-    Worker(u32),
+    /// See [`Role::client`].
+    Client(u64),
     /// The node through which external clients connect.
     Gateway,
 }
 
 impl Role {
+    /// Of each instance of the workload with this name, such as `producer 2`.
+    pub(crate) fn client(workload: &str) -> Role {
+        Role::Client(sim::digest::fingerprint(workload))
+    }
+
     pub(crate) fn is_client(self) -> bool {
-        matches!(self, Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Worker(_) | Role::Gateway)
+        matches!(self, Role::Client(_) | Role::Gateway)
     }
 
     pub(crate) fn is_broker(self) -> bool {
@@ -194,12 +196,7 @@ impl Nodes {
     pub(crate) fn broker(&self, member: usize) -> Option<BrokerId> {
         match self.roles[member] {
             Role::Broker(id) => Some(id),
-            Role::Controller(_)
-            | Role::Producer(_)
-            | Role::Consumer(_)
-            | Role::Pipeline(_)
-            | Role::Worker(_)
-            | Role::Gateway => None,
+            Role::Controller(_) | Role::Client(_) | Role::Gateway => None,
         }
     }
 
@@ -315,7 +312,11 @@ impl Nodes {
         self.node(member).is_running()
     }
 
-    pub(crate) fn crash(&self, member: usize, recorder: &Recorder) {
+    pub(crate) fn is_application(&self, member: usize) -> bool {
+        evidence::NodeName::is_of_application(self.node(member).name())
+    }
+
+    pub fn crash(&self, member: usize, recorder: &Recorder) {
         self.record_client_crash(member, recorder);
         self.members[member].node.crash();
     }

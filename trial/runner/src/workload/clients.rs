@@ -1,24 +1,65 @@
-//! The clients of a scenario: each on a node of its own, until it is done or its time is over.
+//! Starts and finishes the workloads of a scenario, of whatever kind. Each instance runs on a node of its own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use evidence::Recorder;
+use futures_util::future::LocalBoxFuture;
+use invariants::Clue;
 use model::Time;
 use parking_lot::Mutex;
-use scenarios::{Range, ReadFrom, Scenario, Sleep};
-use sim::Stream;
-use tokio::sync::watch;
+use scenarios::{ExtendedScenario, Sleep};
+use sim::{SimHost, Stream};
 
+use super::WorkloadContext;
+use super::application::UserCode;
+use super::consumer::EndOffsets;
+use super::phases::{Windows, draw};
 use crate::nodes::{ClientStatus, Nodes, Role};
-use crate::workload::WorkloadContext;
-use crate::workload::consumer::{ConsumerTask, EndOffsets};
-use crate::workload::phases::{Windows, draw};
-use crate::workload::pipeline::{PipelineTask, transactional_id};
-use crate::workload::producer::ProducerTask;
-use crate::workload::worker::WorkerTask;
+
+/// How long a producer's last records, or an administrative change, may take after the faults are healed.
+pub(crate) const IN_FLIGHT_MAX: Duration = Duration::from_secs(30);
+
+/// How long a client may take to read every record.
+pub(crate) const READING_MAX: Duration = Duration::from_secs(120);
+
+/// The running clients of one kind.
+pub(super) trait Kind: Sized + 'static {
+    const FINISHES: Stage;
+
+    fn start(starter: &mut Starter<'_>) -> Self;
+
+    /// Lets the clients complete their work, and stops them.
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished>;
+}
+
+/// The stages of the recovery after the faults.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The faults are healed, though some nodes may be left broken.
+    Healed,
+    /// The whole cluster has converged.
+    Converged,
+    /// Nothing is written any more, and the end offsets are known.
+    Read,
+}
+
+/// A sentence about work that was not completed, and where `trial why` should look.
+pub(crate) struct Unfinished(pub(crate) String, pub(crate) Option<Clue>);
+
+/// A [`Kind`] without its type.
+pub(crate) struct Running {
+    pub(crate) stage: Stage,
+    pub(crate) finish: Box<Finish>,
+}
+
+type Finish = dyn for<'a> FnOnce(&'a Finishing<'a>) -> LocalBoxFuture<'a, Result<(), Unfinished>>;
+pub(super) type Start = fn(&mut Starter<'_>) -> Running;
+
+pub(super) fn start<K: Kind>(starter: &mut Starter<'_>) -> Running {
+    let clients = K::start(starter);
+    Running { stage: K::FINISHES, finish: Box::new(move |run| Box::pin(clients.finish(run))) }
+}
 
 /// Every process of the history that a consumer was, or a group of them.
 pub(crate) type Processes = Arc<Mutex<BTreeSet<u64>>>;
@@ -40,185 +81,101 @@ pub(crate) struct SleepingConsumer {
     pub(crate) from: Time,
 }
 
-/// Starts the clients of a scenario.
-pub(crate) struct ClientStarter<'a> {
+/// What a kind needs to start, and what it reports to the run.
+pub(crate) struct Starter<'a> {
     pub(crate) nodes: &'a mut Nodes,
-    pub(crate) scenario: &'a Scenario,
+    pub(crate) scenario: &'a ExtendedScenario,
     pub(crate) context: &'a WorkloadContext,
     pub(crate) windows: &'a Windows,
+    pub(crate) code: &'a UserCode,
+    pub(crate) readers: Readers,
+    pub(crate) sleepers: Vec<SleepingConsumer>,
 }
 
-/// When a client starts and, if the scenario says so, stops.
-struct ActivePeriod {
-    from: Time,
-    to: Option<Time>,
-    stream: Stream,
+/// One client of a table.
+pub(super) struct Instance {
+    /// The index of the table among those of its kind.
+    pub(super) table: usize,
+    pub(super) name: String,
+    role: Role,
+    pub(super) from: Time,
+    /// The end of its `for`, or else of its phase.
+    pub(super) to: Option<Time>,
+    pub(super) stream: Stream,
+    pub(super) status: ClientStatus,
 }
 
-impl ClientStarter<'_> {
-    pub(crate) fn producers(&mut self) {
-        let mut number = 0;
-        for (place, plan) in (1..).zip(&self.scenario.producers) {
-            for copy in 1..=plan.count {
-                number += 1;
-                let name = name("producer", place, copy, plan.count);
-                let ActivePeriod { from, to, stream } =
-                    self.active_period(&name, &plan.during, plan.starts, plan.lasts);
-                let end = self.windows.of(plan.during.as_deref()).end;
-                let status = ClientStatus::default();
-                let task = ProducerTask {
-                    context: self.context.clone(),
-                    number,
-                    plan: plan.clone(),
-                    old: super::old_producer::old_producer(self.scenario, number).filter(|_| plan.idempotent),
-                    from,
-                    to: to.map_or(end, |to| to.min(end)),
-                    stream,
-                    counter: Arc::default(),
-                    status: status.clone(),
-                };
-                self.nodes.start_client(Role::Producer(place), &name, status, move |host| task.clone().run(host));
+impl Starter<'_> {
+    pub(crate) fn start_all(&mut self) -> Vec<Running> {
+        super::KINDS.iter().map(|start| start(self)).collect()
+    }
+
+    /// The instances of all tables of a kind, in the order of the file.
+    pub(super) fn instances(&self, kind: &str) -> Vec<Instance> {
+        let mut instances = Vec::new();
+        for (table, workload) in self.scenario.workloads().filter(|workload| workload.kind == kind).enumerate() {
+            let (window, role) = (self.windows.of(workload.during.as_deref()), Role::client(&workload.name));
+            for copy in 1..=workload.count {
+                let name =
+                    if workload.count == 1 { workload.name.clone() } else { format!("{}.{copy}", workload.name) };
+                let mut stream = self.nodes.world.stream(&format!("workload/{name}"));
+                let from = window.begin + workload.starts.map_or(Duration::ZERO, |starts| draw(starts, &mut stream));
+                let to = workload.lasts.map(|lasts| from + draw(lasts, &mut stream));
+                let to = to.or(workload.during.is_some().then_some(window.end));
+                instances.push(Instance { table, name, role, from, to, stream, status: ClientStatus::default() });
             }
         }
+        instances
     }
 
-    /// `ends` tells them where every partition ends, once that is known.
-    pub(crate) fn consumers(&mut self, ends: &watch::Sender<EndOffsets>) -> (Readers, Vec<SleepingConsumer>) {
-        let (mut readers, mut sleepers) = (Readers::default(), Vec::new());
-        // What a group has read, its members have read together.
-        let mut of_groups: BTreeMap<String, Processes> = BTreeMap::new();
-        let groups = Arc::new(self.scenario.groups.clone());
-        for (place, plan) in (1..).zip(&self.scenario.consumers) {
-            for copy in 1..=plan.count {
-                let name = name("consumer", place, copy, plan.count);
-                let ActivePeriod { from, to, .. } = self.active_period(&name, &plan.during, plan.starts, plan.lasts);
-                let window = self.windows.of(plan.during.as_deref());
-                let to = to.or(plan.during.is_some().then_some(window.end));
-                let status = ClientStatus::default();
-                let is_first = plan.group.as_ref().is_none_or(|group| !of_groups.contains_key(group));
-                let processes = match &plan.group {
-                    Some(group) => of_groups.entry(group.clone()).or_default().clone(),
-                    None => Arc::default(),
-                };
-                let task = ConsumerTask {
-                    context: self.context.clone(),
-                    plan: plan.clone(),
-                    groups: Arc::clone(&groups),
-                    from,
-                    to,
-                    workload_ends: self.windows.of(None).end,
-                    ends: ends.subscribe(),
-                    status: status.clone(),
-                    processes: Arc::clone(&processes),
-                };
-                if is_first {
-                    readers.any.push(Arc::clone(&processes));
-                }
-                if to.is_none() && plan.from == ReadFrom::Earliest && is_first {
-                    readers.of_all.push(processes);
-                }
-                self.nodes.start_client(Role::Consumer(place), &name, status, move |host| task.clone().run(host));
-                if let Some(sleep) = plan.sleeps {
-                    sleepers.push(SleepingConsumer { member: self.nodes.roles().len() - 1, sleep, from });
-                }
-            }
-        }
-        (readers, sleepers)
+    /// Runs `program` each time the instance's node starts. Returns the node's index.
+    pub(super) fn launch<F, P>(&mut self, instance: Instance, program: F) -> usize
+    where
+        F: Fn(SimHost) -> P + Send + Sync + 'static,
+        P: Future<Output = Result<(), String>> + Send + 'static,
+    {
+        self.nodes.start_client(instance.role, &instance.name, instance.status, program);
+        self.nodes.roles().len() - 1
     }
 
-    /// Returns, for each pipeline, the channel that tells it the end offsets of its input.
-    pub(crate) fn pipelines(&mut self) -> Vec<watch::Sender<EndOffsets>> {
-        let mut senders = Vec::new();
-        // Of each name: how many ids are taken, and how many results there are.
-        let mut of_names: BTreeMap<&str, (u32, Arc<AtomicU64>)> = BTreeMap::new();
-        for (place, plan) in (1..).zip(&self.scenario.pipelines) {
-            let ends = watch::Sender::new(EndOffsets::None);
-            let (last, counter) = of_names.entry(&plan.name).or_default();
-            let first = *last + 1;
-            *last += if plan.shares_id { 1 } else { plan.count };
-            for copy in 1..=plan.count {
-                let name = name("pipeline", place, copy, plan.count);
-                let ActivePeriod { from, to, .. } = self.active_period(&name, &plan.during, plan.starts, plan.lasts);
-                let status = ClientStatus::default();
-                let task = PipelineTask {
-                    context: self.context.clone(),
-                    plan: plan.clone(),
-                    id: transactional_id(&plan.name, if plan.shares_id { first } else { first + copy - 1 }),
-                    from,
-                    to: to.or(plan.during.as_deref().map(|phase| self.windows.of(Some(phase)).end)),
-                    workload_ends: self.windows.of(None).end,
-                    ends: ends.subscribe(),
-                    status: status.clone(),
-                    counter: Arc::clone(counter),
-                };
-                self.nodes.start_client(Role::Pipeline(place), &name, status, move |host| task.clone().run(host));
-            }
-            senders.push(ends);
-        }
-        senders
-    }
-
-    pub(crate) fn workers(&mut self) {
-        for (place, plan) in (1..).zip(&self.scenario.workers) {
-            let is_configured = Arc::default();
-            for copy in 1..=plan.count {
-                let name = name("worker", place, copy, plan.count);
-                let ActivePeriod { from, to, mut stream } = self.active_period(&name, &None, plan.starts, plan.lasts);
-                let task = WorkerTask {
-                    context: self.context.clone(),
-                    plan: plan.clone(),
-                    from,
-                    to,
-                    rewinds_at: plan.rewinds.map(|after| from + draw(after, &mut stream)),
-                    workload_ends: self.windows.of(None).end,
-                    is_configured: Arc::clone(&is_configured),
-                };
-                self.nodes.start_client(Role::Worker(place), &name, ClientStatus::default(), move |host| {
-                    task.clone().run(host)
-                });
-            }
-        }
-    }
-
-    fn active_period(
-        &self,
-        name: &str,
-        during: &Option<String>,
-        starts: Option<Range>,
-        lasts: Option<Range>,
-    ) -> ActivePeriod {
-        let mut stream = self.nodes.world.stream(&format!("workload/{name}"));
-        let window = self.windows.of(during.as_deref());
-        let from = window.begin + starts.map_or(Duration::ZERO, |starts| draw(starts, &mut stream));
-        let to = lasts.map(|lasts| from + draw(lasts, &mut stream));
-        ActivePeriod { from, to, stream }
+    pub(super) fn workload_ends(&self) -> Time {
+        self.windows.whole().end
     }
 }
 
-fn name(noun: &str, place: u32, copy: u32, count: u32) -> String {
-    match count {
-        1 => format!("{noun} {place}"),
-        _ => format!("{noun} {place}.{copy}"),
-    }
+/// What a kind needs to finish.
+pub(crate) struct Finishing<'a> {
+    pub(crate) nodes: &'a Nodes,
+    pub(crate) scenario: &'a ExtendedScenario,
+    pub(crate) context: &'a WorkloadContext,
+    /// Known in [`Stage::Read`].
+    pub(crate) ends: EndOffsets,
 }
 
-/// Waits until clients of a kind are done; false if some are not in time.
-pub(crate) async fn wait_for(nodes: &Nodes, kind: impl Fn(Role) -> bool, wait_max: Duration) -> bool {
-    let deadline = nodes.world.now() + wait_max;
-    let is_at_work = || (0..).zip(nodes.roles()).any(|(member, role)| kind(*role) && nodes.is_running(member));
-    while is_at_work() {
-        if deadline <= nodes.world.now() {
-            return false;
-        }
-        nodes.world.sleep(Duration::from_millis(100)).await;
+impl Finishing<'_> {
+    /// Waits until these clients have exited. False if some have not in time.
+    pub(super) async fn wait_for(&self, members: &[usize], wait_max: Duration) -> bool {
+        self.wait_until(|| !members.iter().any(|&member| self.nodes.is_running(member)), wait_max).await
     }
-    true
-}
 
-pub fn end(nodes: &Nodes, kind: impl Fn(Role) -> bool, recorder: &Recorder) {
-    for (member, role) in (0..).zip(nodes.roles()) {
-        if kind(*role) && nodes.is_running(member) {
-            nodes.crash(member, recorder);
+    pub(super) async fn wait_until(&self, is_done: impl Fn() -> bool, wait_max: Duration) -> bool {
+        let world = &self.nodes.world;
+        let deadline = world.now() + wait_max;
+        while !is_done() && world.now() < deadline {
+            world.sleep(Duration::from_millis(100)).await;
         }
+        is_done()
+    }
+
+    pub(super) fn kill(&self, members: &[usize]) {
+        for &member in members.iter().filter(|&&member| self.nodes.is_running(member)) {
+            self.nodes.crash(member, &self.context.recorder);
+        }
+    }
+
+    /// For clients that faults cannot select, which are not among the run's [`Nodes`].
+    pub(super) async fn end_tasks(&self, tasks: &[sim::Node]) {
+        self.wait_until(|| !tasks.iter().any(sim::Node::is_running), IN_FLIGHT_MAX).await;
+        tasks.iter().for_each(sim::Node::crash);
     }
 }

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use client::{ClientConfig, ConsumeError, ConsumerConfig, Position, TopicPartition};
 use evidence::{Action, Annotation, MicroOperation};
-use host::Host;
+use invariants::Clue;
 use model::{Offset, Time};
 use parking_lot::Mutex;
 use scenarios::ReadFrom;
-use sim::SimHost;
 use tokio::sync::watch;
 
+use super::clients::{Finishing, Kind, Processes, READING_MAX, SleepingConsumer, Stage, Starter, Unfinished};
 use super::member::one_of;
-use super::{Identity, WorkloadContext, key_of, polled, sleep_until};
+use super::{ClientHost, Identity, WorkloadContext, key_of, polled, sleep_until};
 use crate::nodes::ClientStatus;
 
 /// How long one poll waits for records.
@@ -25,6 +25,63 @@ pub(super) const WORK: Duration = Duration::from_millis(100);
 
 /// Where every partition ends, once the run is over: reading up to there is reading all.
 pub(crate) type EndOffsets = Option<Arc<BTreeMap<TopicPartition, Offset>>>;
+
+pub(super) struct Consumers {
+    members: Vec<usize>,
+    ends: watch::Sender<EndOffsets>,
+}
+
+impl Kind for Consumers {
+    const FINISHES: Stage = Stage::Read;
+
+    fn start(starter: &mut Starter<'_>) -> Consumers {
+        let (mut members, ends) = (Vec::new(), watch::Sender::new(None));
+        // The members of a group count as one reader.
+        let mut of_groups: BTreeMap<String, Processes> = BTreeMap::new();
+        let groups = Arc::new(starter.scenario.groups.clone());
+        for instance in starter.instances("consumer") {
+            let (plan, from, to) = (&starter.scenario.consumers[instance.table], instance.from, instance.to);
+            let is_first = plan.group.as_ref().is_none_or(|group| !of_groups.contains_key(group));
+            let processes =
+                plan.group.clone().map(|group| of_groups.entry(group).or_default().clone()).unwrap_or_default();
+            if is_first {
+                starter.readers.any.push(processes.clone());
+            }
+            if is_first && to.is_none() && plan.from == ReadFrom::Earliest {
+                starter.readers.of_all.push(processes.clone());
+            }
+            let task = ConsumerTask {
+                context: starter.context.clone(),
+                plan: plan.clone(),
+                groups: groups.clone(),
+                from,
+                to,
+                workload_ends: starter.workload_ends(),
+                ends: ends.subscribe(),
+                status: instance.status.clone(),
+                processes,
+            };
+            let member = starter.launch(instance, move |host| task.clone().run(host));
+            starter.sleepers.extend(plan.sleeps.map(|sleep| SleepingConsumer { member, sleep, from }));
+            members.push(member);
+        }
+        Consumers { members, ends }
+    }
+
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
+        self.ends.send_replace(run.ends.clone());
+        if run.wait_for(&self.members, READING_MAX).await {
+            return Ok(());
+        }
+        let running = self.members.iter().filter(|&&member| run.nodes.is_running(member));
+        let details: Vec<String> = running.filter_map(|&member| run.nodes.waiting_for(member)).collect();
+        let details = if details.is_empty() { String::new() } else { format!(" ({})", details.join("; ")) };
+        Err(Unfinished(
+            format!("a consumer had not read everything {} s after the faults ended{details}", READING_MAX.as_secs()),
+            Some(Clue::Assignment { group: None, seen: run.nodes.world.now() }),
+        ))
+    }
+}
 
 /// One consumer of a run.
 #[derive(Clone)]
@@ -43,7 +100,7 @@ pub(crate) struct ConsumerTask {
 }
 
 impl ConsumerTask {
-    pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
+    pub(crate) async fn run(self, host: impl ClientHost) -> Result<(), String> {
         if let Some(group) = self.plan.group.clone() {
             return self.run_in_group(host, &group).await;
         }
@@ -73,7 +130,7 @@ impl ConsumerTask {
         identity.ok(&host, keys);
         let mut failed = None;
         while !self.is_done(&host, &consumer, &partitions, failed.as_deref()) {
-            failed = poll(&self.context, &identity, &host, &mut consumer, POLL_WAIT).await;
+            failed = poll(&self.context, &identity, &host, &mut consumer, POLL_WAIT).await.err();
             if let Some(looks) = self.plan.looks.filter(|_| looks_at.is_some_and(|at| at <= host.now())) {
                 look(&host, &mut consumer, &partitions).await;
                 looks_at = Some(host.now() + one_of(&host, looks));
@@ -87,10 +144,10 @@ impl ConsumerTask {
     }
 
     /// `failed` is why the last poll did, if it did.
-    fn is_done(
+    fn is_done<H: ClientHost>(
         &self,
-        host: &SimHost,
-        consumer: &client::Consumer<SimHost>,
+        host: &H,
+        consumer: &client::Consumer<H>,
         partitions: &[TopicPartition],
         failed: Option<&str>,
     ) -> bool {
@@ -108,7 +165,7 @@ impl ConsumerTask {
 }
 
 /// Any offset that the partition has, or will have next; its first one if nobody tells.
-async fn anywhere(host: &SimHost, consumer: &mut client::Consumer<SimHost>, partition: &TopicPartition) -> Position {
+async fn anywhere<H: ClientHost>(host: &H, consumer: &mut client::Consumer<H>, partition: &TopicPartition) -> Position {
     match list_offsets(host, consumer, partition).await {
         Some((start, end)) => {
             let width = u64::try_from(end.0 - start.0).unwrap_or(0) + 1;
@@ -120,9 +177,9 @@ async fn anywhere(host: &SimHost, consumer: &mut client::Consumer<SimHost>, part
 
 /// The earliest and the latest offset. They go to the trace and not to the history, where the response of a deposed leader
 /// would look like a stale read.
-async fn list_offsets(
-    host: &SimHost,
-    consumer: &mut client::Consumer<SimHost>,
+async fn list_offsets<H: ClientHost>(
+    host: &H,
+    consumer: &mut client::Consumer<H>,
     partition: &TopicPartition,
 ) -> Option<(Offset, Offset)> {
     host.note(Annotation::OffsetsRequested { topic: partition.topic.to_string(), index: partition.partition }.into());
@@ -132,15 +189,15 @@ async fn list_offsets(
 }
 
 /// Lists the offsets of one of its partitions.
-async fn look(host: &SimHost, consumer: &mut client::Consumer<SimHost>, partitions: &[TopicPartition]) {
+async fn look<H: ClientHost>(host: &H, consumer: &mut client::Consumer<H>, partitions: &[TopicPartition]) {
     if let Some(partition) = partitions.get(host.entropy() as usize % partitions.len().max(1)) {
         list_offsets(host, consumer, partition).await;
     }
 }
 
 /// True if a consumer's positions are at the ends, or beyond.
-pub fn has_read(
-    consumer: &client::Consumer<SimHost>,
+pub fn has_read<H: ClientHost>(
+    consumer: &client::Consumer<H>,
     partitions: &[TopicPartition],
     ends: &BTreeMap<TopicPartition, Offset>,
 ) -> bool {
@@ -148,8 +205,8 @@ pub fn has_read(
 }
 
 /// The first partition that is not read to its end: where the consumer stands, if it stands anywhere, and that end.
-fn unread(
-    consumer: &client::Consumer<SimHost>,
+fn unread<H: ClientHost>(
+    consumer: &client::Consumer<H>,
     partitions: &[TopicPartition],
     ends: &BTreeMap<TopicPartition, Offset>,
 ) -> Option<(TopicPartition, Option<Offset>, Offset)> {
@@ -160,21 +217,21 @@ fn unread(
     })
 }
 
-/// One poll, taken down. Says why it failed.
-pub(crate) async fn poll(
+/// Polls once, and records that in the history.
+pub(crate) async fn poll<H: ClientHost>(
     context: &WorkloadContext,
     identity: &Identity,
-    host: &SimHost,
-    consumer: &mut client::Consumer<SimHost>,
+    host: &H,
+    consumer: &mut client::Consumer<H>,
     wait_max: Duration,
-) -> Option<String> {
+) -> Result<Vec<client::Polled>, String> {
     let asked = Action::Poll(vec![MicroOperation::Poll]);
     identity.invoke(host, asked.clone());
     match consumer.poll(wait_max).await {
         Ok(batches) => {
             context.written.compare(host, &batches);
             identity.ok(host, Action::Poll(vec![polled(&batches)]));
-            None
+            Ok(batches)
         }
         Err(error) => {
             identity.fail(host, asked, error.to_string());
@@ -188,7 +245,7 @@ pub(crate) async fn poll(
                     identity.ok(host, assign);
                 }
             }
-            Some(error.to_string())
+            Err(error.to_string())
         }
     }
 }

@@ -15,16 +15,16 @@ use client::{
 };
 use evidence::{Action, Key, MicroOperation};
 use futures_util::future::join_all;
-use host::Host;
 use model::{Offset, Time};
-use scenarios::{GroupProtocol, Scenario};
-use sim::{Node, SimHost, Stream, World};
+use scenarios::GroupProtocol;
+use sim::{Node, Stream};
 
+use super::clients::{Finishing, Kind, Stage, Starter, Unfinished};
 use super::consumer::WORK;
 use super::member::{Member, group_config};
 use super::phases::draw;
 use super::producer::{NUMBER, VALUES_MAX};
-use super::{Identity, WorkloadContext, sleep_until, tasks};
+use super::{ClientHost, Identity, WorkloadContext, sleep_until, tasks};
 use crate::nodes::ClientStatus;
 
 /// The keys that all runs overwrite.
@@ -36,31 +36,33 @@ const EARLY_ABORT_MS_MAX: u64 = 50;
 /// Enough to join the group and to read a small topic.
 const READING_MAX: Duration = Duration::from_secs(5);
 
-/// Starts each job on a node of its own. No run begins after `end`.
-pub(crate) fn start_all(world: &World, scenario: &Scenario, context: &WorkloadContext, end: Time) -> Vec<Node> {
-    let producers: u32 = scenario.producers.iter().map(|plan| plan.count).sum();
-    let start = |(place, plan): (u32, &scenarios::Job)| {
-        let name = format!("job {place}");
-        let job = Job {
-            context: context.clone(),
-            plan: plan.clone(),
-            topic: plan.topic.as_str().into(),
-            stream: world.stream(&format!("workload/{name}")),
-            last_value: i64::from(producers + place) * VALUES_MAX,
-            may_abort_early: scenario.cluster.buggify,
-        };
-        tasks::start(world, &name, move |host| job.clone().run(host, end))
-    };
-    (1..).zip(&scenario.jobs).map(start).collect()
-}
+pub(super) struct Jobs(Vec<Node>);
 
-/// Waits for the runs that are in progress, and crashes those that take longer than `wait_max`.
-pub(crate) async fn end_all(world: &World, jobs: &[Node], wait_max: Duration) {
-    let deadline = world.now() + wait_max;
-    while world.now() < deadline && jobs.iter().any(Node::is_running) {
-        world.sleep(Duration::from_millis(100)).await;
+impl Kind for Jobs {
+    const FINISHES: Stage = Stage::Healed;
+
+    fn start(starter: &mut Starter<'_>) -> Jobs {
+        let (scenario, end, mut nodes) = (starter.scenario, starter.workload_ends(), Vec::new());
+        let producers: u32 = scenario.producers.iter().map(|plan| plan.count).sum();
+        for (number, instance) in (producers + 1..).zip(starter.instances("job")) {
+            let plan = &scenario.jobs[instance.table];
+            let job = Job {
+                context: starter.context.clone(),
+                plan: plan.clone(),
+                topic: plan.topic.as_str().into(),
+                stream: instance.stream,
+                last_value: i64::from(number) * VALUES_MAX,
+                may_abort_early: scenario.cluster.buggify,
+            };
+            nodes.push(tasks::start(&starter.nodes.world, &instance.name, move |host| job.clone().run(host, end)));
+        }
+        Jobs(nodes)
     }
-    jobs.iter().filter(|job| job.is_running()).for_each(Node::crash);
+
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
+        run.end_tasks(&self.0).await;
+        Ok(())
+    }
 }
 
 #[derive(Clone)]
@@ -83,7 +85,7 @@ struct Chosen {
 }
 
 impl Job {
-    async fn run(mut self, host: SimHost, end: Time) {
+    async fn run(mut self, host: impl ClientHost, end: Time) {
         let own_name = host.name().replace(' ', "-");
         for run in 1.. {
             let at = host.world_time() + draw(self.plan.every, &mut self.stream);
@@ -104,7 +106,7 @@ impl Job {
     }
 
     /// Overwrites a shared key, and creates and deletes one of its own.
-    async fn write(&mut self, host: &SimHost, own_key: &str) {
+    async fn write(&mut self, host: &impl ClientHost, own_key: &str) {
         let mut records = [self.shared_record(), self.record(own_key), self.record(own_key)];
         let number = records[2].message.value.take();
         records[2].message.headers.push(RecordHeader { key: NUMBER.into(), value: number });
@@ -118,7 +120,7 @@ impl Job {
         }
     }
 
-    async fn write_transactions(&mut self, host: &SimHost, id: &str, count: u32, offset: Offset) {
+    async fn write_transactions(&mut self, host: &impl ClientHost, id: &str, count: u32, offset: Offset) {
         let version = match self.plan.transaction_version {
             Some(1) => TransactionVersion::One,
             _ => TransactionVersion::Two,
@@ -167,7 +169,7 @@ impl Job {
     }
 
     /// Reads until a poll returns nothing more.
-    async fn read(&self, host: &SimHost, group: &str, protocol: GroupProtocol) {
+    async fn read(&self, host: &impl ClientHost, group: &str, protocol: GroupProtocol) {
         let topics = std::slice::from_ref(&self.plan.topic);
         let config = ConsumerConfig::new(self.context.client(host));
         let consumer = GroupConsumer::new(host.clone(), config, group_config(group, protocol), topics);
@@ -191,7 +193,7 @@ impl Job {
         Identity::new(&self.context.recorder, ClientStatus::default())
     }
 
-    fn producer_config(&self, host: &SimHost) -> ProducerConfig {
+    fn producer_config(&self, host: &impl ClientHost) -> ProducerConfig {
         let config = ProducerConfig::new(self.context.client(host));
         ProducerConfig { linger: Duration::ZERO, delivery_timeout: TIMEOUT, ..config }
     }

@@ -9,13 +9,12 @@ use client::{
     OutOfRange, Polled, TopicPartition,
 };
 use evidence::{Action, Key, Membership, MicroOperation, Offsets};
-use host::{Host, buggify};
+use host::buggify;
 use model::Offset;
 use scenarios::{Commits, Range, ReadFrom};
-use sim::SimHost;
 
 use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
-use super::{Identity, key_of, polled, sleep_until};
+use super::{ClientHost, Identity, key_of, polled, sleep_until};
 
 /// Patience that fits faults of seconds.
 const SESSION: Duration = Duration::from_secs(3);
@@ -27,18 +26,18 @@ const LONG_WORK: Duration = Duration::from_secs(2);
 /// Next offset to read, per partition.
 pub(super) type Read = BTreeMap<TopicPartition, GroupOffset>;
 
-pub(super) struct Member {
-    host: SimHost,
+pub(super) struct Member<H: ClientHost> {
+    host: H,
     pub(super) identity: Identity,
     pub(super) group: Arc<str>,
     wants: Vec<Key>,
-    pub(super) consumer: GroupConsumer<SimHost>,
+    pub(super) consumer: GroupConsumer<H>,
     /// In which it was last given something.
     generation: i64,
 }
 
 impl ConsumerTask {
-    pub(crate) async fn run_in_group(self, host: SimHost, name: &str) -> Result<(), String> {
+    pub(crate) async fn run_in_group(self, host: impl ClientHost, name: &str) -> Result<(), String> {
         let plan = self.groups.iter().find(|group| group.name == name);
         let is_static = plan.is_some_and(|plan| plan.static_members);
         let (protocol, commits) = plan.map_or_else(Default::default, |plan| (plan.protocol, plan.commits));
@@ -121,19 +120,19 @@ pub(super) fn group_config(name: &str, protocol: scenarios::GroupProtocol) -> Gr
 }
 
 /// A time within the range.
-pub(super) fn one_of(host: &SimHost, range: Range) -> Duration {
+pub(super) fn one_of(host: &impl ClientHost, range: Range) -> Duration {
     let width = u64::try_from((range.to - range.from).as_nanos()).unwrap_or(u64::MAX);
     range.from + Duration::from_nanos(host.entropy() % width.max(1))
 }
 
-impl Member {
+impl<H: ClientHost> Member<H> {
     pub(super) fn new(
-        host: SimHost,
+        host: H,
         identity: Identity,
         group: &str,
         wants: &[TopicPartition],
-        consumer: GroupConsumer<SimHost>,
-    ) -> Member {
+        consumer: GroupConsumer<H>,
+    ) -> Member<H> {
         let wants: Vec<Key> = wants.iter().map(key_of).collect();
         let member = Member { identity, group: group.into(), wants, consumer, host, generation: -1 };
         member.tell(Action::Subscribe(member.wants.clone()));
@@ -141,7 +140,7 @@ impl Member {
     }
 
     /// Closes its consumer, and goes on with another one.
-    async fn restart(mut self, join: impl Fn() -> GroupConsumer<SimHost>) -> Member {
+    async fn restart(mut self, join: impl Fn() -> GroupConsumer<H>) -> Member<H> {
         let keys = self.consumer.assignment().map(key_of).collect();
         self.tell(Action::Revoked(Membership { group: self.group.clone(), generation: self.generation, keys }));
         self.consumer.close().await;

@@ -3,8 +3,9 @@
 //! As in Jepsen, a client continues as a new *process* of the history after an operation with an unknown outcome.
 
 pub(crate) mod admin_log;
+pub mod application;
 pub mod changes;
-pub mod clients;
+pub(crate) mod clients;
 pub mod consumer;
 pub(crate) mod extremes;
 pub(crate) mod job;
@@ -24,13 +25,46 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use client::{ClientConfig, Polled, Record, TopicInfo, TopicPartition};
-use evidence::{Action, Key, MicroOperation, Recorder, Value};
+use evidence::{Action, Key, MicroOperation, Recorder, Value, What};
 use host::Host;
 use model::{Endpoint, Time};
 use parking_lot::Mutex;
-use sim::SimHost;
 
 use crate::nodes::ClientStatus;
+
+/// Every kind of workload, in the order in which they start, and in which those of one stage finish.
+const KINDS: &[clients::Start] = &[
+    clients::start::<producer::Producers>,
+    clients::start::<consumer::Consumers>,
+    clients::start::<pipeline::Pipelines>,
+    clients::start::<worker::Workers>,
+    clients::start::<job::Jobs>,
+    clients::start::<security::Guests>,
+    clients::start::<application::Applications>,
+];
+
+/// What a client needs from its machine besides [`Host`], to record what it does.
+pub trait ClientHost: Host {
+    fn name(&self) -> &str;
+    /// The time on a clock that all clients of the run share.
+    fn world_time(&self) -> Time;
+    /// Adds an event to the trace.
+    fn note(&self, what: What);
+}
+
+impl ClientHost for sim::SimHost {
+    fn name(&self) -> &str {
+        self.name()
+    }
+
+    fn world_time(&self) -> Time {
+        self.world_time()
+    }
+
+    fn note(&self, what: What) {
+        self.note(what);
+    }
+}
 
 /// What the clients of a run share.
 #[derive(Clone)]
@@ -53,7 +87,7 @@ impl WorkloadContext {
         1 + self.probes.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub fn client(&self, host: &SimHost) -> ClientConfig {
+    pub fn client(&self, host: &impl ClientHost) -> ClientConfig {
         client_config(self.bootstrap.clone(), host.name())
     }
 
@@ -107,20 +141,20 @@ impl Identity {
         self.process
     }
 
-    pub(crate) fn invoke(&self, host: &SimHost, action: Action) {
+    pub(crate) fn invoke(&self, host: &impl ClientHost, action: Action) {
         self.recorder.invoke(host.world_time(), self.process, action);
     }
 
-    pub(crate) fn ok(&self, host: &SimHost, action: Action) {
+    pub(crate) fn ok(&self, host: &impl ClientHost, action: Action) {
         self.recorder.ok(host.world_time(), self.process, action);
     }
 
-    pub(crate) fn fail(&self, host: &SimHost, action: Action, error: impl Into<String>) {
+    pub(crate) fn fail(&self, host: &impl ClientHost, action: Action, error: impl Into<String>) {
         self.recorder.fail(host.world_time(), self.process, action, error);
     }
 
     /// The outcome is unknown, so the client continues as a new process.
-    pub(crate) fn info(&mut self, host: &SimHost, action: Action, error: impl Into<String>) {
+    pub(crate) fn info(&mut self, host: &impl ClientHost, action: Action, error: impl Into<String>) {
         self.recorder.info(host.world_time(), self.process, action, error);
         self.process = self.recorder.process();
         self.status.is(self.process);
@@ -165,6 +199,6 @@ fn value_of(record: &Record) -> Value {
 }
 
 /// Waits until this moment of world time.
-pub(crate) async fn sleep_until(host: &SimHost, moment: Time) {
+pub(crate) async fn sleep_until(host: &impl ClientHost, moment: Time) {
     host.sleep(moment.since(host.world_time())).await;
 }

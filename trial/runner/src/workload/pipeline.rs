@@ -6,6 +6,7 @@
 //! Each result says of which record it is. So whoever reads all results can tell whether each record has one: the history needs to know
 //! nothing else of pipelines. The offsets have a process of their own in the history, since a process asks one thing at a time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -16,14 +17,14 @@ use client::{
 };
 use evidence::{Action, Key, MicroOperation, Value};
 use futures_util::future::join_all;
-use host::Host;
+use invariants::Clue;
 use model::{Offset, Time};
-use sim::SimHost;
 use tokio::sync::watch;
 
+use super::clients::{Finishing, Kind, READING_MAX, Stage, Starter, Unfinished};
 use super::consumer::{EndOffsets, POLL_WAIT, WORK};
 use super::member::{Member, Read, group_config, one_of};
-use super::{Identity, WorkloadContext, key_of, sleep_until};
+use super::{ClientHost, Identity, WorkloadContext, key_of, sleep_until, tasks};
 use crate::nodes::ClientStatus;
 
 /// Shorter than a run, longer than an election.
@@ -40,21 +41,84 @@ pub(crate) fn transactional_id(pipeline: &str, copy: u32) -> String {
     format!("{pipeline}-{copy}")
 }
 
+/// By name. Tables with the same name share the work.
+pub(super) struct Pipelines(BTreeMap<String, Shared>);
+
+#[derive(Default)]
+struct Shared {
+    members: Vec<usize>,
+    /// One for each table.
+    ends: BTreeMap<usize, watch::Sender<EndOffsets>>,
+    /// The number of transactional ids in use.
+    ids: u32,
+    counter: Arc<AtomicU64>,
+}
+
+impl Kind for Pipelines {
+    const FINISHES: Stage = Stage::Converged;
+
+    fn start(starter: &mut Starter<'_>) -> Pipelines {
+        let mut by_name: BTreeMap<String, Shared> = BTreeMap::new();
+        for instance in starter.instances("pipeline") {
+            let plan = &starter.scenario.pipelines[instance.table];
+            let shared = by_name.entry(plan.name.clone()).or_default();
+            if !plan.shares_id || !shared.ends.contains_key(&instance.table) {
+                shared.ids += 1;
+            }
+            let task = PipelineTask {
+                context: starter.context.clone(),
+                plan: plan.clone(),
+                id: transactional_id(&plan.name, shared.ids),
+                from: instance.from,
+                to: instance.to,
+                workload_ends: starter.workload_ends(),
+                ends: shared.ends.entry(instance.table).or_default().subscribe(),
+                status: instance.status.clone(),
+                counter: shared.counter.clone(),
+            };
+            shared.members.push(starter.launch(instance, move |host| task.clone().run(host)));
+        }
+        Pipelines(by_name)
+    }
+
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
+        // In the order of the file, since one may read what an earlier one writes.
+        for plan in &run.scenario.pipelines {
+            let Shared { members, ends, .. } = &self.0[&plan.name];
+            if ends.values().all(|ends| ends.borrow().is_some()) {
+                continue;
+            }
+            let (context, input) = (run.context.clone(), vec![plan.from.clone()]);
+            let list_offsets = move |host| tasks::end_offsets(host, context.clone(), input.clone());
+            let offsets = tasks::run(&run.nodes.world, tasks::PROBE, READING_MAX, list_offsets).await.map(Arc::new);
+            ends.values().for_each(|ends| _ = ends.send_replace(offsets.clone()));
+            if !run.wait_for(members, READING_MAX).await {
+                let (name, seconds) = (&plan.name, READING_MAX.as_secs());
+                return Err(Unfinished(
+                    format!("pipeline {name} had not processed everything {seconds} s after the faults ended"),
+                    Some(Clue::OpenTransaction { producer: None, since: Time::ZERO }),
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
 /// One pipeline of a run.
 #[derive(Clone)]
-pub(crate) struct PipelineTask {
-    pub(crate) context: WorkloadContext,
-    pub(crate) plan: scenarios::Pipeline,
-    pub(crate) id: String,
-    pub(crate) from: Time,
+struct PipelineTask {
+    context: WorkloadContext,
+    plan: scenarios::Pipeline,
+    id: String,
+    from: Time,
     /// When it dies for good. None: it lives until all is processed.
-    pub(crate) to: Option<Time>,
-    pub(crate) workload_ends: Time,
+    to: Option<Time>,
+    workload_ends: Time,
     /// Where the topic that it reads ends, once nobody writes to it any more.
-    pub(crate) ends: watch::Receiver<EndOffsets>,
-    pub(crate) status: ClientStatus,
+    ends: watch::Receiver<EndOffsets>,
+    status: ClientStatus,
     /// Outlives the process, and all copies have the same, so that no result comes twice.
-    pub(crate) counter: Arc<AtomicU64>,
+    counter: Arc<AtomicU64>,
 }
 
 /// A result on its way.
@@ -85,10 +149,10 @@ enum Ended {
     Never,
 }
 
-type Writer = TransactionalProducer<SimHost>;
+type Writer<H> = TransactionalProducer<H>;
 
 impl PipelineTask {
-    pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
+    async fn run(self, host: impl ClientHost) -> Result<(), String> {
         let identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let mut member = Member::new(host.clone(), identity, &self.plan.name, &self.sources(), self.join(&host));
@@ -143,7 +207,7 @@ impl PipelineTask {
     }
 
     /// Results first, offsets afterwards: whoever takes over when it dies in between does the work again.
-    async fn run_without(self, host: SimHost, mut member: Member) -> Result<(), String> {
+    async fn run_without<H: ClientHost>(self, host: H, mut member: Member<H>) -> Result<(), String> {
         let mut config = ProducerConfig::new(self.context.client(&host));
         (config.linger, config.idempotent) = (Duration::ZERO, true);
         let producer = Producer::new(host.clone(), config);
@@ -181,7 +245,7 @@ impl PipelineTask {
     }
 
     /// After the run it stands still until it is told where its topic ends: the cluster is looked at meanwhile.
-    fn rest_after_work(&self, host: &SimHost, consumer: &mut GroupConsumer<SimHost>) {
+    fn rest_after_work<H: ClientHost>(&self, host: &H, consumer: &mut GroupConsumer<H>) {
         let rests = self.workload_ends <= host.world_time() && self.ends.borrow().is_none();
         let has: Vec<TopicPartition> = consumer.assignment().cloned().collect();
         for partition in &has {
@@ -197,7 +261,7 @@ impl PipelineTask {
         self.context.all_of(std::slice::from_ref(&self.plan.from))
     }
 
-    async fn has_processed_all(&self, member: &mut Member) -> bool {
+    async fn has_processed_all<H: ClientHost>(&self, member: &mut Member<H>) -> bool {
         let ends = self.ends.borrow().clone();
         match ends {
             Some(ends) => member.has_committed(&self.sources(), &ends).await,
@@ -206,21 +270,21 @@ impl PipelineTask {
     }
 
     /// One part of the time that a transaction takes.
-    async fn work(&self, host: &SimHost) {
+    async fn work(&self, host: &impl ClientHost) {
         // After the run there is nothing to do but to come to the end.
         if self.ends.borrow().is_none() {
             host.sleep(self.plan.works.map_or(WORK, |works| one_of(host, works)) / PARTS).await;
         }
     }
 
-    fn join(&self, host: &SimHost) -> GroupConsumer<SimHost> {
+    fn join<H: ClientHost>(&self, host: &H) -> GroupConsumer<H> {
         let reading =
             ConsumerConfig { out_of_range: OutOfRange::Earliest, ..ConsumerConfig::new(self.context.client(host)) };
         let group = group_config(&self.plan.name, self.plan.protocol.unwrap_or_default());
         GroupConsumer::new(host.clone(), reading, group, std::slice::from_ref(&self.plan.from))
     }
 
-    async fn begin(&self, host: &SimHost) -> Result<Writer, TransactionError> {
+    async fn begin<H: ClientHost>(&self, host: &H) -> Result<Writer<H>, TransactionError> {
         let mut config = ProducerConfig::new(self.context.client(host));
         config.linger = Duration::ZERO;
         config.delivery_timeout = TIMEOUT;
@@ -233,12 +297,12 @@ impl PipelineTask {
     }
 
     /// One transaction, taken down.
-    async fn transact(
+    async fn transact<H: ClientHost>(
         &self,
-        host: &SimHost,
-        member: &mut Member,
+        host: &H,
+        member: &mut Member<H>,
         committer: &mut Identity,
-        writer: &mut Writer,
+        writer: &mut Writer<H>,
         batches: &[Polled],
         read: &Read,
     ) -> Ended {
@@ -268,16 +332,16 @@ impl PipelineTask {
         ended
     }
 
-    async fn write(
+    async fn write<H: ClientHost>(
         &self,
-        host: &SimHost,
-        member: &mut Member,
-        writer: &mut Writer,
+        host: &H,
+        member: &mut Member<H>,
+        writer: &mut Writer<H>,
         made: &[Made],
         read: &Read,
     ) -> Ended {
         let topic: Arc<str> = self.plan.to.as_str().into();
-        let send = |writer: &mut Writer, one: &Made| {
+        let send = |writer: &mut Writer<H>, one: &Made| {
             writer.send(&topic, Some(one.partition), Message::new(one.value.to_string()))
         };
         let mut places = Vec::with_capacity(made.len());
@@ -314,7 +378,7 @@ impl PipelineTask {
         }
     }
 
-    fn changes_its_mind(&self, host: &SimHost) -> bool {
+    fn changes_its_mind(&self, host: &impl ClientHost) -> bool {
         const ALL: u64 = 1 << 32;
         let chance = self.plan.aborts.filter(|_| self.ends.borrow().is_none()).map_or(0.0, |aborts| aborts.as_f64());
         0.0 < chance && ((host.entropy() % ALL) as f64) < chance * ALL as f64
@@ -340,7 +404,7 @@ impl PipelineTask {
 }
 
 /// Ends a transaction that nobody asked to commit: whatever is answered, nothing of it counts.
-async fn abort(writer: &mut Writer, why: String) -> Ended {
+async fn abort<H: ClientHost>(writer: &mut Writer<H>, why: String) -> Ended {
     let may_go_on = writer.abort().await.is_ok();
     Ended::Aborted { why, may_go_on }
 }

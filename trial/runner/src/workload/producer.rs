@@ -11,12 +11,13 @@ use bytes::Bytes;
 use client::{Compression, Message, ProducerConfig, RecordHeader, SendError, partition_of_key};
 use evidence::{Action, Key, MicroOperation};
 use futures_util::future::join_all;
-use host::{Host, buggify};
+use host::buggify;
 use model::Time;
 use scenarios::{Acks, Codec};
-use sim::{SimHost, Stream};
+use sim::Stream;
 
-use super::{Identity, WorkloadContext, sleep_until};
+use super::clients::{Finishing, IN_FLIGHT_MAX, Kind, Stage, Starter, Unfinished};
+use super::{ClientHost, Identity, WorkloadContext, sleep_until};
 use crate::nodes::ClientStatus;
 use crate::workload::old_producer::OldProducer;
 
@@ -45,22 +46,55 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Values of one producer lie above its number times this.
 pub(crate) const VALUES_MAX: i64 = 1_000_000_000;
 
+pub(super) struct Producers(Vec<usize>);
+
+impl Kind for Producers {
+    const FINISHES: Stage = Stage::Healed;
+
+    fn start(starter: &mut Starter<'_>) -> Producers {
+        let mut members = Vec::new();
+        for (number, instance) in (1..).zip(starter.instances("producer")) {
+            let plan = starter.scenario.producers[instance.table].clone();
+            let end = starter.windows.of(plan.during.as_deref()).end;
+            let task = ProducerTask {
+                context: starter.context.clone(),
+                number,
+                old: super::old_producer::old_producer(starter.scenario, number).filter(|_| plan.idempotent),
+                plan,
+                from: instance.from,
+                to: instance.to.map_or(end, |to| to.min(end)),
+                stream: instance.stream.clone(),
+                counter: Arc::default(),
+                status: instance.status.clone(),
+            };
+            members.push(starter.launch(instance, move |host| task.clone().run(host)));
+        }
+        Producers(members)
+    }
+
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
+        run.wait_for(&self.0, IN_FLIGHT_MAX).await;
+        run.kill(&self.0);
+        Ok(())
+    }
+}
+
 /// One producer of a run.
 #[derive(Clone)]
-pub(crate) struct ProducerTask {
-    pub(crate) context: WorkloadContext,
+struct ProducerTask {
+    context: WorkloadContext,
     /// Which producer of the run, from 1; no two have the same.
-    pub(crate) number: u32,
-    pub(crate) plan: scenarios::Producer,
+    number: u32,
+    plan: scenarios::Producer,
     /// What its first process continues.
-    pub(crate) old: Option<OldProducer>,
-    pub(crate) from: Time,
-    pub(crate) to: Time,
+    old: Option<OldProducer>,
+    from: Time,
+    to: Time,
     /// Chance of this producer alone, from its beginning at each start.
-    pub(crate) stream: Stream,
+    stream: Stream,
     /// Outlives the process, so that no value comes twice.
-    pub(crate) counter: Arc<AtomicU64>,
-    pub(crate) status: ClientStatus,
+    counter: Arc<AtomicU64>,
+    status: ClientStatus,
 }
 
 /// A record to send.
@@ -72,7 +106,7 @@ struct Chosen {
 }
 
 impl ProducerTask {
-    pub(crate) async fn run(mut self, host: SimHost) -> Result<(), String> {
+    async fn run(mut self, host: impl ClientHost) -> Result<(), String> {
         let mut identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let topic: Arc<str> = self.plan.topic.as_str().into();
@@ -106,7 +140,7 @@ impl ProducerTask {
         Ok(())
     }
 
-    fn config(&self, host: &SimHost) -> ProducerConfig {
+    fn config(&self, host: &impl ClientHost) -> ProducerConfig {
         let mut config = ProducerConfig::new(self.context.client(host));
         config.acks = match self.plan.acks {
             Acks::All => client::Acks::All,
@@ -137,7 +171,7 @@ impl ProducerTask {
     }
 
     /// The next record: its value, its key if there are keys, its partition.
-    fn choose(&mut self, host: &SimHost) -> Chosen {
+    fn choose(&mut self, host: &impl ClientHost) -> Chosen {
         let count = self.counter.fetch_add(1, Ordering::Relaxed);
         let value = i64::from(self.number) * VALUES_MAX + i64::try_from(count).unwrap_or(i64::MAX);
         let partitions = self.context.partitions(&self.plan.topic).max(1);
@@ -183,7 +217,12 @@ impl ProducerTask {
 }
 
 /// Takes down the answers of one operation: all or nothing, or else in doubt.
-fn answer(identity: &mut Identity, host: &SimHost, records: &[Chosen], answers: Vec<Result<client::Sent, SendError>>) {
+fn answer(
+    identity: &mut Identity,
+    host: &impl ClientHost,
+    records: &[Chosen],
+    answers: Vec<Result<client::Sent, SendError>>,
+) {
     let told = records.iter().zip(&answers).map(|(record, answer)| {
         let offset = answer.as_ref().ok().and_then(|sent| {
             assert_eq!(sent.partition, record.partition, "the client chose another partition for {}", record.value);

@@ -214,7 +214,7 @@ async fn read_one(host: &SimHost, context: &WorkloadContext, partition: &TopicPa
 }
 
 /// Reads every partition from its start to its end.
-pub(crate) async fn read_all(host: SimHost, context: WorkloadContext) -> ReadAll {
+pub(crate) async fn read_all(host: SimHost, context: WorkloadContext, keeps_records: bool) -> ReadAll {
     let names: Vec<String> = context.topics.keys().cloned().collect();
     let partitions = context.all_of(&names);
     let ends = end_offsets(host.clone(), context.clone(), names).await;
@@ -224,10 +224,14 @@ pub(crate) async fn read_all(host: SimHost, context: WorkloadContext) -> ReadAll
     identity.invoke(&host, keys.clone());
     consumer.assign(partitions.iter().map(|partition| (partition.clone(), Position::Earliest)));
     identity.ok(&host, keys);
+    let mut records: FinalRecords = partitions.iter().map(|partition| (partition.clone(), Vec::new())).collect();
     while !has_read(&consumer, &partitions, &ends) {
-        poll(&context, &identity, &host, &mut consumer, Duration::from_secs(1)).await;
+        let batches = poll(&context, &identity, &host, &mut consumer, Duration::from_secs(1)).await;
+        for batch in batches.into_iter().flatten().filter(|_| keeps_records) {
+            records.entry(batch.partition).or_default().extend(batch.records);
+        }
     }
-    ReadAll { process: identity.process(), ends }
+    ReadAll { process: identity.process(), ends, records }
 }
 
 /// The result of [`read_all`].
@@ -235,7 +239,11 @@ pub(crate) struct ReadAll {
     /// The history process that read.
     pub(crate) process: u64,
     pub(crate) ends: BTreeMap<TopicPartition, Offset>,
+    pub(crate) records: FinalRecords,
 }
+
+/// The committed records of each partition at the end of a run.
+pub(crate) type FinalRecords = BTreeMap<TopicPartition, Vec<client::StoredRecord>>;
 
 /// The end offset of every partition of these topics, including open transactions. A `read_committed` consumer reaches
 /// it only after they have ended.

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{AcknowledgeType, Admin, Delivery, Polled, ShareConfig, ShareConsumer};
-use host::Host;
 use model::{Event, Offset, PartitionId, Time};
 use scenarios::{Chance, Isolation, ReadFrom, Worker};
-use sim::{SimHost, Stream, Streams};
+use sim::{Stream, Streams};
 
-use super::WorkloadContext;
+use super::clients::{Finishing, Kind, READING_MAX, Stage, Starter, Unfinished};
 use super::phases::draw;
+use super::{ClientHost, WorkloadContext, tasks};
 
 const POLL: Duration = Duration::from_millis(500);
 /// Records per poll once the workload has ended.
@@ -20,29 +20,64 @@ const CATCH_UP_RECORDS: i32 = 500;
 /// How long a worker that rewinds waits for the others to leave.
 const REWIND_DELAY: Duration = Duration::from_secs(1);
 
+pub(super) struct Workers(Vec<usize>);
+
+impl Kind for Workers {
+    const FINISHES: Stage = Stage::Converged;
+
+    fn start(starter: &mut Starter<'_>) -> Workers {
+        let (mut members, mut is_configured) = (Vec::new(), BTreeMap::new());
+        for mut instance in starter.instances("worker") {
+            let plan = &starter.scenario.workers[instance.table];
+            let task = WorkerTask {
+                context: starter.context.clone(),
+                plan: plan.clone(),
+                from: instance.from,
+                to: instance.to,
+                rewinds_at: plan.rewinds.map(|after| instance.from + draw(after, &mut instance.stream)),
+                workload_ends: starter.workload_ends(),
+                is_configured: Arc::clone(is_configured.entry(instance.table).or_default()),
+            };
+            members.push(starter.launch(instance, move |host| task.clone().run(host)));
+        }
+        Workers(members)
+    }
+
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
+        // An invariant judges the remaining lag.
+        for plan in run.scenario.workers.iter().filter(|plan| plan.lasts.is_none()) {
+            let (context, plan) = (run.context.clone(), plan.clone());
+            let measure = move |host| measure_lag(host, context.clone(), plan.clone(), READING_MAX);
+            tasks::run(&run.nodes.world, tasks::PROBE, 2 * READING_MAX, measure).await;
+        }
+        run.kill(&self.0);
+        Ok(())
+    }
+}
+
 #[derive(Clone)]
-pub(crate) struct WorkerTask {
-    pub(crate) context: WorkloadContext,
-    pub(crate) plan: Worker,
-    pub(crate) from: Time,
-    pub(crate) to: Option<Time>,
-    pub(crate) rewinds_at: Option<Time>,
-    pub(crate) workload_ends: Time,
+struct WorkerTask {
+    context: WorkloadContext,
+    plan: Worker,
+    from: Time,
+    to: Option<Time>,
+    rewinds_at: Option<Time>,
+    workload_ends: Time,
     /// The group's settings have been written, so a restart needs no controller.
-    pub(crate) is_configured: Arc<AtomicBool>,
+    is_configured: Arc<AtomicBool>,
 }
 
 /// One membership of a worker.
-struct Shift<'a> {
+struct Shift<'a, H: ClientHost> {
     task: &'a WorkerTask,
-    host: &'a SimHost,
+    host: &'a H,
     stream: Stream,
-    consumer: ShareConsumer<SimHost>,
+    consumer: ShareConsumer<H>,
     ends_at: Option<Time>,
 }
 
 impl WorkerTask {
-    pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
+    async fn run(self, host: impl ClientHost) -> Result<(), String> {
         host.sleep(self.from.since(host.world_time())).await;
         let admin = Admin::new(host.clone(), self.context.client(&host));
         self.configure(&host, &admin).await;
@@ -55,7 +90,7 @@ impl WorkerTask {
         Shift::new(&self, &host, self.to).run().await
     }
 
-    async fn configure(&self, host: &SimHost, admin: &Admin<SimHost>) {
+    async fn configure<H: ClientHost>(&self, host: &H, admin: &Admin<H>) {
         let from = if self.plan.from == Some(ReadFrom::Latest) { "latest" } else { "earliest" };
         let level = (self.plan.isolation == Some(Isolation::ReadCommitted)).then(|| "read_committed".into());
         let settings =
@@ -68,7 +103,7 @@ impl WorkerTask {
         }
     }
 
-    async fn rewind(&self, host: &SimHost, admin: &Admin<SimHost>) {
+    async fn rewind<H: ClientHost>(&self, host: &H, admin: &Admin<H>) {
         let Worker { group, topic, .. } = &self.plan;
         let partitions = self.context.all_of(std::slice::from_ref(topic));
         let starts = partitions.into_iter().map(|partition| (partition, Offset::ZERO)).collect();
@@ -80,8 +115,8 @@ impl WorkerTask {
     }
 }
 
-impl<'a> Shift<'a> {
-    fn new(task: &'a WorkerTask, host: &'a SimHost, ends_at: Option<Time>) -> Shift<'a> {
+impl<'a, H: ClientHost> Shift<'a, H> {
+    fn new(task: &'a WorkerTask, host: &'a H, ends_at: Option<Time>) -> Self {
         let mut config = ShareConfig::new(task.context.client(host), &task.plan.group);
         if let Some(takes) = task.plan.takes {
             (config.records_max, config.takes_whole_batches) = (takes as i32, false);
@@ -163,7 +198,7 @@ impl<'a> Shift<'a> {
 }
 
 /// Waits up to `wait_max` until the group of `plan` has no lag in its topic, and traces the lag.
-pub(crate) async fn measure_lag(host: SimHost, context: WorkloadContext, plan: Worker, wait_max: Duration) {
+async fn measure_lag(host: impl ClientHost, context: WorkloadContext, plan: Worker, wait_max: Duration) {
     let (admin, deadline) = (Admin::new(host.clone(), context.client(&host)), host.now() + wait_max);
     let partitions = context.all_of(std::slice::from_ref(&plan.topic));
     let lags = loop {

@@ -5,19 +5,18 @@ use std::sync::Arc;
 
 use client::{Message, Polled, Record, RecordHeader};
 use evidence::Value;
-use host::Host;
 use model::{Event, Timestamp};
+use parking_lot::Mutex;
 use scenarios::Scenario;
 use sim::digest::fingerprint;
-use sim::{Confined, SimHost};
 
 use super::producer::VALUES_MAX;
-use super::value_of;
+use super::{ClientHost, value_of};
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Written {
-    producers: Arc<Confined<BTreeMap<i64, Sent>>>,
+    producers: Arc<Mutex<BTreeMap<i64, Sent>>>,
     keeps_timestamps: bool,
 }
 
@@ -54,7 +53,7 @@ impl Written {
     }
 
     /// Traces the result, if any of these records is from a producer of the scenario.
-    pub(super) fn compare(&self, host: &SimHost, batches: &[Polled]) {
+    pub(super) fn compare(&self, host: &impl ClientHost, batches: &[Polled]) {
         let (mut count, mut altered) = (0, None);
         for Polled { partition, records, .. } in batches {
             for stored in records {

@@ -4,14 +4,14 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
-use invariants::Clue;
+use campaigns::replay::{BranchResult, Replay};
+
 use model::Bug;
 use scenarios::ExtendedScenario;
 use serde::{Deserialize, Serialize};
-use trial::{Branch, Options, Placements, Reason};
+use trial::{Branch, Options, Reason};
 
 use super::worker::{Response, Worker};
-use crate::commands::run::replay::Replay;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct BranchJob {
@@ -22,36 +22,11 @@ pub(super) struct BranchJob {
     branch: Branch,
 }
 
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct BranchResult {
-    /// Why it failed; empty if it passed.
-    pub(super) reasons: Vec<Reason>,
-    /// The run killed its worker. True if a task never yielded.
-    pub(super) died: Option<bool>,
-    pub(super) placements: Placements,
-    pub(super) recovery: u64,
-}
-
 impl BranchJob {
     pub(super) fn work(&self) -> miette::Result<BranchResult> {
         let scenario = ExtendedScenario::parse("the forked scenario", &self.scenario)?;
         let options = Options { plant: self.plant, without_trace: true, ..Options::default() };
-        let finished = trial::run_extended_branch(&scenario, self.seed, &options, &self.branch);
-        let mut reasons: Vec<Reason> = finished.reasons().into_iter().map(|(reason, _)| reason).collect();
-        // The checks at the end of a run that ended early fail for that reason.
-        if finished.violation.is_some() {
-            reasons.truncate(1);
-        } else if finished.branch.was_cut_short {
-            // What a history has shown stays true, however the run would have continued.
-            let is_final = |name: &str| finished.branch.clues.get(name).is_some_and(Clue::is_final);
-            reasons.retain(|reason| reason.promise.as_deref().is_some_and(is_final));
-        }
-        Ok(BranchResult {
-            reasons,
-            died: None,
-            placements: finished.branch.placements,
-            recovery: finished.branch.recovery,
-        })
+        Ok(BranchResult::of(trial::run_extended_branch(&scenario, self.seed, &options, &self.branch)))
     }
 }
 

@@ -1,37 +1,33 @@
 //! `trial explore`: runs a scenario once for every placement of a fault, and of a second fault in the recovery from it.
 
-mod coverage;
 mod state;
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use campaigns::explore::{Coverage, Failure, Runs};
+use campaigns::replay::Replay;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use miette::miette;
+
 use model::Bug;
 use scenarios::Setting;
 use trial::{Branch, Fork, Options, Placements, Reason, StepFault};
 
-use self::coverage::{Coverage, Failure};
 use self::state::{Outcome, State};
 use super::branches::Pool;
 use super::interrupt::Interruption;
-use super::shard::Shard;
 use super::without_expectations;
-use crate::commands::run::replay::Replay;
 use crate::commands::run::{SEED_DEFAULT, parse_setting};
 use crate::commands::{
     Exit, cores, parse_bug, parse_span, print, print_stderr, read_scenario_with, report_folder, write_file,
     write_report,
 };
-
-/// A scenario with more placements of one fault takes days, and is refused.
-const PLACEMENTS_MAX: usize = 1_000_000;
+use campaigns::shard::Shard;
 
 /// How often progress is printed if standard error is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(10);
@@ -80,7 +76,7 @@ struct Exploration<'a> {
     arguments: &'a Arguments,
     pool: Pool,
     state: State,
-    coverage: Coverage,
+
     /// The first run of each kind of failure.
     failures: BTreeMap<Reason, (Vec<Fork>, Outcome)>,
     interruption: Interruption,
@@ -95,7 +91,7 @@ pub(crate) fn explore(arguments: &Arguments) -> miette::Result<Exit> {
     let out = arguments.out.clone().unwrap_or_else(|| report_folder("runs/explore".as_ref(), &named.source, seed));
     let (scenario, file) = (without_expectations(named.scenario), out.join("scenario.toml"));
     let options = Options { source: file.display().to_string(), plant: arguments.plant, ..Options::default() };
-    let replay = Replay { scenario, seed, options, forks: Vec::new() };
+    let replay = Replay::new(scenario, seed, options);
     let state = State::open(&out, &replay, arguments.shard)?;
     write_file(&file, replay.scenario.to_toml().as_bytes())?;
 
@@ -109,17 +105,18 @@ pub(crate) fn explore(arguments: &Arguments) -> miette::Result<Exit> {
         arguments,
         pool: Pool::new(&replay, arguments.jobs.unwrap_or_else(cores)),
         state,
-        coverage: Coverage::new(faults.collect(), arguments.shard),
+
         failures: BTreeMap::new(),
         interruption: Interruption::listen()?,
         began: Instant::now(),
         progress,
         last_line: Duration::ZERO,
     };
-    exploration.run()?;
+    let mut coverage = Coverage::new(faults.collect(), arguments.shard);
+    campaigns::explore::explore(&mut exploration, arguments.depth, &mut coverage)?;
     exploration.progress.finish_and_clear();
 
-    let Exploration { mut coverage, failures, interruption, .. } = exploration;
+    let Exploration { failures, interruption, .. } = exploration;
     let mut exit = Exit::AsExpected;
     for (number, (reason, (forks, outcome))) in (1..).zip(failures) {
         exit = exit.max(if outcome.died == Some(true) { Exit::Stuck } else { Exit::NotAsExpected });
@@ -137,58 +134,17 @@ pub(crate) fn explore(arguments: &Arguments) -> miette::Result<Exit> {
     Ok(exit)
 }
 
-impl Exploration<'_> {
-    fn run(&mut self) -> miette::Result<()> {
-        // A scenario that fails by itself would fail in every placement.
-        if !self.run_each("runs without an added fault", vec![Vec::new()])?.1 || !self.failures.is_empty() {
-            return Ok(());
-        }
-        let Some(placements) = self.placements_after(&[])? else { return Ok(()) };
-        if PLACEMENTS_MAX < placements.forks.len() {
-            let help = "shorten it, or lower its rates: a second of workload is usually enough";
-            return Err(miette!(help = help, "the scenario has more than {PLACEMENTS_MAX} placements of a fault"));
-        }
-        let Shard { number, of } = self.arguments.shard;
-        let own = placements.forks.iter().skip(number as usize - 1).step_by(of as usize);
-        let singles: Vec<Vec<Fork>> = own.map(|fork| vec![fork.clone()]).collect();
-        self.coverage.plan_singles(&placements, singles.len());
-        let is_complete;
-        (self.coverage.singles_run, is_complete) = self.run_each("single faults", singles.clone())?;
-        if !is_complete || self.arguments.depth < 2 {
-            return Ok(());
-        }
-
-        let mut recoveries = BTreeSet::new();
-        let is_new = |first: &&Vec<Fork>| {
-            self.state.get(first).is_some_and(|outcome| outcome.reason.is_none() && recoveries.insert(outcome.recovery))
-        };
-        let firsts: Vec<&Vec<Fork>> = singles.iter().filter(is_new).collect();
-        self.coverage.recoveries = Some(firsts.len());
-        for (number, first) in (1..).zip(&firsts) {
-            let Some(placements) = self.placements_after(first)? else { break };
-            let pairs = placements.forks.into_iter().map(|second| [&first[..], &[second]].concat()).collect();
-            let label = format!("second faults in recovery {number} of {}", firsts.len());
-            let (run, is_complete) = self.run_each(&label, pairs)?;
-            self.coverage.pairs_run += run;
-            if !is_complete {
-                break;
-            }
-            self.coverage.recoveries_covered += 1;
-        }
-        Ok(())
-    }
-
-    /// Where the chosen kinds of faults can follow these. None if the command was interrupted.
-    fn placements_after(&mut self, forks: &[Fork]) -> miette::Result<Option<Placements>> {
-        let mut branch = Branch::of(forks.to_vec());
-        branch.list_placements = true;
-        let mut placements = self.pool.run_all(&[branch])?.remove(0).placements;
-        let kinds = &self.coverage.faults;
-        placements.forks.retain(|fork| matches!(fork, Fork::Step { fault, .. } if kinds.contains(fault)));
+impl Runs for Exploration<'_> {
+    fn placements(&mut self, branch: Branch) -> miette::Result<Option<Placements>> {
+        let placements = self.pool.run_all(&[branch])?.remove(0).placements;
         Ok(Some(placements).filter(|_| !self.interruption.has_come()))
     }
 
-    /// Runs those that have no result yet. Returns how many have one then, and whether the exploration continues.
+    fn recovery(&self, forks: &[Fork]) -> Option<u64> {
+        self.state.get(forks).filter(|outcome| outcome.reason.is_none()).map(|outcome| outcome.recovery)
+    }
+
+    /// Skips those that have a result from an earlier command.
     fn run_each(&mut self, label: &str, all: Vec<Vec<Fork>>) -> miette::Result<(usize, bool)> {
         let Exploration { arguments, pool, state, failures, interruption, began, progress, last_line, .. } = self;
         let (total, mut branches) = (all.len(), Vec::new());

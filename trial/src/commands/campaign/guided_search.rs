@@ -120,10 +120,7 @@ impl GuidedSearch {
                 }
                 3 => replace_one(&mut changed.changes, donor.changes, &mut self.stream),
                 4 => changed.cluster.config.extend(donor.cluster.config),
-                _ => {
-                    (changed.producers, changed.consumers) = (donor.producers, donor.consumers);
-                    (changed.pipelines, changed.groups) = (donor.pipelines, donor.groups);
-                }
+                _ => changed.set_workloads(donor.into()),
             }
             // Not every part goes with every other.
             if let Ok(whole) = ExtendedScenario::parse("changed", &changed.to_toml()) {

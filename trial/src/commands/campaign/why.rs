@@ -1,34 +1,24 @@
 //! `trial why`: traces a failure back to its cause, and forks the run at many events to find what triggered it.
 
-mod search;
-
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use campaigns::replay::Replay;
+use campaigns::why::{Inquiry, main_reason};
 use clap::Args;
-use evidence::{Entry, What};
 use indicatif::{ProgressBar, ProgressStyle};
-use invariants::Clue;
 use miette::miette;
-use model::Time;
 use reports::Explanation;
 use serde_json::json;
-use trial::{Branch, Finished, Fork, Options, Reason, ShrinkLimits};
+use trial::{Branch, Finished, Options, ShrinkLimits};
 
-use self::search::{Search, Stop};
 use super::branches::Pool;
 use super::shrink::Shrinker;
+use super::without_expectations;
 use super::worker::Worker;
-use super::{is_same_failure, without_expectations};
-use crate::commands::run::replay::{Replay, read_saved};
+use crate::commands::run::replay::{read_saved, replay_of};
 use crate::commands::run::report::LoadedRun;
 use crate::commands::{Exit, cores, parse_span, print, print_stderr, write_file, write_report};
-
-/// A fork may take a quarter longer than the original run to fail, and at least this much. It is ended after that.
-const DELAY_MIN: Duration = Duration::from_secs(5);
-
-/// Forks that are run to their end in search of one that passes.
-const TWINS_MAX: usize = 8;
 
 /// A run with at most this many trace events is forked as it is.
 const SHORT_RUN_EVENTS: usize = 5_000;
@@ -66,7 +56,7 @@ pub(crate) struct Arguments {
 
 pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     let LoadedRun { scenario, run: saved, folder, .. } = read_saved(&arguments.run)?;
-    let mut replay = Replay::of(&scenario, &saved)?;
+    let mut replay = replay_of(&scenario, &saved)?;
     let mut branch = replay.branch(&[]);
     branch.list_changes = true;
     let mut original = replay.run(&branch);
@@ -99,33 +89,23 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
         }
         time = time.saturating_sub(started.elapsed());
     }
-    let Some((reason, details)) = main_reason(&original) else {
+    let Some(mut inquiry) = Inquiry::trace(&original) else {
         let help = "give a run that failed; if its settings allow a loss, claim more in the scenario's [claims]";
         return Err(miette!(help = help, "the run in {} went as expected", folder.display()));
     };
-    let (entries, results) = (&original.run.entries, &original.branch);
-    let clue = reason.promise.as_deref().map_or(results.missed.as_ref(), |name| results.clues.get(name));
-    let symptom = symptom(&original, &reason, clue);
-    let mut explanation = Explanation {
-        failure: reason.promise.as_ref().map_or(details, |name| format!("violated: {name}")),
-        failed_at: symptom.or(entries.last()).map_or(0, |entry| entry.index),
-        chain: clue.map(|clue| invariants::trace_back(clue, entries, &results.changes)).unwrap_or_default(),
-        ..Explanation::default()
-    };
     let mut passing = None;
     if !arguments.no_forks {
-        let until = symptom.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));
-        passing = Forking { replay, original: &original, reason, until, time }.explain(&mut explanation, arguments)?;
+        let mut pool = Pool::new(&replay, arguments.jobs.unwrap_or_else(cores));
+        let progress = ProgressBar::no_length();
+        progress.set_style(
+            ProgressStyle::with_template("{pos} forks in {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
+        );
+        let run_all = |branches: &[Branch]| pool.run_all(branches).inspect(|all| progress.inc(all.len() as u64));
+        passing = inquiry.fork(&replay, arguments.forks, time, run_all)?;
+        progress.finish_and_clear();
     }
-    present(&explanation, &original, passing.as_ref(), &out, arguments.json)?;
+    present(&inquiry.explanation, &original, passing.as_ref(), &out, arguments.json)?;
     Ok(Exit::AsExpected)
-}
-
-/// A goal that was never reached is usually a consequence of the other reasons.
-fn main_reason(finished: &Finished) -> Option<(Reason, String)> {
-    let is_goal =
-        |(reason, details): &(Reason, String)| reason.promise.is_none() && !finished.run.missed.contains(details);
-    finished.reasons().into_iter().min_by_key(is_goal)
 }
 
 /// A smaller run with the same failure. None if the failure depends on forks, or on the scenario's bounds and goals.
@@ -138,64 +118,8 @@ fn shrink(replay: &Replay, original: &Finished, time: Duration, out: &Path) -> m
     let scenario = shrinker.shrink(scenario, failure)?.scenario;
     let options =
         Options { source: out.join("failing/scenario.toml").display().to_string(), plant, ..Options::default() };
-    Ok(Some(Replay { seed: scenario.seed.unwrap_or(replay.seed), scenario, options, forks: Vec::new() }))
-}
-
-/// The first event at which an invariant is known to be violated. None if only the end of the run shows the failure.
-fn symptom<'a>(failed: &'a Finished, reason: &Reason, clue: Option<&Clue>) -> Option<&'a Entry> {
-    let verdict = failed.run.verdicts.iter().find(|verdict| reason.promise.as_deref() == Some(verdict.promise))?;
-    match (verdict.at, clue) {
-        (Some(at), _) | (None, Some(&Clue::Event(at))) => failed.run.entry(at),
-        (None, _) => clue?.seen().and_then(|seen| failed.run.entries.iter().find(|entry| seen <= entry.time)),
-    }
-}
-
-struct Forking<'a> {
-    replay: Replay,
-    original: &'a Finished,
-    reason: Reason,
-    /// A fork that has not failed by then is ended.
-    until: Option<Time>,
-    /// The limit of the search, in real time.
-    time: Duration,
-}
-
-impl Forking<'_> {
-    /// Adds the curves and their jumps. Returns a fork that passes.
-    fn explain(&self, explanation: &mut Explanation, arguments: &Arguments) -> miette::Result<Option<Finished>> {
-        let Forking { replay, original, reason, until, time } = self;
-        #[allow(clippy::disallowed_methods, reason = "--for is real time")]
-        let started = Instant::now();
-        let mut pool = Pool::new(replay, arguments.jobs.unwrap_or_else(cores));
-        let progress = ProgressBar::no_length();
-        progress.set_style(
-            ProgressStyle::with_template("{pos} forks in {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
-        );
-        let fail = |forks: &[Vec<Fork>]| {
-            if *time <= started.elapsed() {
-                return Err(Stop::OutOfTime);
-            }
-            let mut branches: Vec<Branch> = forks.iter().map(|forks| replay.branch(forks)).collect();
-            branches.iter_mut().for_each(|branch| branch.until = *until);
-            let results = pool.run_all(&branches).map_err(Stop::Error)?;
-            progress.inc(results.len() as u64);
-            Ok(results.iter().map(|result| result.reasons.iter().any(|other| is_same_failure(reason, other))).collect())
-        };
-        let before = || original.run.entries.iter().take_while(|entry| entry.index <= explanation.failed_at);
-        let start = before().find(|entry| original.zero() <= entry.time).map_or(0, |entry| entry.index);
-        let faults = before().filter(|entry| matches!(entry.what, What::FaultBegan { .. }));
-        let faults: Vec<u64> = faults.map(|entry| entry.index).collect();
-        let mut search = Search::new(fail, arguments.forks);
-        search.explain(explanation, start, &faults)?;
-        progress.finish_and_clear();
-
-        let candidates = search.passing_forks(explanation);
-        let mut twins = candidates.iter().take(TWINS_MAX).map(|forks| replay.run(&replay.branch(forks)));
-        // A fork without the fault misses what the scenario expects of that fault, but violates nothing.
-        Ok(twins.find(|twin| {
-            twin.reasons().iter().all(|(other, _)| other.promise.is_none() && !is_same_failure(reason, other))
-        }))
-    }
+    let seed = scenario.seed.unwrap_or(replay.seed);
+    Ok(Some(Replay::new(scenario, seed, options)))
 }
 
 fn present(

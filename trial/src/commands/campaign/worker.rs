@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
+use campaigns::replay::BranchResult;
 use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
@@ -24,7 +25,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use trial::{Branch, Finished, Options, Reason};
 
-use super::branches::{BranchJob, BranchResult};
+use super::branches::BranchJob;
 use super::interrupt;
 use crate::commands::{Exit, print, write_report};
 

@@ -2,16 +2,17 @@
 
 use std::process::Command;
 
+use campaigns::replay::Replay;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use sim::Recording;
 use trial::Finished;
 
-use super::replay::Replay;
+use super::replay::replay_of;
 use crate::commands::{NamedScenario, write_file};
 
 /// Runs a seed again in a process of its own. None if every event is the same, else the first that differs.
 pub(crate) fn compare(named: &NamedScenario, finished: &Finished) -> miette::Result<Option<String>> {
-    let (seed, replay) = (finished.run.seed, Replay::of(&finished.scenario, &finished.run)?);
+    let (seed, replay) = (finished.run.seed, replay_of(&finished.scenario, &finished.run)?);
     let folder = std::env::temp_dir().join(format!("trial-twice-{}-{seed}", std::process::id()));
     let result = run_again(named, &replay, &folder);
     // What cannot be removed is the system's to clean up.

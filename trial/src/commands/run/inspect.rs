@@ -7,7 +7,7 @@ use miette::{IntoDiagnostic, miette};
 use reports::{CoordinatorStates, Run, Snapshot};
 use scenarios::ExtendedScenario;
 
-use super::replay::{Replay, read_saved};
+use super::replay::{read_saved, replay_of};
 use super::report::LoadedRun;
 use crate::commands::{Exit, print, print_stderr};
 
@@ -55,7 +55,7 @@ pub(crate) fn inspect(arguments: &Arguments) -> miette::Result<Exit> {
 
 /// The trace does not have the state of groups and transactions, so the run is repeated.
 fn coordinators(scenario: &ExtendedScenario, run: &Run, event: u64) -> CoordinatorStates {
-    let repeated = Replay::of(scenario, run).ok().map(|replay| {
+    let repeated = replay_of(scenario, run).ok().map(|replay| {
         let mut branch = replay.branch(&[]);
         branch.inspect_at = Some(event);
         replay.run(&branch)

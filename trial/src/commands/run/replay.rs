@@ -2,23 +2,15 @@
 
 use std::path::Path;
 
+use campaigns::replay::Replay;
 use miette::miette;
 use reports::Run;
 use scenarios::ExtendedScenario;
-use trial::{Branch, Finished, Fork, Options};
+use trial::Options;
 
 use super::parse_setting;
 use super::report::{LoadedRun, read_run};
 use crate::commands::{RUN_FILE, parse_bug};
-
-#[derive(Clone)]
-pub(crate) struct Replay {
-    /// With the settings of `options` applied.
-    pub(crate) scenario: ExtendedScenario,
-    pub(crate) seed: u64,
-    pub(crate) options: Options,
-    pub(crate) forks: Vec<Fork>,
-}
 
 /// Reads a run from its folder or its file.
 pub(crate) fn read_saved(path: &Path) -> miette::Result<LoadedRun> {
@@ -33,35 +25,24 @@ pub(crate) fn read_saved(path: &Path) -> miette::Result<LoadedRun> {
     read_run(&file)
 }
 
-impl Replay {
-    pub(crate) fn of(scenario: &ExtendedScenario, run: &Run) -> miette::Result<Replay> {
-        let invalid = |why: String| miette!("cannot repeat the run of `{}`: {why}", run.replay);
-        // The source is not quoted, so it is not split into words.
-        let words = run.replay.strip_prefix(&format!("trial run {} ", run.source)).and_then(shlex::split);
-        let words = words.ok_or_else(|| invalid("only a run of a scenario can be repeated".into()))?;
-        let options = Options { source: run.source.clone(), ..Options::default() };
-        let mut replay = Replay { scenario: scenario.clone(), seed: run.seed, options, forks: Vec::new() };
-        let mut words = words.iter().map(String::as_str);
-        while let Some(option) = words.next() {
-            let mut value = || words.next().unwrap_or_default();
-            match option {
-                "--seed" => _ = value(),
-                "--set" => replay.options.settings.push(parse_setting(value()).map_err(invalid)?),
-                "--plant" => replay.options.plant = Some(parse_bug(value()).map_err(invalid)?),
-                "--fork" => replay.forks.push(value().parse().map_err(invalid)?),
-                "--keep-going" => replay.options.to_the_end = true,
-                _ => return Err(invalid(format!("unknown option {option}"))),
-            }
+pub(crate) fn replay_of(scenario: &ExtendedScenario, run: &Run) -> miette::Result<Replay> {
+    let invalid = |why: String| miette!("cannot repeat the run of `{}`: {why}", run.replay);
+    // The source is not quoted, so it is not split into words.
+    let words = run.replay.strip_prefix(&format!("trial run {} ", run.source)).and_then(shlex::split);
+    let words = words.ok_or_else(|| invalid("only a run of a scenario can be repeated".into()))?;
+    let options = Options { source: run.source.clone(), ..Options::default() };
+    let mut replay = Replay::new(scenario.clone(), run.seed, options);
+    let mut words = words.iter().map(String::as_str);
+    while let Some(option) = words.next() {
+        let mut value = || words.next().unwrap_or_default();
+        match option {
+            "--seed" => _ = value(),
+            "--set" => replay.options.settings.push(parse_setting(value()).map_err(invalid)?),
+            "--plant" => replay.options.plant = Some(parse_bug(value()).map_err(invalid)?),
+            "--fork" => replay.forks.push(value().parse().map_err(invalid)?),
+            "--keep-going" => replay.options.to_the_end = true,
+            _ => return Err(invalid(format!("unknown option {option}"))),
         }
-        Ok(replay)
     }
-
-    /// Its own forks, and then these.
-    pub(crate) fn branch(&self, forks: &[Fork]) -> Branch {
-        Branch::of([&self.forks, forks].concat())
-    }
-
-    pub(crate) fn run(&self, branch: &Branch) -> Finished {
-        trial::run_extended_branch(&self.scenario, self.seed, &self.options, branch)
-    }
+    Ok(replay)
 }

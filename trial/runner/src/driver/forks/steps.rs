@@ -3,7 +3,7 @@
 //! Fault model. A server crashes or loses power instead of taking the step, and restarts a second later. A write or sync fails
 //! once, and a server that gives up because of it is restarted. A message of any node is lost, with its connection. A server is
 //! isolated for long enough to lose its session. The workload lasts until the cluster has had time to recover, so that a second
-//! fault can hit the recovery.
+//! fault can hit the recovery. The user's applications count as servers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -44,13 +44,20 @@ impl Forks {
             return;
         }
         let (forks, nodes, monitor) = (self.clone(), nodes.clone(), simulation.monitor.clone());
+        let applications = (0..nodes.roles().len()).filter(|&member| nodes.is_application(member));
+        let with_disks: Vec<usize> = nodes.servers().chain(applications).collect();
         let mut number = 0;
         simulation.world.watch_steps(move |node, step| {
             number += 1;
             // What runs on a node that the operator holds is not a server.
             let is_server =
                 |&member: &usize| nodes.node(member).index() == node && nodes.is_up(member) && !nodes.is_held(member);
-            let server = nodes.servers().find(is_server);
+            let server = with_disks.iter().copied().find(is_server);
+            let is_listed = !branch.only_applications || server.is_some_and(|member| nodes.is_application(member));
+            if !is_listed && !branch.forks.iter().any(|fork| matches!(*fork, Fork::Step { step, .. } if step == number))
+            {
+                return StepResult::Proceed;
+            }
             let Some(fault) = forks.0.state.lock().take_step(number, node, server, step) else {
                 return StepResult::Proceed;
             };
@@ -126,6 +133,7 @@ impl Hit {
             Step::Send { to, length } => format!("a message of {length} bytes to {}", name(to)),
         };
         let description = format!("{} at {action}: {}", fault.name(), name(node));
+        monitor.expect_fault();
         let mut partition = None;
         match (fault, server) {
             (StepFault::Crash, Some(server)) => nodes.node(server).crash(),

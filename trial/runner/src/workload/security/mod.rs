@@ -20,6 +20,7 @@ use server::Mechanism;
 use sim::{Node, SimHost, World};
 
 use self::guest::Guest;
+use super::clients::{Finishing, Kind, Stage, Starter, Unfinished};
 use super::{WorkloadContext, sleep_until, tasks};
 use crate::cluster::security::{FIRST_ADMIN, mechanism, password, secured_address};
 
@@ -30,8 +31,23 @@ const ROTATIONS: u32 = 12;
 /// The iterations of each SCRAM guest's newest password. Each password has one more than the last.
 type Passwords = Arc<Mutex<BTreeMap<String, i32>>>;
 
+pub(super) struct Guests(Vec<Node>);
+
+impl Kind for Guests {
+    const FINISHES: Stage = Stage::Healed;
+
+    fn start(starter: &mut Starter<'_>) -> Guests {
+        Guests(start_all(&starter.nodes.world, starter.scenario, starter.context, starter.workload_ends()))
+    }
+
+    async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
+        run.end_tasks(&self.0).await;
+        Ok(())
+    }
+}
+
 /// Starts them, to run until `end`.
-pub(crate) fn start_all(world: &World, scenario: &Scenario, context: &WorkloadContext, end: Time) -> Vec<Node> {
+fn start_all(world: &World, scenario: &Scenario, context: &WorkloadContext, end: Time) -> Vec<Node> {
     let Some(security) = &scenario.security else { return Vec::new() };
     let (start, passwords, mut stream) = (world.now(), Passwords::default(), world.stream("workload/security"));
     let first = security.guests.keys().map(|user| (start, SecurityAction::NewPassword(user.clone())));

@@ -10,6 +10,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use campaigns::replay::Replay;
 use miette::{IntoDiagnostic, WrapErr};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -17,9 +18,8 @@ use trial::{Fork, Reason};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::commands::campaign::build_id;
-use crate::commands::campaign::shard::Shard;
-use crate::commands::run::replay::Replay;
 use crate::commands::{print_stderr, read_file, write_file};
+use campaigns::shard::Shard;
 
 const VERSION: u32 = 1;
 

@@ -10,8 +10,8 @@ use super::location::Location;
 use super::mirror::{self, Mirror};
 use super::plan::{NotRun, Plan};
 use super::state::{self, Saved};
-use crate::commands::campaign::shard::Shard;
 use crate::commands::{Exit, coverage, print, read_file, write_file};
+use campaigns::shard::Shard;
 
 /// More missing shards than this are not named one by one.
 const MISSING_MAX: usize = 100;

@@ -42,11 +42,11 @@ use self::seeds::Seeds;
 use self::state::{Header, Saved, State};
 use super::guided_search::GuidedSearch;
 use super::interrupt;
-use super::shard::Shard;
 use super::shrink::Shrinker;
 use super::worker::{Job, Response, RunResult, ScenarioSource, Worker};
 use crate::commands::run::determinism;
 use crate::commands::{Exit, NamedScenario, cores, coverage, parse_bug, parse_span, print, print_stderr, write_file};
+use campaigns::shard::Shard;
 
 /// Seeds of a fuzz that is told neither how many nor for how long.
 const SEEDS_DEFAULT: u64 = 100;

@@ -6,7 +6,7 @@ use std::fmt::{Display, Formatter};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::commands::campaign::shard::Shard;
+use campaigns::shard::Shard;
 
 /// More spans of seeds than this are counted, not named.
 const NAMED_MAX: usize = 5;

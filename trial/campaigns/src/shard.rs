@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 /// Every `of`th run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct Shard {
+pub struct Shard {
     /// From 1.
-    pub(crate) number: u64,
-    pub(crate) of: u64,
+    pub number: u64,
+    pub of: u64,
 }
 
 impl FromStr for Shard {

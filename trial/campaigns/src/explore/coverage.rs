@@ -4,17 +4,17 @@ use std::fmt;
 use std::path::PathBuf;
 
 use evidence::What;
+use runner::{Finished, Fork, Placements, Reason, StepFault, quoted};
 use serde::{Serialize, Serializer};
-use trial::{Finished, Fork, Placements, Reason, StepFault, quoted};
 
-use crate::commands::campaign::shard::Shard;
-use crate::commands::run::replay::Replay;
+use crate::replay::Replay;
+use crate::shard::Shard;
 
 #[derive(Serialize)]
-pub(super) struct Coverage {
+pub struct Coverage {
     #[serde(serialize_with = "names")]
-    pub(super) faults: Vec<StepFault>,
-    shard: Shard,
+    pub faults: Vec<StepFault>,
+    pub(super) shard: Shard,
     /// The steps of the run without an added fault.
     writes: u64,
     syncs: u64,
@@ -22,16 +22,16 @@ pub(super) struct Coverage {
     repeated_messages: u64,
     /// The placements of one fault in this shard. None until they are known.
     singles: Option<usize>,
-    pub(super) singles_run: usize,
+    pub singles_run: usize,
     /// The different recoveries from them. None unless second faults were placed.
-    pub(super) recoveries: Option<usize>,
-    pub(super) recoveries_covered: usize,
-    pub(super) pairs_run: usize,
-    pub(super) failures: Vec<Failure>,
+    pub recoveries: Option<usize>,
+    pub recoveries_covered: usize,
+    pub pairs_run: usize,
+    pub failures: Vec<Failure>,
 }
 
 #[derive(Serialize)]
-pub(super) struct Failure {
+pub struct Failure {
     reason: String,
     faults: Vec<String>,
     replay: String,
@@ -44,7 +44,7 @@ fn names<S: Serializer>(faults: &[StepFault], serializer: S) -> Result<S::Ok, S:
 }
 
 impl Failure {
-    pub(super) fn saved(finished: &Finished, folder: PathBuf) -> Failure {
+    pub fn saved(finished: &Finished, folder: PathBuf) -> Failure {
         let reason = finished.reasons().into_iter().next().map(|(reason, detail)| match reason.promise {
             Some(invariant) => format!("violated: {invariant}: {detail}"),
             None => detail,
@@ -57,7 +57,7 @@ impl Failure {
         Failure { reason: reason.unwrap_or_default(), faults: faults.collect(), replay, folder: Some(folder) }
     }
 
-    pub(super) fn fatal(reason: &Reason, replay: &Replay, forks: &[Fork]) -> Failure {
+    pub fn fatal(reason: &Reason, replay: &Replay, forks: &[Fork]) -> Failure {
         let mut command = format!("trial run {} --seed {}", replay.options.source, replay.seed);
         command.extend(replay.options.plant.map(|bug| format!(" --plant {}", bug.name())));
         command.extend(forks.iter().map(|fork| format!(" --fork {}", quoted(fork))));
@@ -66,7 +66,7 @@ impl Failure {
 }
 
 impl Coverage {
-    pub(super) fn new(faults: Vec<StepFault>, shard: Shard) -> Coverage {
+    pub fn new(faults: Vec<StepFault>, shard: Shard) -> Coverage {
         Coverage {
             faults,
             shard,
@@ -83,7 +83,7 @@ impl Coverage {
         }
     }
 
-    pub(super) fn plan_singles(&mut self, all: &Placements, own: usize) {
+    pub fn plan_singles(&mut self, all: &Placements, own: usize) {
         (self.writes, self.syncs, self.messages) = (all.writes, all.syncs, all.messages);
         (self.repeated_messages, self.singles) = (all.repeated_messages, Some(own));
     }

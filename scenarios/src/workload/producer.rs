@@ -1,10 +1,12 @@
-//! Who works: producers, and consumers that may sleep.
+//! Producers: clients that send numbered records.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::{Kind, Workload, is_false, is_one};
+use crate::check::{Checked, known_partition, known_topic, wrong};
 use crate::cluster::one;
-use crate::group::GroupProtocol;
+use crate::extended::ExtendedScenario;
 use crate::words::{Chance, Range, Rate, WordError};
 
 /// A client that sends numbered records to one topic.
@@ -142,122 +144,56 @@ impl<'de> Deserialize<'de> for Acks {
     }
 }
 
-/// A client that reads topics.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Consumer {
-    /// The consumer group. Without it, this client reads every partition itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub group: Option<String>,
-    /// The group protocol of this member, if it differs from the group's.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub protocol: Option<GroupProtocol>,
-    pub topics: Vec<String>,
-    /// Its rack: one of the cluster's `racks`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rack: Option<String>,
-    /// Where it starts to read.
-    #[serde(default)]
-    pub from: ReadFrom,
-    /// Reads only during this phase; `starts` counts from the start of the phase.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub during: Option<String>,
-    /// Time from the start of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub starts: Option<Range>,
-    /// How long it reads. Default: until it has read everything after the run.
-    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
-    pub lasts: Option<Range>,
-    /// How long a group member processes the records of one poll, while its heartbeats continue. Default: 100ms.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub works: Option<Range>,
-    /// The most bytes per partition in one fetch; a larger batch is still returned. Default: the usual limit of
-    /// clients.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1))]
-    pub fetch_bytes: Option<u32>,
-    /// The interval at which it looks up the start and end offsets of one of its partitions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub looks: Option<Range>,
-    /// Suspends the consumer, as when a laptop's lid is closed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sleeps: Option<Sleep>,
-    /// The number of identical clients.
-    #[serde(default = "one", skip_serializing_if = "is_one")]
-    #[schemars(range(min = 1, max = 100))]
-    pub count: u32,
-}
-
-/// Where a consumer starts to read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum ReadFrom {
-    /// At the log start offset.
-    #[default]
-    Earliest,
-    /// At the end of the log.
-    Latest,
-    /// At a random offset of the log, chosen per partition.
-    Anywhere,
-}
-
-/// When a client is suspended, and for how long.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(try_from = "SleepFile", into = "SleepFile")]
-#[schemars(with = "SleepFile")]
-pub enum Sleep {
-    Once { at: Range, lasts: Range },
-    Repeated { every: Range, lasts: Range },
-}
-
-/// How a sleep is written: `{ every = "5s..9s", for = "3s" }` or `{ at = "4s", for = "1h" }`.
-#[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "Sleep")]
-struct SleepFile {
-    /// Once, at this time from the start of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    at: Option<Range>,
-    /// Repeatedly, this long after the start or the previous sleep.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    every: Option<Range>,
-    #[serde(rename = "for")]
-    lasts: Range,
-}
-
-impl TryFrom<SleepFile> for Sleep {
-    type Error = String;
-
-    fn try_from(file: SleepFile) -> Result<Sleep, String> {
-        let lasts = file.lasts;
-        match (file.at, file.every) {
-            (Some(at), None) => Ok(Sleep::Once { at, lasts }),
-            (None, Some(every)) => Ok(Sleep::Repeated { every, lasts }),
-            (None, None) => Err(WordError::new("the sleep has neither `at` nor `every`", HOW_TO_SLEEP).pack()),
-            (Some(_), Some(_)) => Err(WordError::new("a sleep cannot have both `at` and `every`", HOW_TO_SLEEP).pack()),
-        }
-    }
-}
-
-const HOW_TO_SLEEP: &str = "write at = \"4s\" for one sleep, or every = \"5s..9s\" for many";
-
-impl From<Sleep> for SleepFile {
-    fn from(sleep: Sleep) -> SleepFile {
-        match sleep {
-            Sleep::Once { at, lasts } => SleepFile { at: Some(at), every: None, lasts },
-            Sleep::Repeated { every, lasts } => SleepFile { at: None, every: Some(every), lasts },
-        }
-    }
-}
-
-pub(crate) fn is_false(value: &bool) -> bool {
-    !*value
-}
-
-pub(crate) fn is_one(number: &u32) -> bool {
-    *number == 1
-}
-
 fn hundred_a_second() -> Rate {
     Rate::per_second(100)
+}
+
+impl Kind for Producer {
+    const OPTIONAL_KEYS: &[&str] =
+        &["count", "starts", "tombstones", "keys", "partition", "retries", "idempotent", "large", "compression"];
+
+    fn describe(&self, number: usize) -> Workload {
+        Workload {
+            count: self.count,
+            during: self.during.clone(),
+            starts: self.starts,
+            lasts: self.lasts,
+            ..Workload::named("producer", number)
+        }
+    }
+
+    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+        let here = |key: &str| path!["producers", place, key];
+        let topic = known_topic(scenario, here("topic"), &self.topic)?;
+        if let Some(partition) = self.partition {
+            known_partition(here("partition"), topic, partition)?;
+            if self.keys.is_some() {
+                let help = "write `partition` to send to one, or `keys` to spread";
+                return wrong(here("partition"), "both `keys` and `partition` choose the partition", help);
+            }
+        }
+        if self.tombstones.is_some() && self.keys.is_none() {
+            let help = "write `keys`, or leave `tombstones` out";
+            return wrong(here("tombstones"), "tombstones need keys", help);
+        }
+        if self.tombstones == Some(0) {
+            return wrong(
+                here("tombstones"),
+                "`tombstones` cannot be 0",
+                "write tombstones = 1 or more, or leave it out",
+            );
+        }
+        if self.keys == Some(0) {
+            return wrong(here("keys"), "`keys` cannot be 0", "write keys = 1 or more, or leave it out");
+        }
+        if self.idempotent && self.acks != Acks::All {
+            let message = format!("an idempotent producer cannot have acks = \"{}\"", self.acks);
+            return wrong(here("acks"), message, "write acks = \"all\", or leave idempotent out");
+        }
+        if self.idempotent && self.retries == Some(0) {
+            let message = "an idempotent producer needs retries";
+            return wrong(here("retries"), message, "remove `retries` or `idempotent`");
+        }
+        Ok(())
+    }
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reports::{Explanation, Jump, LaterFaults, Sample};
+use runner::Fork;
 use sim::Randomness;
-use trial::Fork;
 
 /// The first estimates divide the workload into this many parts with equal numbers of events.
 const PARTS: u64 = 6;

@@ -3,9 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::client::{ReadFrom, is_false, is_one};
+use super::{Kind, ReadFrom, Workload, is_false, is_one};
+use crate::check::{Checked, between, known_topic, wrong};
 use crate::cluster::one;
 use crate::expect::Isolation;
+use crate::extended::ExtendedScenario;
 use crate::words::{Chance, Range};
 
 /// The brokers create it for the first worker.
@@ -62,4 +64,59 @@ pub struct Worker {
     #[serde(default = "one", skip_serializing_if = "is_one")]
     #[schemars(range(min = 1, max = 100))]
     pub count: u32,
+}
+
+impl Kind for Worker {
+    const OPTIONAL_KEYS: &[&str] = &[
+        "count",
+        "starts",
+        "works",
+        "takes",
+        "renews",
+        "oversleeps",
+        "releases",
+        "rejects",
+        "poison_every",
+        "rewinds",
+    ];
+
+    fn describe(&self, number: usize) -> Workload {
+        Workload {
+            count: self.count,
+            starts: self.starts,
+            lasts: self.lasts,
+            uses_coordinators: true,
+            ..Workload::named("worker", number)
+        }
+    }
+
+    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+        let (here, group) = (|key: &str| path!["workers", place, key], &self.group);
+        known_topic(scenario, here("topic"), &self.topic)?;
+        if scenario.changes.iter().any(|change| change.loses_topic() && change.topic() == Some(&self.topic)) {
+            let message = format!("topic \"{}\" is deleted, but a worker reads it", self.topic);
+            return wrong(here("topic"), message, "delete another topic, or remove the worker");
+        }
+        if group.trim().is_empty() {
+            return wrong(here("group"), "the share group has no name", "write a name such as \"workers\"");
+        }
+        let consumer_groups = scenario.consumers.iter().filter_map(|consumer| consumer.group.as_ref());
+        if consumer_groups.chain(scenario.pipelines.iter().map(|pipeline| &pipeline.name)).any(|name| name == group) {
+            return wrong(
+                here("group"),
+                format!("\"{group}\" is a consumer group"),
+                "give the share group another name",
+            );
+        }
+        if self.from == Some(ReadFrom::Anywhere) {
+            return wrong(here("from"), "a share group cannot start anywhere", "write \"earliest\" or \"latest\"");
+        }
+        let mut same_group = scenario.workers[..place].iter().filter(|other| other.group == *group);
+        if same_group.any(|other| (other.from, other.isolation) != (self.from, self.isolation)) {
+            let message = format!("the workers of \"{group}\" differ in `from` or `isolation`");
+            return wrong(here("group"), message, "these are settings of the group: write the same for each worker");
+        }
+        between(here("takes"), "takes", self.takes.unwrap_or(1), 1, 10_000)?;
+        between(here("poison_every"), "poison_every", self.poison_every.unwrap_or(1), 1, 1_000_000)
+    }
 }

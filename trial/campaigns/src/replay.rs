@@ -1,0 +1,71 @@
+//! Everything that it takes to repeat a run or to fork it.
+
+use invariants::Clue;
+use runner::workload::application::UserCode;
+use runner::{Branch, Finished, Fork, Options, Placements, Reason};
+use scenarios::{Expect, ExtendedScenario};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone)]
+pub struct Replay {
+    /// With the settings of `options` applied.
+    pub scenario: ExtendedScenario,
+    pub seed: u64,
+    pub options: Options,
+    pub forks: Vec<Fork>,
+    pub(crate) code: UserCode,
+}
+
+impl Replay {
+    pub fn new(scenario: ExtendedScenario, seed: u64, options: Options) -> Replay {
+        Replay { scenario, seed, options, forks: Vec::new(), code: UserCode::default() }
+    }
+
+    /// Its own forks, and then these.
+    pub fn branch(&self, forks: &[Fork]) -> Branch {
+        Branch::of([&self.forks, forks].concat())
+    }
+
+    pub fn run(&self, branch: &Branch) -> Finished {
+        runner::driver::run_with_code(&self.scenario, self.seed, &self.options, branch, &self.code)
+    }
+}
+
+/// What a search keeps of a forked run.
+#[derive(Default, Serialize, Deserialize)]
+pub struct BranchResult {
+    /// Why it failed; empty if it passed.
+    pub reasons: Vec<Reason>,
+    /// The run killed its worker. True if a task never yielded.
+    pub died: Option<bool>,
+    pub placements: Placements,
+    pub recovery: u64,
+}
+
+impl BranchResult {
+    pub fn of(finished: Finished) -> BranchResult {
+        let mut reasons: Vec<Reason> = finished.reasons().into_iter().map(|(reason, _)| reason).collect();
+        // The checks at the end of a run that ended early fail for that reason.
+        if finished.violation.is_some() {
+            reasons.truncate(1);
+        } else if finished.branch.was_cut_short {
+            // What a history has shown stays true, however the run would have continued.
+            let is_final = |name: &str| finished.branch.clues.get(name).is_some_and(Clue::is_final);
+            reasons.retain(|reason| reason.promise.as_deref().is_some_and(is_final));
+        }
+        BranchResult { reasons, died: None, placements: finished.branch.placements, recovery: finished.branch.recovery }
+    }
+}
+
+/// Bounds and goals describe the scenario as it was written. With other faults or seeds only the invariants must hold.
+pub fn without_expectations(mut scenario: ExtendedScenario) -> ExtendedScenario {
+    let allowed = scenario.expect.tolerated().cloned().collect();
+    scenario.expect = Expect { allowed, ..Expect::default() };
+    scenario.make_triggers_optional();
+    scenario
+}
+
+/// The details of a violation depend on the run, so any violation of the same invariant counts.
+pub fn is_same_failure(reason: &Reason, other: &Reason) -> bool {
+    if reason.promise.is_some() { reason.promise == other.promise } else { reason.is_same(other) }
+}

@@ -1,0 +1,138 @@
+//! A failed run of a [`Simulation`](super::Simulation): its message, its shrinking and its explanation.
+
+use std::convert::Infallible;
+use std::fmt;
+use std::time::Duration;
+
+use evidence::What;
+use runner::{Branch, Finished, Fork};
+
+use super::{determinism, threads};
+use crate::assert::{SHRINK_DEFAULT, explain, seen};
+use crate::replay::Replay;
+use crate::shrink::{Failure, ShrinkLimits, shrink_extended};
+use crate::why::Inquiry;
+
+/// Enough to tell a failure in most forks from one in few.
+const FORKS_PER_EVENT: u64 = 6;
+const FAULTS_SHOWN_MAX: usize = 10;
+
+/// A run that violated an invariant, missed an expectation, or was not deterministic.
+pub struct FailedRun {
+    replay: Box<Replay>,
+    finished: Box<Finished>,
+    /// Why the run cannot be repeated. Its verdicts then mean little.
+    obstacle: Option<String>,
+    is_shrunk: bool,
+}
+
+impl FailedRun {
+    /// Runs it twice. `call` tells the user how to repeat it.
+    pub(super) fn check(replay: Replay, call: String) -> Result<Finished, FailedRun> {
+        let first = determinism::record(&replay);
+        FailedRun::confirm(replay, first, call)
+    }
+
+    /// The same after the first run.
+    pub(super) fn confirm(replay: Replay, mut first: Finished, call: String) -> Result<Finished, FailedRun> {
+        let difference = determinism::difference(&first, &determinism::record(&replay));
+        let obstacle = difference.or(first.branch.errors.first().cloned());
+        (first.run.replay, first.recording) = (call, None);
+        if obstacle.is_none() && first.is_as_expected() {
+            return Ok(first);
+        }
+        Err(FailedRun { replay: replay.into(), finished: first.into(), obstacle, is_shrunk: false })
+    }
+
+    pub(super) fn unrepeatable(replay: Replay, passed: Finished) -> FailedRun {
+        let obstacle = format!("a run is not deterministic: it failed once, and then passed. {}", determinism::REMEDY);
+        FailedRun { replay: replay.into(), finished: passed.into(), obstacle: Some(obstacle), is_shrunk: false }
+    }
+
+    /// Its scenario, seed, verdicts and trace.
+    pub fn finished(&self) -> &Finished {
+        &self.finished
+    }
+
+    /// The faults that [`explore`](super::Simulation::explore) placed, for [`replay`](super::Simulation::replay).
+    pub fn forks(&self) -> Vec<String> {
+        self.replay.forks.iter().map(Fork::to_string).collect()
+    }
+
+    /// The run as one HTML page.
+    pub fn report(&self) -> String {
+        reports::report_extended(&self.finished.scenario, &self.finished.run, &self.finished.history)
+    }
+
+    /// The same failure in the smallest scenario that is found within `TRIAL_SHRINK`, by default ten seconds. A run with
+    /// forks stays as it is, since their steps would move.
+    ///
+    /// # Panics
+    /// If `TRIAL_SHRINK` is not a duration.
+    #[must_use]
+    pub fn shrink(self) -> FailedRun {
+        let limits = ShrinkLimits::from_environment(SHRINK_DEFAULT).unwrap_or_else(|error| panic!("{error}"));
+        let can_shrink = self.obstacle.is_none() && self.replay.forks.is_empty() && !limits.time.is_zero();
+        let Some(failure) = Failure::of(self.replay.seed, seen(&self.finished, Ok(()))).filter(|_| can_shrink) else {
+            return self;
+        };
+        let with = |scenario, seed| Replay { scenario, seed, ..(*self.replay).clone() };
+        let Ok(shrunk) = shrink_extended(self.replay.scenario.clone(), failure, limits, |scenario, seed| {
+            Ok::<_, Infallible>(seen(&with(scenario.clone(), seed).run(&Branch::default()), Ok(())))
+        });
+        let seed = shrunk.scenario.seed.unwrap_or(self.replay.seed);
+        match FailedRun::check(with(shrunk.scenario, seed), self.finished.run.replay.clone()) {
+            Err(smaller) => FailedRun { is_shrunk: true, ..smaller },
+            Ok(_) => self,
+        }
+    }
+
+    /// What `trial why` prints: the event after which forks of the run fail too. It forks for up to `time`.
+    pub fn why(&self, time: Duration) -> String {
+        let mut branch = self.replay.branch(&[]);
+        branch.list_changes = true;
+        let original = self.replay.run(&branch);
+        let Some(mut inquiry) = Inquiry::trace(&original).filter(|_| self.obstacle.is_none()) else {
+            return self.to_string();
+        };
+        let run_all = |branches: &[Branch]| Ok(threads::run_all(&self.replay, branches).collect());
+        match inquiry.fork(&self.replay, FORKS_PER_EVENT, time, run_all) {
+            Ok(_) => inquiry.explanation.text(&original.run),
+            Err(error) => error.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for FailedRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Finished { run, scenario, .. } = &*self.finished;
+        match &self.obstacle {
+            Some(obstacle) => writeln!(f, "{obstacle}")?,
+            None => f.write_str(&explain(&self.finished, &Ok(())))?,
+        }
+        let mut faults = run.entries.iter().filter_map(|entry| match &entry.what {
+            What::FaultBegan { text, .. } => Some((entry.time.0 as f64 / 1e9, text)),
+            _ => None,
+        });
+        for (seconds, text) in faults.by_ref().take(FAULTS_SHOWN_MAX) {
+            writeln!(f, "  fault   at {seconds:.3} s: {text}")?;
+        }
+        if let more @ 1.. = faults.count() {
+            writeln!(f, "          and {more} more")?;
+        }
+        writeln!(f, "  replay  {}", run.replay)?;
+        if self.is_shrunk {
+            write!(f, "\nThe shrunk scenario, for .run({}):\n\n{}", run.seed, scenario.to_toml())?;
+        }
+        Ok(())
+    }
+}
+
+/// The same as `Display`, because `unwrap` and the test harness print this.
+impl fmt::Debug for FailedRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl std::error::Error for FailedRun {}

@@ -1,0 +1,196 @@
+//! A scenario together with the user's own code, and the searches that can be made in it.
+
+mod determinism;
+mod failed;
+mod threads;
+
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::sync::Arc;
+
+use runner::workload::application::{ApplicationResult, Context, Observed, UserCode};
+use runner::{Finished, Fork, Options, StepFault};
+use scenarios::{Application, ExtendedScenario, INVARIANTS};
+
+pub use self::failed::FailedRun;
+use self::threads::Exploration;
+use crate::assert::{Seeds, read, report_if_slow, test_command};
+use crate::explore::{Coverage, explore};
+use crate::replay::{Replay, without_expectations};
+use crate::shard::Shard;
+
+/// A scenario with your own applications and invariants. `docs/own-code.md` has an example.
+///
+/// Each search returns a [`FailedRun`] for its first failure, which prints well from `unwrap` or from a test that
+/// returns it. Each also runs one seed twice, and fails if the two runs differ.
+#[derive(Clone)]
+#[must_use = "nothing runs before `run`, `fuzz` or `explore` is called"]
+pub struct Simulation {
+    scenario: ExtendedScenario,
+    source: String,
+    code: UserCode,
+}
+
+/// Which faults [`Simulation::explore_with`] places.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Explore {
+    faults: Vec<StepFault>,
+    depth: u8,
+    has_all_nodes: bool,
+}
+
+impl Default for Explore {
+    /// One fault of any kind, at the steps of the applications.
+    fn default() -> Explore {
+        Explore { faults: StepFault::ALL.into(), depth: 1, has_all_nodes: false }
+    }
+}
+
+impl Explore {
+    /// Only these kinds of faults.
+    pub fn faults(self, faults: &[StepFault]) -> Explore {
+        Explore { faults: faults.into(), ..self }
+    }
+
+    /// Also a second fault in the recovery from the first.
+    pub fn pairs(self) -> Explore {
+        Explore { depth: 2, ..self }
+    }
+
+    /// Also at the steps of the brokers and of the scenario's clients.
+    pub fn all_nodes(self) -> Explore {
+        Explore { has_all_nodes: true, ..self }
+    }
+}
+
+impl Simulation {
+    pub fn new(scenario: impl Into<ExtendedScenario>) -> Simulation {
+        Simulation { scenario: scenario.into(), source: "simulation".into(), code: UserCode::default() }
+    }
+
+    /// # Panics
+    /// If the file is not a valid scenario. The message has the place and the remedy.
+    pub fn from_file(path: impl AsRef<Path>) -> Simulation {
+        Simulation { source: path.as_ref().display().to_string(), ..Simulation::new(read(path.as_ref())) }
+    }
+
+    /// Runs `main` on a simulated machine, again after each restart. The scenario gets an `[[applications]]` table with
+    /// this name if it has none.
+    ///
+    /// # Panics
+    /// If the name is taken, or the scenario is not valid with this application.
+    pub fn application<F, P>(mut self, name: &str, main: F) -> Simulation
+    where
+        F: Fn(Context) -> P + Send + Sync + 'static,
+        P: Future<Output = ApplicationResult> + Send + 'static,
+    {
+        let earlier = self.code.applications.insert(name.into(), Arc::new(move |context| Box::pin(main(context))));
+        assert!(earlier.is_none(), "there are two applications {name:?}; for instances, use `count` in the scenario");
+        if self.scenario.applications.iter().all(|application| application.name != name) {
+            self.scenario.applications.push(Application::new(name));
+            if let Err(error) = ExtendedScenario::parse_ground(&self.source, &self.scenario.to_toml()) {
+                panic!("{}: {}", error.message(), error.remedy().unwrap_or_default());
+            }
+        }
+        self
+    }
+
+    /// Checks each finished run. An error or a panic violates the invariant.
+    ///
+    /// # Panics
+    /// If the name is taken.
+    pub fn invariant<F>(mut self, name: &'static str, check: F) -> Simulation
+    where
+        F: Fn(&Observed<'_>) -> Result<(), String> + Send + Sync + 'static,
+    {
+        let is_taken = INVARIANTS.contains(&name) || self.code.invariants.iter().any(|(other, _)| *other == name);
+        assert!(!is_taken, "there is already an invariant {name:?}; choose another name");
+        self.code.invariants.push((name, Arc::new(check)));
+        self
+    }
+
+    /// Runs the scenario as it is written.
+    ///
+    /// # Errors
+    /// If the run fails, or is not deterministic.
+    pub fn run(&self, seed: u64) -> Result<Finished, FailedRun> {
+        FailedRun::check(self.replay_of(self.scenario.clone(), seed), format!(".run({seed})"))
+    }
+
+    /// Repeats a run that [`explore`](Self::explore) has found, with forks such as `"step 77: power loss"`.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run), and if the run has no such step.
+    ///
+    /// # Panics
+    /// If a fork cannot be parsed.
+    pub fn replay(&self, seed: u64, forks: &[impl AsRef<str>]) -> Result<Finished, FailedRun> {
+        let texts: Vec<&str> = forks.iter().map(AsRef::as_ref).collect();
+        let parse = |text: &&str| text.parse().unwrap_or_else(|error| panic!("invalid fork {text:?}: {error}"));
+        let replay = Replay { forks: texts.iter().map(parse).collect(), ..self.searched(seed) };
+        let call = if texts.is_empty() { format!(".run({seed})") } else { format!(".replay({seed}, &{texts:?})") };
+        FailedRun::check(replay, call)
+    }
+
+    /// Runs each seed with random faults of the applications, the clients, the brokers and the network, and shrinks the
+    /// first failure. `TRIAL_SEED`, `TRIAL_SEEDS`, `TRIAL_BUDGET` and `TRIAL_SHRINK` apply.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    pub fn fuzz(&self, seeds: RangeInclusive<u64>) -> Result<(), FailedRun> {
+        let scenario = without_expectations(self.scenario.clone());
+        for (index, seed) in Seeds::new(seeds, None).enumerate() {
+            let replay = self.replay_of(scenario.with_random_faults(seed), seed);
+            let first = report_if_slow(seed, || determinism::record(&replay));
+            if index == 0 || !first.is_as_expected() {
+                FailedRun::confirm(replay, first, test_command(seed)).map_err(FailedRun::shrink)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the scenario once for every fault at every write, sync and message of the applications, or of all nodes if
+    /// there are no applications. Returns the number of those runs.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    ///
+    /// # Panics
+    /// If there is no such step, or if there are more than a million placements.
+    pub fn explore(&self, seed: u64) -> Result<usize, FailedRun> {
+        self.explore_with(seed, Explore::default())
+    }
+
+    /// As [`explore`](Self::explore), with other faults or nodes.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    ///
+    /// # Panics
+    /// As [`explore`](Self::explore).
+    pub fn explore_with(&self, seed: u64, options: Explore) -> Result<usize, FailedRun> {
+        let replay = self.searched(seed);
+        FailedRun::check(replay.clone(), format!(".run({seed})"))?;
+        let only_applications = !options.has_all_nodes && !self.scenario.applications.is_empty();
+        let mut runs =
+            Exploration { replay: &replay, only_applications, recoveries: Default::default(), failure: None };
+        let mut coverage = Coverage::new(options.faults, Shard { number: 1, of: 1 });
+        explore(&mut runs, options.depth, &mut coverage).unwrap_or_else(|error| panic!("{error:?}"));
+        if let Some(forks) = runs.failure {
+            let passed = self.replay(seed, &forks.iter().map(Fork::to_string).collect::<Vec<_>>())?;
+            return Err(FailedRun::unrepeatable(Replay { forks, ..replay }, passed));
+        }
+        assert!(0 < coverage.singles_run, "no fault was placed: the workload has no write, sync or message for one");
+        Ok(coverage.singles_run + coverage.pairs_run)
+    }
+
+    fn searched(&self, seed: u64) -> Replay {
+        self.replay_of(without_expectations(self.scenario.clone()), seed)
+    }
+
+    fn replay_of(&self, scenario: ExtendedScenario, seed: u64) -> Replay {
+        let options = Options { source: self.source.clone(), ..Options::default() };
+        Replay { code: self.code.clone(), ..Replay::new(scenario, seed, options) }
+    }
+}

@@ -1,0 +1,54 @@
+//! Runs branches on the threads of this process, since a worker process would lack the user's code.
+
+use std::collections::BTreeMap;
+
+use runner::{Branch, Fork, Placements};
+
+use crate::explore::Runs;
+use crate::replay::{BranchResult, Replay};
+
+/// The results in the order of the branches. It runs ahead by at most one branch for each CPU.
+pub(super) fn run_all(replay: &Replay, branches: &[Branch]) -> impl Iterator<Item = BranchResult> {
+    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+    branches.chunks(cpus).flat_map(move |branches| {
+        let mut results: Vec<BranchResult> = branches.iter().map(|_| BranchResult::default()).collect();
+        std::thread::scope(|scope| {
+            for (branch, result) in branches.iter().zip(&mut results) {
+                scope.spawn(move || *result = BranchResult::of(replay.run(branch)));
+            }
+        });
+        results
+    })
+}
+
+/// Stops at the first failure, which does not depend on the number of CPUs.
+pub(super) struct Exploration<'a> {
+    pub(super) replay: &'a Replay,
+    pub(super) only_applications: bool,
+    pub(super) recoveries: BTreeMap<Vec<Fork>, u64>,
+    pub(super) failure: Option<Vec<Fork>>,
+}
+
+impl Runs for Exploration<'_> {
+    fn placements(&mut self, mut branch: Branch) -> miette::Result<Option<Placements>> {
+        branch.only_applications = self.only_applications;
+        Ok(Some(self.replay.run(&branch).branch.placements))
+    }
+
+    fn run_each(&mut self, _: &str, all: Vec<Vec<Fork>>) -> miette::Result<(usize, bool)> {
+        let branches: Vec<Branch> = all.into_iter().map(Branch::of).collect();
+        for (index, result) in run_all(self.replay, &branches).enumerate() {
+            let forks = branches[index].forks.clone();
+            if !result.reasons.is_empty() {
+                self.failure = Some(forks);
+                return Ok((index + 1, false));
+            }
+            self.recoveries.insert(forks, result.recovery);
+        }
+        Ok((branches.len(), true))
+    }
+
+    fn recovery(&self, forks: &[Fork]) -> Option<u64> {
+        self.recoveries.get(forks).copied()
+    }
+}

@@ -1,0 +1,103 @@
+//! What an application can use of its simulated machine.
+
+use std::io;
+use std::time::Duration;
+
+use client::{ClientConfig, Producer, ProducerConfig};
+use evidence::{Annotation, NodeName};
+use host::Host;
+use model::{Endpoint, Time};
+use serde::Serialize;
+use sim::{SimDisk, SimHost};
+
+use super::observed::kind_of;
+use super::{TcpListener, TcpStream};
+
+/// The machine of an application: its disk, clock and network, and the way to the cluster. Cheap to clone.
+#[derive(Clone)]
+pub struct Context {
+    client: ClientConfig,
+    host: SimHost,
+    workload_ends: Time,
+}
+
+impl Context {
+    pub(super) fn new(client: ClientConfig, host: SimHost, workload_ends: Time) -> Context {
+        Context { client, host, workload_ends }
+    }
+
+    /// `billing`, or `billing.2` for the second of several instances.
+    pub fn name(&self) -> &str {
+        self.host.name().trim_start_matches(NodeName::APPLICATION)
+    }
+
+    /// The whole machine, for clocks and for the constructors of the client.
+    pub fn host(&self) -> &SimHost {
+        &self.host
+    }
+
+    /// It outlives the process. A power loss keeps what was synced, and any part of the rest.
+    pub fn disk(&self) -> &SimDisk {
+        self.host.disk()
+    }
+
+    /// The cluster's addresses, with timeouts of a few seconds.
+    pub fn client_config(&self) -> ClientConfig {
+        self.client.clone()
+    }
+
+    /// A producer with the default settings.
+    pub fn producer(&self) -> Producer<SimHost> {
+        Producer::new(self.host.clone(), ProducerConfig::new(self.client_config()))
+    }
+
+    /// Whether the scenario's time is up. Code that generates load should then stop, so that the rest can drain.
+    pub fn is_workload_over(&self) -> bool {
+        self.workload_ends <= self.host.world_time()
+    }
+
+    pub async fn sleep(&self, duration: Duration) {
+        self.host.sleep(duration).await;
+    }
+
+    /// # Errors
+    /// `TimedOut` if `future` takes longer than `limit`.
+    pub async fn timeout<T>(&self, limit: Duration, future: impl Future<Output = T> + Send) -> io::Result<T> {
+        host::timeout(&self.host, limit, future).await.map_err(|_| io::ErrorKind::TimedOut.into())
+    }
+
+    /// Runs a task until it ends or the process does.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.host.spawn_detached(task);
+    }
+
+    /// 64 bits that depend on the seed.
+    pub fn random(&self) -> u64 {
+        self.host.entropy()
+    }
+
+    /// # Errors
+    /// `AddrInUse` if the port is taken.
+    pub async fn listen(&self, port: u16) -> io::Result<TcpListener> {
+        self.host.listen(&Endpoint::new(self.host.name(), port)).await.map(TcpListener)
+    }
+
+    /// Connects to the application with this [name](Self::name).
+    ///
+    /// # Errors
+    /// `NotFound` for an unknown name, `ConnectionRefused` if nothing listens, and `TimedOut` after two minutes.
+    pub async fn connect(&self, application: &str, port: u16) -> io::Result<TcpStream> {
+        let endpoint = Endpoint::new(format!("{}{application}", NodeName::APPLICATION), port);
+        self.host.connect(&endpoint).await.map(TcpStream::new)
+    }
+
+    /// Adds an event to the trace. Invariants get it from [`Observed::events`](super::Observed::events), by its type.
+    ///
+    /// # Panics
+    /// If the event has no JSON form.
+    pub fn emit<T: Serialize + 'static>(&self, event: T) {
+        let kind = kind_of::<T>().to_owned();
+        let json = serde_json::to_string(&event).unwrap_or_else(|error| panic!("cannot emit {kind}: {error}"));
+        self.host.note(Annotation::Emitted { kind, json }.into());
+    }
+}

@@ -1,0 +1,1 @@
+../../examples/outbox/tests/outbox.rs
