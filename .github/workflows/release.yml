@@ -1,5 +1,5 @@
 # Publishes a version tag, such as v0.1.0: wheels to PyPI, and archives of both binaries to a GitHub release.
-# docs/pytest.md lists what to set up first. This workflow has not run yet.
+# docs/releasing.md lists what to set up first. This workflow has not run yet.
 name: release
 
 on:

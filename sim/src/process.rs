@@ -14,7 +14,7 @@ use crate::disk::SimDisk;
 use crate::life::Life;
 use crate::network::{SimConnection, SimListener};
 use crate::streams::Stream;
-use crate::tasks::Crew;
+use crate::tasks::TaskGroup;
 use crate::wall_clock::WallClock;
 use crate::world::Core;
 
@@ -29,7 +29,7 @@ pub(crate) struct Process {
     pub(crate) name: NodeName,
     pub(crate) disk: SimDisk,
     pub(crate) life: Life,
-    pub(crate) crew: Crew,
+    pub(crate) crew: TaskGroup,
     pub(crate) origin: Duration,
     pub(crate) wall_clock: Arc<Confined<WallClock>>,
     pub(crate) entropy: Confined<Stream>,

@@ -50,11 +50,11 @@ pub(crate) struct Shared {
 
 /// Identifies the tasks of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Crew(usize);
+pub(crate) struct TaskGroup(usize);
 
 /// Identifies a process within its world. A node has a new one after each start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProcessId(pub(crate) Crew);
+pub struct ProcessId(pub(crate) TaskGroup);
 
 impl ProcessId {
     /// The process whose task is calling.
@@ -76,7 +76,7 @@ struct State {
 }
 
 struct Task {
-    crew: Crew,
+    crew: TaskGroup,
     is_ready: bool,
     /// It is not polled before this time, at which a timer wakes it.
     stalled_until: Option<Time>,
@@ -103,7 +103,7 @@ struct CrewState {
 thread_local! {
     /// The world that lives on this thread.
     static HERE: RefCell<Option<Tasks>> = const { RefCell::new(None) };
-    static POLLED: Cell<Option<Crew>> = const { Cell::new(None) };
+    static POLLED: Cell<Option<TaskGroup>> = const { Cell::new(None) };
 }
 
 impl Tasks {
@@ -118,13 +118,13 @@ impl Tasks {
     }
 
     /// Starts a crew that runs until `node` is killed. It polls no task after `life` has ended.
-    pub(crate) fn begin(&self, node: &NodeHandle, name: &str, life: Life, on_panic: OnPanic) -> Crew {
+    pub(crate) fn begin(&self, node: &NodeHandle, name: &str, life: Life, on_panic: OnPanic) -> TaskGroup {
         let crew = self.0.state.lock().add_crew();
         node.spawn(Running { tasks: self.clone(), name: name.into(), crew, life, on_panic });
         crew
     }
 
-    pub(crate) fn spawn(&self, crew: Crew, future: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn(&self, crew: TaskGroup, future: impl Future<Output = ()> + Send + 'static) {
         let future = Progress::Waits(Box::pin(future));
         let state = &mut *self.0.state.lock();
         let birth = state.add_task(crew, future);
@@ -151,7 +151,7 @@ impl Tasks {
     }
 
     /// Begins a poll of the crew. Returns how many tasks it may poll before yielding.
-    fn enter(&self, crew: Crew, waker: &Waker) -> u64 {
+    fn enter(&self, crew: TaskGroup, waker: &Waker) -> u64 {
         self.0.clock.begin_poll();
         POLLED.set(Some(crew));
         let state = &mut *self.0.state.lock();
@@ -163,7 +163,7 @@ impl Tasks {
         1 + state.chance.below(STRETCH_MAX)
     }
 
-    fn leave(&self, crew: Crew) {
+    fn leave(&self, crew: TaskGroup) {
         self.0.clock.end_poll();
         POLLED.set(None);
         let CrewState { ready, waker, is_called } = &mut self.0.state.lock().crews[crew.0];
@@ -214,7 +214,7 @@ impl Tasks {
         self.drop_tasks(|_| true);
     }
 
-    fn drop_tasks(&self, which: impl Fn(Crew) -> bool) {
+    fn drop_tasks(&self, which: impl Fn(TaskGroup) -> bool) {
         let births = self.0.state.lock().tasks.len();
         for birth in 0..births {
             let future = self.0.state.lock().end_task(birth, &which);
@@ -225,12 +225,12 @@ impl Tasks {
 }
 
 impl State {
-    fn add_crew(&mut self) -> Crew {
+    fn add_crew(&mut self) -> TaskGroup {
         self.crews.push(CrewState { ready: vec![], waker: None, is_called: true });
-        Crew(self.crews.len() - 1)
+        TaskGroup(self.crews.len() - 1)
     }
 
-    fn add_task(&mut self, crew: Crew, future: Progress) -> u32 {
+    fn add_task(&mut self, crew: TaskGroup, future: Progress) -> u32 {
         self.tasks.push(Task { crew, is_ready: false, stalled_until: None, future });
         u32::try_from(self.tasks.len() - 1).unwrap_or(u32::MAX)
     }
@@ -278,7 +278,7 @@ impl State {
     }
 
     /// One of the crew's tasks that are ready, to be polled now.
-    fn next(&mut self, crew: Crew, tasks: &Tasks) -> Option<(u32, Body)> {
+    fn next(&mut self, crew: TaskGroup, tasks: &Tasks) -> Option<(u32, Body)> {
         loop {
             let ready = &mut self.crews[crew.0].ready;
             let place = match ready.len() {
@@ -316,7 +316,7 @@ impl State {
         self.end_poll();
     }
 
-    fn end_task(&mut self, birth: usize, which: impl Fn(Crew) -> bool) -> Progress {
+    fn end_task(&mut self, birth: usize, which: impl Fn(TaskGroup) -> bool) -> Progress {
         let task = &mut self.tasks[birth];
         if which(task.crew) { std::mem::replace(&mut task.future, Progress::Over) } else { Progress::Over }
     }
@@ -330,7 +330,7 @@ struct Running {
     tasks: Tasks,
     /// The node's name.
     name: String,
-    crew: Crew,
+    crew: TaskGroup,
     life: Life,
     on_panic: OnPanic,
 }

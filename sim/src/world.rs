@@ -21,7 +21,7 @@ use crate::panics::PanicEnds;
 use crate::run::{Keep, Observer, Outcome};
 use crate::stalls::Stalls;
 use crate::streams::{Stream, Streams};
-use crate::tasks::{Crew, Tasks};
+use crate::tasks::{TaskGroup, Tasks};
 use crate::trace::Trace;
 
 /// The world itself, as a node of the trace.
@@ -60,7 +60,7 @@ pub(crate) struct Core {
     pub(crate) madsim: Handle,
     /// Where tasks of the world itself run.
     keeper: NodeHandle,
-    own_tasks: Crew,
+    own_tasks: TaskGroup,
     /// In order of creation, without the world's own node.
     nodes: Confined<Vec<Arc<NodeState>>>,
     pub(crate) tasks: Tasks,

@@ -5,7 +5,8 @@
 //!  metrics       the HTTP endpoint for metrics, health and readiness
 //!  network       incoming connections: frames in, responses out
 //!  api           the dispatcher, and one handler for each API
-//!  coordinator   groups and transactions
+//!  share         share sessions, and the records that share groups hold
+//!  coordinator   groups, transactions and share state
 //!  replication   partitions, followers' fetches, retention and compaction
 //!  cluster       the metadata quorum, connections to other nodes
 //!  disks         log directories and free space

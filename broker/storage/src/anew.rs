@@ -63,7 +63,9 @@ impl<D: Disk> Log<D> {
         self.may_change()?;
         let path = segment_path(&self.directory, to);
         // A file of the old log may have the same name.
-        let file = self.create_in_place_of(&path).map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
+        let file = self
+            .create_in_place_of(&path)
+            .map_err(|error| self.failure.fail_unless_resource_shortage(&path, &error))?;
         model::reached!("a log was given up, and begun anew before its start");
         self.is_settled = false;
         self.truncations += 1;
@@ -148,7 +150,7 @@ impl<D: Disk> PendingSettling<D> {
         failure.check()?;
         let (path, place) = (format!("{directory}/{FILE_NAME}"), format!("{directory}/{}", log_start::FILE_NAME));
         disk.sync_directory(&directory).await.map_err(|error| failure.note(&path, &error))?;
-        disk.rename(&path, &place).map_err(|error| failure.note_unless_for_want(&path, &error))?;
+        disk.rename(&path, &place).map_err(|error| failure.fail_unless_resource_shortage(&path, &error))?;
         disk.sync_directory(&directory).await.map_err(|error| failure.note(&path, &error))?;
         Ok(Settled(()))
     }

@@ -103,7 +103,7 @@ impl Failure {
     }
 
     /// The error of a step that changed nothing: final, unless it is a [resource shortage](StorageError::is_for_want).
-    pub(crate) fn note_unless_for_want(&self, file: &str, error: &io::Error) -> StorageError {
+    pub(crate) fn fail_unless_resource_shortage(&self, file: &str, error: &io::Error) -> StorageError {
         match StorageError::of(file, error) {
             wanting if wanting.is_for_want() => wanting,
             _ => self.note(file, error),

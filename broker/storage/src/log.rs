@@ -36,7 +36,7 @@ pub struct Log<D: Disk> {
     /// Producer state snapshots, oldest first.
     pub(crate) snapshots: Vec<Snapshot>,
     /// Position of the last snapshot in the active segment; zero if it is in an earlier one.
-    pub(crate) told_position: u64,
+    pub(crate) snapshot_position: u64,
     /// `producers` may lack expired producers that wrote below this offset.
     pub(crate) expired_below: Offset,
     /// The segment files are synced up to here.
@@ -115,7 +115,7 @@ impl<D: Disk> Log<D> {
             producers,
             expired_below: snapshots.last().map_or(Offset::ZERO, |snapshot| snapshot.offset),
             snapshots,
-            told_position: 0,
+            snapshot_position: 0,
             synced: Offset::ZERO,
             journaled: Offset::ZERO,
             journal: None,
@@ -569,7 +569,7 @@ impl<D: Disk> Log<D> {
 
     /// Classifies a failure to create or rename a file: final, unless it is a resource shortage.
     fn refused(&self, path: &str, error: &std::io::Error) -> StorageError {
-        self.failure.note_unless_for_want(path, error)
+        self.failure.fail_unless_resource_shortage(path, error)
     }
 
     /// The log is empty, and the batch that holds its start begins at `base`, before it (KAFKA-6975).

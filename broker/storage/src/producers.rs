@@ -31,7 +31,7 @@ impl<D: Disk> Log<D> {
     /// Snapshots the producer state at the log's end. The next checkpoint writes it.
     pub(crate) fn take_snapshot(&mut self) {
         let end = self.end();
-        self.told_position = self.active().length;
+        self.snapshot_position = self.active().length;
         let is_taken = self.snapshots.last().is_some_and(|last| last.offset == end);
         let says_nothing = self.producers.is_empty() && self.segments[0].base == end;
         if !is_taken && !says_nothing {
@@ -45,7 +45,7 @@ impl<D: Disk> Log<D> {
     ///
     /// # Errors
     /// Disk failures.
-    pub(crate) fn unkept_below(&self, start: Offset) -> Result<Option<Vec<u8>>, StorageError> {
+    pub(crate) fn snapshot_for_new_start(&self, start: Offset) -> Result<Option<Vec<u8>>, StorageError> {
         let first = self.segments.iter().find(|segment| start < segment.end).map_or(start, |segment| segment.base);
         let is_kept = |snapshot: &Snapshot| snapshot.unkept.is_none() && (first..=start).contains(&snapshot.offset);
         let none_goes = first == self.segments[0].base;

@@ -41,7 +41,7 @@ pub(crate) struct Recovered<F: File> {
     pub(crate) epochs: Epochs,
     pub(crate) producers: Producers,
     /// The offset up to which the scan has built `producers`, if it could.
-    pub(crate) told_to: Option<Offset>,
+    pub(crate) producers_rebuilt_to: Option<Offset>,
     pub(crate) snapshots: Vec<Snapshot>,
     pub(crate) point: Option<RecoveryPoint>,
     pub(crate) sync_marker: Option<SyncMarker>,
@@ -228,14 +228,14 @@ fn find_producers<D: Disk>(
     names: &[String],
     recovered: &mut Recovered<D::File>,
 ) -> Result<(), StorageError> {
-    let Recovered { segments, snapshots, producers, told_to, .. } = recovered;
+    let Recovered { segments, snapshots, producers, producers_rebuilt_to, .. } = recovered;
     *snapshots =
         sort_snapshots(disk, directory, names, segments).map_err(|error| StorageError::of(directory, &error))?;
     let Some(last) = segments.last().filter(|_| !config.planted.has(Bug::ForgetProducersOnRestart)) else {
         *producers = Producers::default();
         return Ok(());
     };
-    if *told_to == Some(last.end) {
+    if *producers_rebuilt_to == Some(last.end) {
         return Ok(());
     }
     *producers = producer_snapshot::rebuild(disk, directory, snapshots, segments, last.end, config.planted)?;

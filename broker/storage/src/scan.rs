@@ -76,7 +76,7 @@ impl<D: Disk> Scan<'_, D> {
             sync_marker: None,
             withheld: Vec::new(),
             kept_epochs: None,
-            told_to: None,
+            producers_rebuilt_to: None,
             compacted: None,
             recovery: Recovery::default(),
         };
@@ -108,16 +108,16 @@ impl<D: Disk> Scan<'_, D> {
                 recovered.epochs.truncate_to(segment.end);
             }
             let is_torn = next_base != Some(segment.end) && {
-                if recovered.told_to != Some(segment.end) {
+                if recovered.producers_rebuilt_to != Some(segment.end) {
                     let told = self.producers_at(segment.end, bases);
-                    recovered.told_to = told.as_ref().map(|_| segment.end);
+                    recovered.producers_rebuilt_to = told.as_ref().map(|_| segment.end);
                     recovered.producers = told.unwrap_or_default();
                 }
                 self.walk(&mut segment, &bounds, &mut recovered)?
             };
             segment.synced_length = segment.length.min(synced_bytes);
             if next_base.is_some() && !is_torn {
-                segment.rest_if_there_is_room(self.disk, self.directory);
+                segment.try_unload_index(self.disk, self.directory);
             }
             recovered.segments.push(segment);
             if is_torn {
@@ -224,9 +224,9 @@ impl<D: Disk> Scan<'_, D> {
             if synced_bytes < position + header.size as u64 {
                 segment.file.write_at(position, batch).map_err(|error| StorageError::of(&segment.path, &error))?;
             }
-            if let Some(told_to) = &mut recovered.told_to {
+            if let Some(producers_rebuilt_to) = &mut recovered.producers_rebuilt_to {
                 recovered.producers.note_batch(&header, batch);
-                *told_to = header.end_offset();
+                *producers_rebuilt_to = header.end_offset();
             }
             if !has_known_epochs {
                 recovered.epochs.assign(header.leader_epoch, header.base_offset);

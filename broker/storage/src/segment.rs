@@ -98,7 +98,7 @@ impl<F: File> Segment<F> {
     }
 
     /// As `rest`, but on failure keeps the index in memory until the next checkpoint.
-    pub(crate) fn rest_if_there_is_room<D: Disk<File = F>>(&mut self, disk: &D, directory: &str) {
+    pub(crate) fn try_unload_index<D: Disk<File = F>>(&mut self, disk: &D, directory: &str) {
         if let Err(error) = self.rest(disk, directory) {
             tracing::warn!(file = self.path, %error, "cannot write the index; keeping it in memory for now");
         }

@@ -40,7 +40,7 @@ impl<D: Disk> Log<D> {
             disk: self.disk.clone(),
             directory: self.directory.clone(),
             to,
-            snapshot: self.unkept_below(to),
+            snapshot: self.snapshot_for_new_start(to),
             is_planted: self.config.planted.has(Bug::LogStartUnsynced),
             failure: self.failure.clone(),
         })
@@ -114,7 +114,8 @@ impl<D: Disk> Log<D> {
     /// Replaces all segments with an empty one at `start`, which is beyond the log's end.
     fn begin_anew(&mut self, start: Offset) -> Result<PendingRemoval<D>, StorageError> {
         let path = segment_path(&self.directory, start);
-        let file = self.disk.create(&path).map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
+        let file =
+            self.disk.create(&path).map_err(|error| self.failure.fail_unless_resource_shortage(&path, &error))?;
         model::reached!("a log was begun anew beyond its end");
         self.truncations += 1;
         self.remove_markers(|_| true)?;
@@ -160,7 +161,7 @@ impl<D: Disk> PendingStart<D> {
         let start = (format!("{directory}/{}", log_start::FILE_NAME), log_start::to_text(to).into_bytes());
         for (path, bytes) in snapshot.into_iter().chain((!is_planted).then_some(start)) {
             let kept = checkpoint::replace_file(&disk, &path, &bytes).await;
-            kept.map_err(|error| failure.note_unless_for_want(&path, &error))?;
+            kept.map_err(|error| failure.fail_unless_resource_shortage(&path, &error))?;
         }
         Ok(StartKept { to, has_snapshot })
     }

@@ -127,7 +127,7 @@ impl<D: Disk> Log<D> {
             let lag_max = (before.position / 4).max(self.config.checkpoint_bytes).min(RECOVERY_POINT_LAG_MAX);
             let is_due = before.segment != point.segment || before.position + lag_max <= point.position;
             let checkpoint = is_due.then(|| {
-                if self.told_position + BYTES_A_PRODUCER * self.producers.iter().count() as u64 <= point.position {
+                if self.snapshot_position + BYTES_A_PRODUCER * self.producers.iter().count() as u64 <= point.position {
                     self.take_snapshot();
                 }
                 self.checkpoint(point)

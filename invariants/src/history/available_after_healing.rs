@@ -39,7 +39,7 @@ enum Change {
 }
 
 /// A period of continuous attempts.
-struct Spell {
+struct Interval {
     from: Time,
     to: Time,
 }
@@ -214,27 +214,27 @@ fn attempts(history: &Table) -> BTreeMap<u32, Vec<Attempt>> {
 }
 
 /// The times in which attempts on some key were failing, in order. A producer that waits for one key does not try the others.
-fn failing(attempts: &BTreeMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Spell> {
+fn failing(attempts: &BTreeMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Interval> {
     let failed = attempts.values().flatten().filter(|attempt| !attempt.is_acknowledged);
     let failed: BTreeSet<(Time, Time)> =
         failed.filter_map(|attempt| Some((attempt.asked, attempt.answered?))).collect();
-    let mut spells: Vec<Spell> = Vec::new();
+    let mut spells: Vec<Interval> = Vec::new();
     for (from, to) in failed {
         match spells.last_mut() {
             Some(last) if from <= last.to + pause => last.to = last.to.max(to),
-            _ => spells.push(Spell { from, to }),
+            _ => spells.push(Interval { from, to }),
         }
     }
     spells
 }
 
 /// The times in a calm in which attempts went on without an acknowledgement.
-fn spells(all: &[Attempt], failing: &[Spell], (from, to): (Time, Time), pause: Duration) -> Vec<Spell> {
+fn spells(all: &[Attempt], failing: &[Interval], (from, to): (Time, Time), pause: Duration) -> Vec<Interval> {
     let failing_until = |time: Time| {
         let begun = &failing[..failing.partition_point(|spell| spell.from <= time)];
         begun.last().map_or(time, |spell| spell.to.max(time))
     };
-    let mut attempts: Vec<Spell> = Vec::new();
+    let mut attempts: Vec<Interval> = Vec::new();
     let mut acknowledged: BTreeSet<Time> = BTreeSet::new();
     for attempt in all {
         let (asked, answered) = (attempt.asked, attempt.answered.unwrap_or(to));
@@ -244,23 +244,23 @@ fn spells(all: &[Attempt], failing: &[Spell], (from, to): (Time, Time), pause: D
         if attempt.is_acknowledged && answered <= to {
             acknowledged.insert(answered);
         }
-        attempts.push(Spell { from: asked, to: answered });
+        attempts.push(Interval { from: asked, to: answered });
     }
     attempts.sort_by_key(|attempt| attempt.from);
     let mut attempts = attempts.into_iter().peekable();
-    let mut open: Vec<Spell> = Vec::new();
-    let mut spells: Vec<Spell> = Vec::new();
+    let mut open: Vec<Interval> = Vec::new();
+    let mut spells: Vec<Interval> = Vec::new();
     let mut gap_from = from;
     for gap_to in acknowledged.into_iter().chain([to]) {
         while let Some(attempt) = attempts.next_if(|attempt| attempt.from < gap_to) {
             open.push(attempt);
         }
-        let mut trying: Option<Spell> = None;
+        let mut trying: Option<Interval> = None;
         for attempt in &open {
             let (asked, answered) = (attempt.from.max(gap_from), attempt.to.min(gap_to));
             match &mut trying {
                 Some(spell) if asked <= failing_until(spell.to) + pause => spell.to = spell.to.max(answered),
-                _ => spells.extend(trying.replace(Spell { from: asked, to: answered })),
+                _ => spells.extend(trying.replace(Interval { from: asked, to: answered })),
             }
         }
         spells.extend(trying);

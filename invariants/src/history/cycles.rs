@@ -31,7 +31,7 @@ struct Graph {
 }
 
 /// What transactions wrote and read.
-struct Deeds {
+struct TransactionAccesses {
     /// Operations, in order.
     transactions: Vec<u32>,
     /// By key, in the order of the log: offset and transaction.
@@ -41,7 +41,7 @@ struct Deeds {
 }
 
 pub(super) fn judge(case: &mut Case<'_>) {
-    let deeds = Deeds::of(case);
+    let deeds = TransactionAccesses::of(case);
     if deeds.transactions.is_empty() {
         return;
     }
@@ -71,8 +71,8 @@ pub(super) fn judge(case: &mut Case<'_>) {
     }
 }
 
-impl Deeds {
-    fn of(case: &Case<'_>) -> Deeds {
+impl TransactionAccesses {
+    fn of(case: &Case<'_>) -> TransactionAccesses {
         let table = case.table;
         let contended: BTreeSet<(u32, i64)> =
             case.logs.contests.iter().map(|&(key, offset, ..)| (key, offset)).collect();
@@ -105,7 +105,7 @@ impl Deeds {
                 }
             }
         }
-        Deeds { transactions, written, read }
+        TransactionAccesses { transactions, written, read }
     }
 
     fn nodes(&self) -> usize {
@@ -246,7 +246,13 @@ impl Graph {
 }
 
 /// A cycle of transactions, without repeating the first. `None` if the component has no cycle of this kind.
-fn circle(graph: &Graph, deeds: &Deeds, component: &[u32], members: &[u32], anomaly: Anomaly) -> Option<Vec<u32>> {
+fn circle(
+    graph: &Graph,
+    deeds: &TransactionAccesses,
+    component: &[u32],
+    members: &[u32],
+    anomaly: Anomaly,
+) -> Option<Vec<u32>> {
     let count = deeds.transactions.len() as u32;
     let only = |way: &[u32]| way.iter().copied().filter(|&node| node < count).collect::<Vec<_>>();
     if anomaly == (Anomaly::G1c { by_order_of_writes: true }) {
@@ -278,7 +284,7 @@ fn circle(graph: &Graph, deeds: &Deeds, component: &[u32], members: &[u32], anom
     Some(circle)
 }
 
-fn tell(case: &mut Case<'_>, deeds: &Deeds, anomaly: Anomaly, circle: &[u32]) {
+fn tell(case: &mut Case<'_>, deeds: &TransactionAccesses, anomaly: Anomaly, circle: &[u32]) {
     let operations: Vec<u32> = circle.iter().map(|&member| deeds.transactions[member as usize]).collect();
     let sent = operations.first().and_then(|&operation| case.table.sends(case.row(operation)).first());
     let key = sent.map_or(0, |sent| case.table.records.key(sent.record));

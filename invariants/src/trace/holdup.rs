@@ -25,7 +25,7 @@ pub(super) fn of_being_out_of_sync(
     if replica.following != Some(epoch) {
         return Some(format!(
             "broker {member} does not follow broker {leader}, which has been the leader in epoch {epoch} since {}",
-            at(led.took_its_part_at)
+            at(led.role_changed_at)
         ));
     }
     if let Some(batch) = replica.divergence_from(led) {
@@ -36,13 +36,13 @@ pub(super) fn of_being_out_of_sync(
     if replica.end != led.end {
         return Some(format!(
             "broker {member} has been a follower since {}, but stopped at offset {} of {} at {}",
-            at(replica.took_its_part_at),
+            at(replica.role_changed_at),
             replica.end,
             led.end,
             at(replica.written_at)
         ));
     }
-    let since = at(replica.written_at.max(replica.took_its_part_at));
+    let since = at(replica.written_at.max(replica.role_changed_at));
     let asked = led.proposed.as_ref().filter(|(_, members)| members.contains(&member));
     Some(match asked {
         Some((asked, _)) => format!(

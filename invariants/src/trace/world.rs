@@ -18,6 +18,7 @@
 //! kept        the logs on disk at the end
 //! ```
 
+mod apply;
 mod clues;
 mod destroyed;
 mod electable;
@@ -27,7 +28,6 @@ mod kept;
 mod orders;
 mod partition;
 mod replica;
-mod told;
 mod transactions;
 
 use std::cell::{Cell, RefCell};

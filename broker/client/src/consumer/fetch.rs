@@ -16,7 +16,7 @@ use protocol::messages::{BrokerId as WireId, FetchRequest, string, topic_name};
 use protocol::records::{DecodeError, StoredRecord, batch_records_within};
 use protocol::{ErrorCode, decode_response};
 
-use super::errands::Errand;
+use super::background::BackgroundResult;
 use super::positions::is_stale;
 use super::{Assigned, ConsumeError, Consumer, ConsumerConfig, OutOfRange, Polled, Position};
 use crate::cluster::Leader;
@@ -58,7 +58,7 @@ struct UnderWay {
 
 /// A finished background task or a fetch response.
 enum News<H: Host> {
-    Errand(Errand<H>),
+    BackgroundResult(BackgroundResult<H>),
     Answer(Endpoint, Result<Bytes, CallError>),
 }
 
@@ -86,7 +86,7 @@ impl<H: Host> Consumer<H> {
         // Takes every response that has arrived. Otherwise the first brokers' next responses would always come first.
         while let Some(news) = next {
             match news {
-                News::Errand(errand) => self.finish(errand),
+                News::BackgroundResult(completed) => self.finish(completed),
                 News::Answer(endpoint, answer) => self.take(&endpoint, answer),
             }
             next = self.news().now_or_never();
@@ -99,7 +99,7 @@ impl<H: Host> Consumer<H> {
         let now = self.host.now();
         let retries = self.assigned.values().map(|assigned| assigned.retry_at).filter(|at| now < *at);
         let fetches = self.links.values().filter_map(|link| link.fetch.as_ref().map(|fetch| fetch.deadline));
-        let refresh = (self.refresh_needed && !self.errands.is_refreshing()).then_some(self.refresh_at);
+        let refresh = (self.refresh_needed && !self.background.is_refreshing()).then_some(self.refresh_at);
         retries.chain(fetches).chain(refresh).min()
     }
 
@@ -177,7 +177,7 @@ impl<H: Host> Consumer<H> {
         let mut answers: FuturesUnordered<_> = answers.collect();
         tokio::select! {
             biased;
-            Some(errand) = self.errands.next() => News::Errand(errand),
+            Some(completed) = self.background.next() => News::BackgroundResult(completed),
             Some(answer) = answers.next() => answer,
             else => std::future::pending().await,
         }

@@ -4,7 +4,7 @@
 //! does not block the others. Requests stay in flight between polls, so a poll may find an old response. It is dropped
 //! if the position has moved since.
 
-mod errands;
+mod background;
 mod fetch;
 mod positions;
 
@@ -18,7 +18,7 @@ use thiserror::Error;
 
 use crate::backoff::Backoff;
 use crate::{ClientConfig, ClientError, Cluster, TopicPartition};
-use errands::Errands;
+use background::BackgroundTasks;
 use fetch::{Link, Session};
 pub(crate) use positions::look_up_once;
 
@@ -165,7 +165,7 @@ pub struct Consumer<H: Host> {
     links: BTreeMap<Endpoint, Link<H>>,
     /// Sessions outlive connections, so that a new connection closes the old session on the broker.
     sessions: BTreeMap<Endpoint, Session>,
-    errands: Errands<H>,
+    background: BackgroundTasks<H>,
     /// Results not yet returned to the caller.
     found: Vec<Result<Polled, ConsumeError>>,
     backoff: Backoff,
@@ -184,7 +184,7 @@ impl<H: Host> Consumer<H> {
             assigned: BTreeMap::new(),
             links: BTreeMap::new(),
             sessions: BTreeMap::new(),
-            errands: Errands::default(),
+            background: BackgroundTasks::default(),
             found: Vec::new(),
             refresh_needed: false,
             refresh_at: Time::ZERO,

@@ -21,7 +21,7 @@ const LEAVES: i32 = -1;
 const PAUSES: i32 = -2;
 
 impl<H: Host> Membership<H> {
-    pub(super) async fn be_guided(&mut self, assignor: Option<&str>) -> Fate {
+    pub(super) async fn run_consumer_protocol(&mut self, assignor: Option<&str>) -> Fate {
         match self.follow_guidance(assignor).await {
             Ok(never) => match never {},
             Err(fate) => fate,

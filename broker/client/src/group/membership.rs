@@ -110,7 +110,7 @@ impl<H: Host> Membership<H> {
         loop {
             let fate = match self.config.protocol.clone() {
                 GroupProtocol::Classic(assignors) => self.take_part(&assignors).await,
-                GroupProtocol::Consumer(assignor) => self.be_guided(assignor.as_deref()).await,
+                GroupProtocol::Consumer(assignor) => self.run_consumer_protocol(assignor.as_deref()).await,
             };
             match fate {
                 Fate::Again => self.lose_all(),

@@ -265,7 +265,7 @@ impl Classic {
             // A retry means that the member has abandoned its earlier request.
             step.reply(earlier, Err(Refusal::RebalanceInProgress));
         }
-        self.call_meeting(step);
+        self.prepare_rebalance(step);
         Ok(())
     }
 
@@ -293,11 +293,11 @@ impl Classic {
         if let Phase::Preparing { beginning: Some(beginning), .. } = &mut self.phase {
             beginning.has_grown = true;
         }
-        self.call_meeting(step);
+        self.prepare_rebalance(step);
     }
 
     /// Starts a rebalance, unless one is already being prepared.
-    fn call_meeting(&mut self, step: &mut Step<'_>) {
+    fn prepare_rebalance(&mut self, step: &mut Step<'_>) {
         let (now, longest) = (step.now(), self.longest_rebalance_timeout());
         let (wait, beginning) = match self.phase {
             Phase::Preparing { .. } => return self.meet_if_due(step),
@@ -479,7 +479,7 @@ impl Classic {
     pub(super) fn leave(&mut self, step: &mut Step<'_>, members: &[Identity]) -> Vec<Result<(), Refusal>> {
         let left: Vec<_> = members.iter().map(|identity| self.leave_one(step, identity)).collect();
         if self.phase != Phase::Empty && left.iter().any(Result::is_ok) {
-            self.call_meeting(step);
+            self.prepare_rebalance(step);
         }
         left
     }
@@ -556,7 +556,7 @@ impl Classic {
     fn remove(&mut self, step: &mut Step<'_>, id: &Name) {
         if self.members.contains_key(id) {
             self.forget(step, id);
-            self.call_meeting(step);
+            self.prepare_rebalance(step);
         }
     }
 

@@ -455,7 +455,7 @@ impl Groups {
                 let may_replace = join.instance.is_some();
                 let joined = group.consumers.join_classic(step, join);
                 if may_replace {
-                    group.goes_back(step);
+                    group.downgrade_if_due(step);
                 }
                 return joined.map(Some);
             }
@@ -486,7 +486,7 @@ impl Groups {
                 return group.classic.leave(step, members);
             }
             let left = group.consumers.leave_classic(step, members);
-            group.goes_back(step);
+            group.downgrade_if_due(step);
             left
         });
         Ok(Answer::Left(left.unwrap_or_else(|| vec![Err(Refusal::UnknownMemberId); members.len()])))
@@ -512,7 +512,7 @@ impl Groups {
                 group.upgrade(step, &heartbeat)?;
             }
             let guided = group.consumers.heartbeat(step, heartbeat, viewer);
-            group.goes_back(step);
+            group.downgrade_if_due(step);
             guided
         });
         if is_new && self.groups.get(&name).is_some_and(Group::is_nothing) {
@@ -571,7 +571,7 @@ impl Groups {
             let ticked = self.visit(moment, &name, out, |group, step| {
                 group.classic.tick(step);
                 group.consumers.tick(step);
-                group.goes_back(step);
+                group.downgrade_if_due(step);
             });
             assert!(ticked.is_some(), "a group with a due timer must exist");
         }
@@ -620,7 +620,7 @@ impl Group {
     }
 
     /// Downgrades to a classic group once no member uses the consumer protocol.
-    fn goes_back(&mut self, step: &mut Step<'_>) {
+    fn downgrade_if_due(&mut self, step: &mut Step<'_>) {
         if self.consumers.is_due_for_downgrade(step.settings) {
             model::reached!("a consumer group became a classic one while it read");
             let protocols = self.consumers.classic_protocols();

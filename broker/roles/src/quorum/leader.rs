@@ -140,13 +140,13 @@ impl Quorum {
                 silent.push(voter);
             }
         }
-        for voter in silent.into_iter().map(|voter| voter.id).chain(self.silent_strangers()) {
+        for voter in silent.into_iter().map(|voter| voter.id).chain(self.silent_removed_voters()) {
             self.send(voter, Request::BeginEpoch(BeginEpochRequest { epoch, leader: self.config.id }));
         }
     }
 
     /// Removed configured voters that are not fetching. All the voters that they know may have moved.
-    fn silent_strangers(&mut self) -> Vec<BrokerId> {
+    fn silent_removed_voters(&mut self) -> Vec<BrokerId> {
         let (now, patience) = (self.now, self.config.fetch_timeout);
         let Role::Leader(leader) = &mut self.role else { return Vec::new() };
         if now < leader.announce_at {

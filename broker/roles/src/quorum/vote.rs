@@ -21,7 +21,7 @@ impl Quorum {
         }
         let granted = !self.state.lacks_records
             && self.is_not_behind(vote)
-            && if vote.pre_vote { self.would_let_stand() } else { self.may_vote_for(vote.candidate) };
+            && if vote.pre_vote { self.grants_pre_vote() } else { self.may_vote_for(vote.candidate) };
         if granted && !vote.pre_vote && self.state.voted_for.is_none() {
             self.persist(QuorumState { voted_for: Some(vote.candidate), ..self.state });
             let unattached = Unattached::patient(self);
@@ -47,7 +47,7 @@ impl Quorum {
 
     /// A pre-vote is not binding. A node with a live leader rejects it, so that an isolated node cannot disrupt the
     /// leader (KIP-996).
-    fn would_let_stand(&self) -> bool {
+    fn grants_pre_vote(&self) -> bool {
         match &self.role {
             Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) => true,
             Role::Follower(follower) => {

@@ -329,7 +329,7 @@ impl Replica {
         progress.lag.fetched(now, fetch.offset, log.end, self.planted);
         if let Some(sent_after) = fetch.sent_after {
             leader.refusals.heard(fetch.replica, sent_after);
-            self.tell_for_certain(out);
+            self.release_confirmed(out);
         }
         self.advance(log, out);
         self.propose_in_sync(now, Some(fetch.replica), out);

@@ -374,7 +374,7 @@ impl Replica {
                 Role::Leader(state) if !is_new_leadership => {
                     state.metadata_changed(now, self.local, log.end, &assignment, &self.eligible);
                     self.witness_in_sync(out);
-                    self.tell_for_certain(out);
+                    self.release_confirmed(out);
                     self.advance(log, out);
                 }
                 _ => self.become_leader(now, log, &assignment, out),

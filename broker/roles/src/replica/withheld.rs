@@ -79,11 +79,11 @@ impl Replica {
             let asked = Event::SequenceQuestioned { partition, producer, producer_epoch, expected, question };
             out.push(Output::Witness(asked));
         }
-        self.tell_for_certain(out);
+        self.release_confirmed(out);
     }
 
     /// Sends the responses for which leadership is confirmed.
-    pub(super) fn tell_for_certain(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn release_confirmed(&mut self, out: &mut Vec<Output>) {
         let (partition, high_watermark) = (self.partition, self.high_watermark);
         let Some(leader) = self.leader_state() else { return };
         // Below the minimum, a replica outside the set may be elected if it has every committed record (KIP-966).

@@ -212,10 +212,10 @@ impl Transactions {
         {
             model::reached!("somebody waited for the markers of the transaction before");
             transaction.held.push((moment.now + HOLD_MAX, ticket, ask));
-            return self.look_at_again(&id.clone());
+            return self.reschedule(&id.clone());
         }
         if let Some(id) = &of {
-            self.look_at_again(id);
+            self.reschedule(id);
         }
         out.push(Output::Reply { ticket, answer, of });
     }
@@ -284,7 +284,7 @@ impl Transactions {
         for (_, ticket, ask) in std::mem::take(&mut transaction.held) {
             self.asked(moment, ticket, ask, out);
         }
-        self.look_at_again(&markers.id);
+        self.reschedule(&markers.id);
     }
 
     fn tick(&mut self, moment: Moment, out: &mut Vec<Output>) {
@@ -302,7 +302,7 @@ impl Transactions {
                 witness_fence(&transaction.state, FenceReason::Timeout, out);
                 transaction.abort(&id, moment.clock, out);
             }
-            self.look_at_again(&id);
+            self.reschedule(&id);
         }
         if self.expire_at <= moment.now {
             self.expire_at = moment.now + self.settings.expiration.clamp(FIRST_EXPIRY_CHECK, EXPIRY_INTERVAL);
@@ -325,7 +325,7 @@ impl Transactions {
     }
 
     /// Reschedules the id's timer.
-    fn look_at_again(&mut self, id: &Name) {
+    fn reschedule(&mut self, id: &Name) {
         let Some(transaction) = self.by_id.get_mut(id) else { return };
         let due = transaction.held.iter().map(|(until, ..)| *until).chain(transaction.ends_at).min();
         if due != transaction.due {

@@ -57,7 +57,7 @@ impl<D: Disk> Compaction<D> {
         synced.map_err(|error| self.failure.note(&self.directory, &error))?;
         let path = temporary(&self.directory);
         let written = checkpoint::write_temporary(&self.disk, &path, log_start::to_text(self.end).as_bytes()).await;
-        written.map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
+        written.map_err(|error| self.failure.fail_unless_resource_shortage(&path, &error))?;
         Ok(KeptCompaction { end: self.end, expiring: self.passed.expiring, truncations: self.truncations })
     }
 }
@@ -74,7 +74,7 @@ impl<D: Disk> Log<D> {
         }
         let (from, to) = (temporary(&self.directory), path(&self.directory));
         self.directory_changes += 1;
-        self.disk.rename(&from, &to).map_err(|error| self.failure.note_unless_for_want(&to, &error))?;
+        self.disk.rename(&from, &to).map_err(|error| self.failure.fail_unless_resource_shortage(&to, &error))?;
         self.compacted = Some(kept.end);
         self.expiring_markers = kept.expiring;
         self.producers.forget_aborted_below(kept.end);

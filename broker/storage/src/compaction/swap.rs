@@ -105,9 +105,9 @@ impl<D: Disk> Log<D> {
         let path = segment.path.clone();
         if let Err(error) = self.disk.rename(&temporary, &path) {
             crate::checkpoint::discard(&self.disk, &temporary);
-            return Err(self.failure.note_unless_for_want(&path, &error));
+            return Err(self.failure.fail_unless_resource_shortage(&path, &error));
         }
-        segment.rest_if_there_is_room(&self.disk, &self.directory);
+        segment.try_unload_index(&self.disk, &self.directory);
         // Oldest first: after a crash, the new segment ends where the first remaining old one begins.
         let old: Vec<Segment<D::File>> = self.segments.splice(range, [segment]).collect();
         for gone in &old[1..] {

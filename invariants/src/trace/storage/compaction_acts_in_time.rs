@@ -79,7 +79,7 @@ impl CompactionActsInTime {
         let free_since = since
             .max(idle_from)
             .max(world.faults.changed_at.unwrap_or_default())
-            .max(replica.took_its_part_at)
+            .max(replica.role_changed_at)
             .min(idle_to);
         let wait = idle_to.since(free_since).checked_sub(backoff(world)? + SLACK)?;
         let may_wait = !world.faults.are_over()
@@ -144,7 +144,7 @@ impl Invariant for CompactionActsInTime {
             let Some(since) = compacted_since(world, &kept.name.0) else { continue };
             let last_change = state.advances.last().map_or(Time::ZERO, |(at, _)| *at);
             let is_due = backoff + SLACK < world.now.since(last_change.max(since));
-            let may_wait = replica.transactions.told().is_none_or(|told| !told.open.is_empty());
+            let may_wait = replica.transactions.summary().is_none_or(|told| !told.open.is_empty());
             let files = kept.segments.iter().filter(|segment| FILE_BYTES_MIN <= segment.bytes).count();
             if is_due
                 && !may_wait

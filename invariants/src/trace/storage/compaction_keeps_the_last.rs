@@ -216,7 +216,8 @@ impl CompactionKeepsTheLast {
         let (marker, _) =
             keys.transactions.next_marker(producer, last.offset, |at, epoch| committed.holds(at, epoch))?;
         let is_missed = marker < offset && keys.removed_markers.contains(&marker) && replica.start <= last.offset;
-        (is_missed && replica.transactions.told().is_some() && !world.excuses_loss(node, partition)).then_some(marker)
+        (is_missed && replica.transactions.summary().is_some() && !world.excuses_loss(node, partition))
+            .then_some(marker)
     }
 
     fn judge(

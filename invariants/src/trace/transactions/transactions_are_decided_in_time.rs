@@ -54,7 +54,7 @@ impl Invariant for TransactionsAreDecidedInTime {
                     let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.leading) else {
                         return Ok(());
                     };
-                    let Some(told) = leader.transactions.told() else { return Ok(()) };
+                    let Some(told) = leader.transactions.summary() else { return Ok(()) };
                     let is_late = |(_, (_, since)): &(_, &(_, Time))| LIMIT <= entry.time.since(*since);
                     let Some((producer, (first, since))) = told.open.iter().find(is_late) else { return Ok(()) };
                     if before.excuses(Excuse::DamagedLog, node, partition) {

@@ -31,7 +31,9 @@ impl Invariant for TransactionsAreWhatTheLogTells {
             return Ok(());
         };
         let Some(replica) = before.replica(partition, node) else { return Ok(()) };
-        let Some(told) = replica.transactions.told().filter(|_| before.is_seen_from_start(node)) else { return Ok(()) };
+        let Some(told) = replica.transactions.summary().filter(|_| before.is_seen_from_start(node)) else {
+            return Ok(());
+        };
         self.judged += 1;
         let is_compacted = |offset: Offset| replica.log.holding(offset).is_some_and(|batch| batch.is_compacted());
         // Only an unclean election can take the marker of a transaction that was compacted.

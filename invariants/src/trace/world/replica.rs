@@ -32,7 +32,7 @@ pub(crate) struct Replica {
     pub(crate) leading_from: Offset,
     pub(crate) following: Option<LeaderEpoch>,
     /// When it last became leader or follower.
-    pub(crate) took_its_part_at: Time,
+    pub(crate) role_changed_at: Time,
     /// Its last proposed in-sync set, and when.
     pub(crate) proposed: Option<(Time, BTreeSet<BrokerId>)>,
     /// The in-sync set that it uses as leader.

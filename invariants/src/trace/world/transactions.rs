@@ -24,7 +24,7 @@ pub(crate) struct Written {
 
 /// A log's open and aborted transactions.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct Summary {
     /// First offset and start time.
     pub(crate) open: BTreeMap<ProducerId, (Offset, Time)>,
     /// Producer, first offset and marker offset, in marker order.
@@ -60,22 +60,22 @@ impl TransactionLog {
     }
 
     /// `None` if the log may differ from the trace.
-    pub(crate) fn told(&self) -> Option<Told> {
+    pub(crate) fn summary(&self) -> Option<Summary> {
         if self.is_in_doubt {
             return None;
         }
-        let mut told = Told::default();
+        let mut summary = Summary::default();
         for &Written { producer, offset, at, marker, .. } in &self.written {
             match marker {
-                None => _ = told.open.entry(producer).or_insert((offset, at)),
+                None => _ = summary.open.entry(producer).or_insert((offset, at)),
                 Some(is_commit) => {
-                    if let Some((first, _)) = told.open.remove(&producer).filter(|_| !is_commit) {
-                        told.aborted.push((producer, first, offset));
+                    if let Some((first, _)) = summary.open.remove(&producer).filter(|_| !is_commit) {
+                        summary.aborted.push((producer, first, offset));
                     }
                 }
             }
         }
-        Some(told)
+        Some(summary)
     }
 
     /// What the batch at `base` is to a `read_committed` consumer that may read below `end`; `None` if that is unknown.

@@ -1,4 +1,4 @@
-//! The file that stores a cluster's simulated disks: a log of changes. docs/serve.md describes the format.
+//! The file that stores a cluster's simulated disks: a log of changes. docs/internals/simulation.md describes the format.
 //!
 //! Changes count once a commit record follows them. So a kill at any moment leaves the disks of all servers as they were at one
 //! instant, which is the same to them as a crash of all processes.

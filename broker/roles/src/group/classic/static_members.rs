@@ -48,7 +48,7 @@ impl Classic {
         if let Some(member) = self.members.get_mut(&id) {
             member.joining = Some(ticket);
         }
-        self.call_meeting(step);
+        self.prepare_rebalance(step);
         Ok(())
     }
 

@@ -15,7 +15,7 @@ use crate::node::Node;
 use crate::{CallError, ClientError, TopicPartition};
 
 /// The result of a background task.
-pub(super) enum Errand<H: Host> {
+pub(super) enum BackgroundResult<H: Host> {
     /// Whether it helped shows at the next fetch.
     Refreshed,
     Connected(Endpoint, Result<Node<H>, CallError>),
@@ -23,16 +23,16 @@ pub(super) enum Errand<H: Host> {
 }
 
 /// The running tasks, at most one per kind and target.
-pub(super) struct Errands<H: Host> {
-    running: FuturesUnordered<BoxFuture<'static, Errand<H>>>,
+pub(super) struct BackgroundTasks<H: Host> {
+    running: FuturesUnordered<BoxFuture<'static, BackgroundResult<H>>>,
     refreshing: bool,
     connecting: BTreeSet<Endpoint>,
     looking_up: BTreeMap<TopicPartition, Sought>,
 }
 
-impl<H: Host> Default for Errands<H> {
+impl<H: Host> Default for BackgroundTasks<H> {
     fn default() -> Self {
-        Errands {
+        BackgroundTasks {
             running: FuturesUnordered::new(),
             refreshing: false,
             connecting: BTreeSet::new(),
@@ -41,26 +41,26 @@ impl<H: Host> Default for Errands<H> {
     }
 }
 
-impl<H: Host> Errands<H> {
+impl<H: Host> BackgroundTasks<H> {
     pub(super) fn is_refreshing(&self) -> bool {
         self.refreshing
     }
 
     /// The next task to finish, or `None` if none is running. Cancel safe.
-    pub(super) async fn next(&mut self) -> Option<Errand<H>> {
-        let errand = self.running.next().await?;
-        match &errand {
-            Errand::Refreshed => self.refreshing = false,
-            Errand::Connected(endpoint, _) => {
+    pub(super) async fn next(&mut self) -> Option<BackgroundResult<H>> {
+        let completed = self.running.next().await?;
+        match &completed {
+            BackgroundResult::Refreshed => self.refreshing = false,
+            BackgroundResult::Connected(endpoint, _) => {
                 self.connecting.remove(endpoint);
             }
-            Errand::LookedUp(partition, sought, _) => {
+            BackgroundResult::LookedUp(partition, sought, _) => {
                 if self.looking_up.get(partition) == Some(sought) {
                     self.looking_up.remove(partition);
                 }
             }
         }
-        Some(errand)
+        Some(completed)
     }
 }
 
@@ -69,30 +69,30 @@ impl<H: Host> Consumer<H> {
         if buggify!(self.host, "a consumer asked for metadata without need", 0.05) {
             self.refresh_needed = true;
         }
-        if !self.refresh_needed || self.errands.refreshing || self.host.now() < self.refresh_at {
+        if !self.refresh_needed || self.background.refreshing || self.host.now() < self.refresh_at {
             return;
         }
         let mut topics: Vec<Arc<str>> = self.assigned.keys().map(|partition| Arc::clone(&partition.topic)).collect();
         topics.dedup();
         let cluster = self.cluster.clone();
-        self.errands.refreshing = true;
+        self.background.refreshing = true;
         let refresh = async move {
             let _ = cluster.refresh(Some(&topics)).await;
-            Errand::Refreshed
+            BackgroundResult::Refreshed
         };
-        self.errands.running.push(refresh.boxed());
+        self.background.running.push(refresh.boxed());
     }
 
     pub(super) fn start_connection(&mut self, endpoint: Endpoint) {
-        if !self.errands.connecting.insert(endpoint.clone()) {
+        if !self.background.connecting.insert(endpoint.clone()) {
             return;
         }
         let cluster = self.cluster.clone();
         let connect = async move {
             let node = cluster.connect(&endpoint).await;
-            Errand::Connected(endpoint, node)
+            BackgroundResult::Connected(endpoint, node)
         };
-        self.errands.running.push(connect.boxed());
+        self.background.running.push(connect.boxed());
     }
 
     /// Starts an offset lookup for every symbolic position.
@@ -100,32 +100,32 @@ impl<H: Host> Consumer<H> {
         let now = self.host.now();
         for (partition, assigned) in &self.assigned {
             let Some(sought) = assigned.sought() else { continue };
-            if now < assigned.retry_at || self.errands.looking_up.get(partition) == Some(&sought) {
+            if now < assigned.retry_at || self.background.looking_up.get(partition) == Some(&sought) {
                 continue;
             }
             let (cluster, isolation, partition) = (self.cluster.clone(), self.config.isolation, partition.clone());
-            self.errands.looking_up.insert(partition.clone(), sought);
+            self.background.looking_up.insert(partition.clone(), sought);
             let look_up = async move {
                 let found = match sought {
                     Sought { word, lost: None } => look_up_once(&cluster, isolation, &partition, word).await,
                     Sought { word, lost: Some(lost) } => go_on(&cluster, isolation, &partition, lost, word).await,
                 };
-                Errand::LookedUp(partition, sought, found)
+                BackgroundResult::LookedUp(partition, sought, found)
             };
-            self.errands.running.push(look_up.boxed());
+            self.background.running.push(look_up.boxed());
         }
     }
 
-    pub(super) fn finish(&mut self, errand: Errand<H>) {
-        match errand {
-            Errand::Refreshed => {
+    pub(super) fn finish(&mut self, completed: BackgroundResult<H>) {
+        match completed {
+            BackgroundResult::Refreshed => {
                 self.refresh_needed = false;
                 self.refresh_at = self.host.now() + self.config.client.retry_backoff;
             }
-            Errand::Connected(endpoint, Ok(node)) => {
+            BackgroundResult::Connected(endpoint, Ok(node)) => {
                 self.links.insert(endpoint, Link::new(node));
             }
-            Errand::Connected(endpoint, Err(_unreachable)) => {
+            BackgroundResult::Connected(endpoint, Err(_unreachable)) => {
                 let is_read_there = |(partition, assigned): &(&TopicPartition, &Assigned)| {
                     self.source(partition, assigned).is_some_and(|source| source.endpoint == endpoint)
                 };
@@ -133,7 +133,7 @@ impl<H: Host> Consumer<H> {
                     self.assigned.iter().filter(is_read_there).map(|(partition, _)| partition.clone()).collect();
                 partitions.iter().for_each(|partition| self.hold_off(partition));
             }
-            Errand::LookedUp(partition, sought, found) => self.place(&partition, sought, found),
+            BackgroundResult::LookedUp(partition, sought, found) => self.place(&partition, sought, found),
         }
     }
 

@@ -204,7 +204,7 @@ impl World {
             }
             Event::BecameLeader { partition, epoch, log_end, .. } => {
                 self.became_leader(node, partition, epoch, log_end);
-                self.replica_mut(partition, node).took_its_part_at = entry.time;
+                self.replica_mut(partition, node).role_changed_at = entry.time;
             }
             Event::InSyncProposed { partition, ref members, .. } => {
                 let members = members.iter().map(|(member, _)| *member).collect();
@@ -214,7 +214,7 @@ impl World {
                 let replica = self.replica_mut(partition, node);
                 replica.leads_no_more();
                 replica.following = Some(epoch);
-                replica.took_its_part_at = entry.time;
+                replica.role_changed_at = entry.time;
             }
             Event::Recovered { partition, log_start, log_end, .. } => {
                 if self.is_imported(partition, log_start, log_end) && !self.partition_mut(partition).has_given_up() {
