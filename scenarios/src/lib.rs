@@ -24,6 +24,7 @@ mod group;
 mod old;
 mod parse;
 mod quiet;
+mod quoted;
 mod random;
 mod scenario;
 mod security;

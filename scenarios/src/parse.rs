@@ -6,11 +6,11 @@ use serde::Deserialize;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
-use crate::check;
 use crate::error::{Mistake, ScenarioError};
 use crate::extended::{Additions, ExtendedScenario};
 use crate::scenario::{Format, Scenario};
 use crate::words::{WordError, nearest};
+use crate::{check, quoted};
 
 /// A scenario is written by hand: a larger file is something else.
 const TEXT_BYTES_MAX: usize = 1 << 20;
@@ -57,7 +57,7 @@ impl ExtendedScenario {
         file_name: &str,
         text: &str,
     ) -> Result<ExtendedScenario, ScenarioError> {
-        let tree = parse_tree(file_name, text)?;
+        let mut tree = parse_tree(file_name, text)?;
         // Before anything else: of another format even the keys may be others.
         if let Some(format) = tree.get_ref().get("format")
             && let Some(version) = format.get_ref().as_integer().map(|version| version.as_str())
@@ -66,7 +66,11 @@ impl ExtendedScenario {
             let WordError { message, help } = Format::unknown(version);
             return Err(ScenarioError::new(file_name, text, format.span(), Mistake::new(message, help)));
         }
-        let scenario = read(tree.clone()).map_err(|error| {
+        let mut result = read(tree.clone());
+        while result.as_ref().is_err_and(|error| quoted::unquote(tree.get_mut(), error, text)) {
+            result = read(tree.clone());
+        }
+        let scenario = result.map_err(|error| {
             let span = error.span().unwrap_or(0..0);
             let span = item_at_fault(read, &tree, &span, error.message()).unwrap_or(span);
             refusal(file_name, text, span, error.message())

@@ -153,6 +153,15 @@ fn a_whole_number_may_have_a_point() {
 }
 
 #[test]
+fn values_may_be_written_as_in_kafkas_files() {
+    let with = |keys: &str| GOOD.replace("rate = ", &format!("{keys}\nrate = ")).replace("orders", "7");
+    let quoted = with("acks = 'ALL'\nidempotent = 'true'\nretries = \"5\"").replace("= 3", "= '3'");
+    let parse = |text: &str| ExtendedScenario::parse("first.toml", text).unwrap();
+    assert_eq!(parse(&quoted), parse(&with("idempotent = true\nretries = 5")));
+    assert!(refusal(&with("retries = 'five'")).contains("write a whole number"));
+}
+
+#[test]
 fn acks_may_be_a_number_as_in_kafka() {
     for (number, word) in [("-1", "all"), ("1", "1"), ("0", "0")] {
         let with = |acks: &str| GOOD.replace("rate = ", &format!("acks = {acks}\nrate = "));

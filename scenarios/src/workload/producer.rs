@@ -104,7 +104,7 @@ impl std::str::FromStr for Acks {
     type Err = WordError;
 
     fn from_str(text: &str) -> Result<Acks, WordError> {
-        match text {
+        match text.to_ascii_lowercase().as_str() {
             "all" | "-1" => Ok(Acks::All),
             "1" => Ok(Acks::One),
             "0" => Ok(Acks::Zero),
