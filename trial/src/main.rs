@@ -4,7 +4,7 @@ mod commands;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run, serve, test};
 
@@ -76,9 +76,34 @@ enum Command {
     Completions { shell: clap_complete::Shell },
 }
 
+/// Each heading of `trial --help`, and the commands below it.
+const TASKS: &[(&str, &[&str])] = &[
+    ("Test your application", &["test", "serve", "fault", "heal", "status", "replay", "new"]),
+    ("Run scenarios", &["run", "scenarios", "report", "bench"]),
+    ("Search for failures", &["fuzz", "explore", "hunt"]),
+    ("Understand a failure", &["why", "shrink", "inspect", "compare"]),
+    ("Check other brokers", &["conform", "check"]),
+    ("Learn", &["lesson", "site"]),
+    ("Set up your tools", &["schema", "completions"]),
+];
+
+/// clap has no headings for subcommands, so each group is rendered as a command of its own.
+fn grouped_by_task(command: clap::Command) -> clap::Command {
+    let mut groups = String::new();
+    for (heading, names) in TASKS {
+        let members = names.iter().filter_map(|name| command.find_subcommand(name).cloned());
+        let group =
+            clap::Command::new("trial").subcommands(members.enumerate().map(|(order, one)| one.display_order(order)));
+        let list = group.disable_help_subcommand(true).max_term_width(110).help_template("{subcommands}").render_help();
+        groups += &format!("{heading}:\n{list}\n");
+    }
+    command.help_template(format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}Options:\n{{options}}"))
+}
+
 fn main() -> ExitCode {
     allocator::keep_memory();
-    let arguments = match Arguments::try_parse() {
+    let matches = grouped_by_task(Arguments::command()).try_get_matches();
+    let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(error) => {
             let is_help = !error.use_stderr();
@@ -133,6 +158,14 @@ mod tests {
     use super::*;
 
     /// clap checks a command only when somebody calls it, and only in a debug build, where it panics.
+    #[test]
+    fn the_help_lists_every_command_once() {
+        let help = grouped_by_task(Arguments::command()).render_help().to_string();
+        for command in Arguments::command().get_subcommands().filter(|command| !command.is_hide_set()) {
+            assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{command} in {help}");
+        }
+    }
+
     #[test]
     fn every_command_is_well_defined() {
         Arguments::command().debug_assert();
