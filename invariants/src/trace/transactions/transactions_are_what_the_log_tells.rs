@@ -17,6 +17,8 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TransactionsAreWhatTheLogTells {
+    /// The last entry listed the transactions of a replica. One that knows of none reports only its producers.
+    were_listed: bool,
     judged: u64,
 }
 
@@ -26,25 +28,32 @@ impl Invariant for TransactionsAreWhatTheLogTells {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
-        let What::Witnessed(Event::TransactionsKnown { partition, start, end, ref open, ref aborted }) = entry.what
-        else {
-            return Ok(());
+        let is_list = matches!(entry.what, What::Witnessed(Event::TransactionsKnown { .. }));
+        let were_listed = std::mem::replace(&mut self.were_listed, is_list);
+        let (partition, start, end, open, aborted) = match entry.what {
+            What::Witnessed(Event::TransactionsKnown { partition, start, end, ref open, ref aborted }) => {
+                (partition, start, end, &open[..], &aborted[..])
+            }
+            What::Witnessed(Event::ProducersKnown { partition, start, end, .. }) if !were_listed => {
+                (partition, start, end, &[][..], &[][..])
+            }
+            _ => return Ok(()),
         };
         let Some(replica) = before.replica(partition, node) else { return Ok(()) };
-        let Some(told) = replica.transactions.summary().filter(|_| before.is_seen_from_start(node)) else {
+        let Some(in_log) = replica.transactions.summary().filter(|_| before.is_seen_from_start(node)) else {
             return Ok(());
         };
-        self.judged += 1;
+        self.judged += u64::from(is_list || !replica.transactions.is_empty());
         let is_compacted = |offset: Offset| replica.log.holding(offset).is_some_and(|batch| batch.is_compacted());
         // Only an unclean election can take the marker of a transaction that was compacted.
         let is_reopened = |producer| {
-            told.open.get(&producer).is_some_and(|(first, _)| is_compacted(*first))
+            in_log.open.get(&producer).is_some_and(|(first, _)| is_compacted(*first))
                 && before.excuses_loss(node, partition)
         };
         let lies_in = |first: &Offset| start <= *first;
         let known: BTreeSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();
         let really =
-            told.open.iter().map(|(producer, (first, _))| (*producer, *first)).filter(|(_, first)| lies_in(first));
+            in_log.open.iter().map(|(producer, (first, _))| (*producer, *first)).filter(|(_, first)| lies_in(first));
         let really: BTreeSet<(ProducerId, Offset)> = really.collect();
         let name = before.name(node);
         if let Some((producer, first)) = known.symmetric_difference(&really).find(|(id, _)| !is_reopened(*id))
@@ -63,7 +72,7 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         let firsts = |list: &[(ProducerId, Offset, Offset)]| -> BTreeMap<(ProducerId, Offset), Offset> {
             list.iter().map(|&(producer, first, marker)| ((producer, marker), first)).collect()
         };
-        let (known_firsts, real_firsts) = (firsts(aborted), firsts(&told.aborted));
+        let (known_firsts, real_firsts) = (firsts(aborted), firsts(&in_log.aborted));
         let is_explained = |&(producer, _, marker): &(ProducerId, Offset, Offset)| {
             let Some(&first) = real_firsts.get(&(producer, marker)) else { return false };
             let Some(last) = replica.transactions.last(producer, marker).map(|last| last.offset) else { return false };
@@ -73,7 +82,7 @@ impl Invariant for TransactionsAreWhatTheLogTells {
                 None => is_gone(last),
             }
         };
-        let (known, really) = (inside(aborted), inside(&told.aborted));
+        let (known, really) = (inside(aborted), inside(&in_log.aborted));
         if let Some((producer, first, marker)) = known.symmetric_difference(&really).find(|one| !is_explained(one))
             && !before.excuses(Excuse::DamagedLog, node, partition)
         {

@@ -33,8 +33,9 @@ impl<H: Host> Partition<H> {
         let (start, end) = (log.start(), log.end());
         let producers = log.producers().since(start);
         self.host.witness(Event::ProducersListed { partition: self.id, producers: ProducerSummary::all(&producers) });
-        self.host.witness(Event::ProducersKnown { partition: self.id, start, end, digest: producers.digest() });
+        // Right before `ProducersKnown`, which otherwise means that no transaction is known.
         self.witness_transactions(log);
+        self.host.witness(Event::ProducersKnown { partition: self.id, start, end, digest: producers.digest() });
     }
 
     /// Expires the producers that wrote nothing for `expiration`.
