@@ -150,6 +150,7 @@ tales! {
     forget_producers_on_restart: told(Bug::ForgetProducersOnRestart, "numbers-outlive-the-power", 3, &[REBUILD]),
     followers_ignore_producers: told(Bug::FollowersIgnoreProducers, "retry-is-written-once", 3, &[REBUILD]),
     producers_survive_truncation: told(Bug::ProducersSurviveTruncation, "cut-batch-comes-again", 3, &[REBUILD]),
+    decisions_survive_truncation: told(Bug::ProducersSurviveTruncation, "marker-of-an-expired-producer-is-truncated", 3, &["transactions are what the log tells"]),
     snapshots_survive_truncation: told(Bug::ProducersSurviveTruncation, "truncation-spans-segments", 1, &[DISKS]),
     repeated_batch_acked_at_once: told(Bug::RepeatedBatchAckedAtOnce, "cut-batch-comes-again", 3, &[HONEST]),
     gap_told_by_zombie: told(Bug::GapToldByZombie, "deposed-leader-keeps-quiet", 40, &[REBUILD]),
