@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
+use std::io::Write;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
@@ -71,7 +72,11 @@ impl Options {
             observer: Box::new(|_| ControlFlow::Continue(())),
             patience: Duration::from_secs(30),
             stuck: Box::new(|seed| {
-                eprintln!("watchdog: the run of seed {seed} makes no progress: a task never yields");
+                // Not `eprintln!`: `cargo test` captures that, and the exit would discard it.
+                let _closed = writeln!(
+                    std::io::stderr(),
+                    "watchdog: the run of seed {seed} makes no progress: a task never yields"
+                );
                 std::process::exit(4);
             }),
         }
