@@ -97,6 +97,7 @@ fn a_group_of_applications_reads_what_the_scenario_writes_under_random_faults() 
         let mut consumer = GroupConsumer::new(context.host().clone(), config, group, &["orders".into()]);
         loop {
             let batches = consumer.poll(SECOND).await?;
+            consumer.take_changes();
             batches.iter().flat_map(|batch| &batch.records).for_each(|record| context.emit(record.offset.0));
         }
     };

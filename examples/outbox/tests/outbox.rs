@@ -118,7 +118,7 @@ fn confirming_before_the_sync_loses_an_order_only_to_a_power_loss() {
     let failed = mistaken.explore(1).unwrap_err();
     println!("{failed}");
     assert!(failed.to_string().contains("was confirmed, but is not in invoices"));
-    assert!(failed.to_string().contains("power loss at a sync of outbox: application billing"));
+    assert!(failed.forks()[0].ends_with("power loss"));
 
     let again = mistaken.replay(1, &failed.forks()).unwrap_err();
     assert_eq!(again.finished().run.digest, failed.finished().run.digest);
