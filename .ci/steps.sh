@@ -3,6 +3,11 @@
 
 step() { printf '\n== %s (%s s)\n' "$1" "$SECONDS"; }
 
+# For a command that links nothing, and so need not compile OpenSSL if the system has it.
+with_system_openssl() {
+  if pkg-config --exists openssl 2>/dev/null; then OPENSSL_NO_VENDOR=1 "$@"; else "$@"; fi
+}
+
 declare -A job_pids=()
 job_logs=$(mktemp -d)
 
