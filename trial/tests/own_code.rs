@@ -93,7 +93,9 @@ fn a_group_of_applications_reads_what_the_scenario_writes_under_random_faults() 
             out_of_range: client::OutOfRange::Earliest,
             ..ConsumerConfig::new(context.client_config())
         };
-        let group = GroupConfig { session_timeout: 6 * SECOND, ..GroupConfig::new("readers") };
+        // A JoinGroup whose connection dies silently waits for the poll interval, which must fit into the drain.
+        let group =
+            GroupConfig { session_timeout: 6 * SECOND, poll_interval_max: 10 * SECOND, ..GroupConfig::new("readers") };
         let mut consumer = GroupConsumer::new(context.host().clone(), config, group, &["orders".into()]);
         loop {
             let batches = consumer.poll(SECOND).await?;
@@ -106,12 +108,27 @@ fn a_group_of_applications_reads_what_the_scenario_writes_under_random_faults() 
         assert!(run.records("orders").all(|(_, record)| read.contains(&record.offset.0)));
         Ok(())
     };
-    simulation("producers = [{ topic = 'orders', rate = '10/s' }]\n[[applications]]\nname = 'reader'\ncount = 2\ndrain = '40s'")
+    simulation("producers = [{ topic = 'orders', rate = '10/s' }]\n[[applications]]\nname = 'reader'\ncount = 2")
         .application("billing", write_order)
         .application("reader", read)
         .invariant("every record is read", all_read)
         .fuzz(1..=10)
         .unwrap();
+}
+
+#[test]
+fn an_idle_cluster_recovers_before_the_drain_and_gets_no_probe_records() {
+    let write_late = |context: Context| async move {
+        context.sleep(6 * SECOND).await;
+        write_order(context).await
+    };
+    let is_written = |run: &Observed| {
+        let values: Vec<_> = run.records("orders").map(|(_, stored)| stored.record.value.clone()).collect();
+        assert_eq!(values, [Some("an order".into())]);
+        Ok(())
+    };
+    let stranded = simulation("faults = [{ at = '3900ms', strand = { of = 'leader of orders/0' } }]");
+    stranded.application("billing", write_late).invariant("the order is written", is_written).run(1).unwrap();
 }
 
 #[test]

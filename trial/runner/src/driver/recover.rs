@@ -37,7 +37,13 @@ const IDLE_WITH_GROUPS: Duration = Duration::from_secs(18);
 pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
     let readings = 2 + scenario.workers.len() as u32;
     let drain = crate::workload::application::drain_time(scenario);
-    operator::FINISHING_MAX + drain + 2 * IN_FLIGHT_MAX + 2 * convergence_max(scenario) + readings * READING_MAX
+    let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 2 * convergence_max(scenario) };
+    operator::FINISHING_MAX
+        + drain
+        + unprobed
+        + 2 * IN_FLIGHT_MAX
+        + 2 * convergence_max(scenario)
+        + readings * READING_MAX
 }
 
 /// Runs the whole step. A failed check is recorded and the next one follows, unless it depends on the first.
@@ -106,7 +112,15 @@ async fn wait_for_convergence(
     let names = core.iter().map(|&member| NodeName(nodes.node(member).name().into()));
     world.note(What::QuietBegan { core: names.collect() });
     let probes: Arc<Mutex<BTreeMap<_, Probed>>> = Arc::default();
-    let (context, shared) = (workload.context.clone(), probes.clone());
+    let (mut context, shared) = (workload.context.clone(), probes.clone());
+    if !scenario.applications.is_empty() {
+        // The user's code would read the probe records.
+        context.topics = Arc::default();
+        // Without them an idle cluster looks converged although its connections are dead, so it gets its full time.
+        if !scenario.all_faults().is_empty() || !scenario.quiet.leave.is_empty() {
+            world.sleep(convergence_max(scenario)).await;
+        }
+    }
     let prober = tasks::start(world, tasks::PROBE, move |host| probe(host, context.clone(), shared.clone()));
     let unread = || {
         let probes = probes.lock();
