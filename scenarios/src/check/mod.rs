@@ -11,6 +11,7 @@ use crate::extended::ExtendedScenario;
 use crate::parse::Step;
 use crate::scenario::{Phase, Scenario};
 use crate::words::{Range, Span, nearest};
+use crate::workload::{OFFSETS_TOPIC, STATE_TOPIC};
 
 const LOG_DIRS_MAX: u32 = 8;
 const BROKERS_MAX: u32 = 15;
@@ -126,7 +127,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     };
     let Some(topic) = change.topic() else { return Ok(()) };
     if matches!(change.kind, ChangeKind::ElectUnclean(_))
-        && topic == crate::workload::STATE_TOPIC
+        && [OFFSETS_TOPIC, STATE_TOPIC].contains(&topic)
         && !scenario.workers.is_empty()
         && scenario.claims.unclean_election == Some(true)
     {

@@ -12,13 +12,13 @@ use super::exclusions::{excluded, keep_faults};
 use super::pace::{once, repeated, span};
 use super::{Profile, knobs, workers};
 use crate::change::{Change, ChangeKind};
-use crate::cluster::Topic;
+use crate::cluster::{ConfigValue, Topic};
 use crate::expect::Expect;
 use crate::fault::{Atlas, Clients, Cut, Direction, DiskFault, Fault, FaultKind, NetworkFault, Wiped};
 use crate::group::{Commits, Group, GroupProtocol};
 use crate::scenario::Scenario;
 use crate::words::{Chance, PartitionName, Range, Rate, Selector, Span};
-use crate::workload::{Consumer, Job, Producer, ReadFrom, STATE_TOPIC, Worker};
+use crate::workload::{Consumer, Job, OFFSETS_TOPIC, Producer, ReadFrom, STATE_TOPIC, Worker};
 
 pub(super) const TOPIC: &str = "tasks";
 const SHORT_SESSIONS: &[(&str, i64)] = &[("broker.heartbeat.interval.ms", 100), ("broker.session.timeout.ms", 600)];
@@ -119,8 +119,13 @@ impl Situation {
                     ("share.coordinator.state.topic.min.isr", 1),
                 ]));
                 config.extend(knobs(SHORT_SESSIONS));
-                let election = ChangeKind::ElectUnclean(STATE_TOPIC.into());
-                scenario.changes.push(Change { at: seconds(at_seconds + 8), kind: election });
+                // A partition whose only disk is lost stays offline until the operator accepts the loss.
+                let has_one_copy = config.get("offsets.topic.replication.factor") == Some(&ConfigValue::Number(1));
+                for topic in [STATE_TOPIC].into_iter().chain(has_one_copy.then_some(OFFSETS_TOPIC)) {
+                    scenario
+                        .changes
+                        .push(Change { at: seconds(at_seconds + 8), kind: ChangeKind::ElectUnclean(topic.into()) });
+                }
                 scenario.claims.unclean_election = Some(true);
                 // Beside other faults, this disk could have the last copy of any other partition too.
                 let wiped = DiskFault::Wiped(Wiped { of: Selector::RandomBroker, log_dir: None, atlas: Atlas::Off });

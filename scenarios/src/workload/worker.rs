@@ -10,7 +10,8 @@ use crate::expect::Isolation;
 use crate::extended::ExtendedScenario;
 use crate::words::{Chance, Range};
 
-/// The brokers create it for the first worker.
+/// The brokers create both for the first worker.
+pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub(crate) const STATE_TOPIC: &str = "__share_group_state";
 
 /// A member of a share group. It acquires records, processes them one by one, and acknowledges them. After the run it
