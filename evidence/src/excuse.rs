@@ -85,6 +85,8 @@ excuses! {
         ProgramTopic = "program-topic", covers: "the topics that the program creates";
         /// The requests of your own application are not in the client history.
         ApplicationTopic = "application-topic", covers: "the client history of a topic that an application writes to";
+        /// A group without members loses its offsets after `offsets.retention.minutes`.
+        ExpiredOffsets = "expired-offsets", covers: "where a member starts in one partition, after no member has polled for that long";
     }
     Simulator {
         /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being opened.

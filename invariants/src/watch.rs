@@ -306,8 +306,11 @@ impl Watch {
         if let Some(detail) = describe_excuses(&self.excused_stops) {
             verdicts.push(Verdict { promise: NODES_KEEP_RUNNING, outcome: Outcome::Allowed, detail, at: None });
         }
+        let minutes =
+            self.world.orders.configured("offsets.retention.minutes").and_then(|minutes| minutes.parse().ok());
+        let retention = minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60));
         self.judge(table, |case| {
-            verdicts.push(members_go_on::judge(&case, &self.remade, &mut clues));
+            verdicts.push(members_go_on::judge(&case, &self.remade, retention, &mut clues, &mut excused));
             clues.extend(case.clues(history));
             let of_history = case.into_report().verdicts;
             if of_history.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {

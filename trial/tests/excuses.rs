@@ -69,7 +69,20 @@ const FAULTS: &[&str] = &[
        cluster.config."log.roll.ms" = 300000"#,
     r#"faults = [{ at = "3s", damaged_file = { of = "broker 1", file = ".frames", damage = "flip", stop = "crash" }, for = "1s" }]"#,
     r#"cluster.config."replica.lag.time.max.ms" = 200"#,
+    SLEEPS_PAST_RETENTION,
 ];
+
+const SLEEPS_PAST_RETENTION: &str = r#"
+    consumers = [{ group = "billing", topics = ["orders"], sleeps = { at = "8s", for = "70s" } }]
+    cluster.duration = "90s"
+    cluster.config = { "offsets.retention.minutes" = 1, "offsets.retention.check.interval.ms" = 1000 }"#;
+
+#[test]
+fn a_group_may_start_over_after_its_offsets_have_expired() {
+    let run = run(&format!("producers = [{{ topic = 'orders', rate = '20/s', for = '5s' }}]{SLEEPS_PAST_RETENTION}"));
+    assert_eq!(run.disappointments(), Vec::<String>::new());
+    assert!(run.verdicts.iter().any(|verdict| verdict.detail.contains("expired-offsets")));
+}
 
 /// An excuse that nothing needs must be removed.
 #[test]

@@ -3,14 +3,19 @@
 //! Violated if a member starts reading a newly assigned key below the committed offset, or skips records above it, and
 //! no concurrent commit explains that. Checked only in simulations, where members never seek. Not checked for a
 //! recreated topic, whose offsets were deleted, or if the claims allow the loss of committed records.
+//!
+//! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
 
 use evidence::history::{Detail, Kind};
-use evidence::{Key, Outcome};
+use evidence::{Excuse, Excused, Key, Outcome};
 use model::Time;
 
 use super::case::Case;
+use crate::watch::describe_excuses;
 use crate::{Clue, Clues, Verdict};
 
 const NAME: &str = "a member goes on where its group had committed";
@@ -38,14 +43,36 @@ struct Commit {
 #[derive(Clone, Default)]
 struct Member {
     polled: u64,
+    group: u32,
     has: BTreeSet<u32>,
     given: BTreeMap<u32, (u32, u64)>,
 }
 
-pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>, clues: &mut Clues) -> Verdict {
-    let commits = commits(case);
-    let (mut judged, mut broken) = (0_u64, None);
-    for beginning in beginnings(case) {
+/// When a group had members with partitions.
+#[derive(Default)]
+struct Activity {
+    last: Option<u64>,
+    /// The times without any that were long enough for its offsets to expire.
+    gaps: Vec<Range<u64>>,
+}
+
+impl Activity {
+    fn note(&mut self, now: u64, retention: Duration) {
+        self.gaps.extend(self.last.filter(|last| retention <= Time(now).since(Time(*last))).map(|last| last..now));
+        self.last = self.last.max(Some(now));
+    }
+}
+
+pub(crate) fn judge(
+    case: &Case<'_>,
+    remade: &BTreeSet<String>,
+    retention: Duration,
+    clues: &mut Clues,
+    excused: &mut Vec<Excused>,
+) -> Verdict {
+    let (commits, (beginnings, groups)) = (commits(case), beginnings(case, retention));
+    let (mut judged, mut broken, mut expired) = (0_u64, None, Vec::new());
+    for beginning in beginnings {
         let Some(commits) = commits.get(&(beginning.group, beginning.key)) else { continue };
         let topic = case.key(beginning.key).rsplit_once('/').map_or("", |(topic, _)| topic);
         // The last commit that had certainly completed.
@@ -59,6 +86,19 @@ pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>, clues: &mut Clue
         };
         if broken.is_none() && !may_hold.any(explains) {
             let (group, key) = (case.table.groups.get(beginning.group), case.key(beginning.key));
+            let mut gaps = groups[&beginning.group].gaps.iter();
+            if let Some(gap) =
+                gaps.find(|gap| retention <= Time(gap.end).since(Time(last.from)) && gap.end <= beginning.to)
+            {
+                expired.push(Excused::new(
+                    Excuse::ExpiredOffsets,
+                    None,
+                    Some(key.into()),
+                    Time(gap.start),
+                    Time(gap.end),
+                ));
+                continue;
+            }
             let (process, offset) = (case.table.process(beginning.process), beginning.offset);
             clues.insert(
                 NAME,
@@ -71,11 +111,13 @@ pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>, clues: &mut Clue
             ));
         }
     }
-    let (outcome, detail) = match broken {
-        Some(why) => (crate::Outcome::Broken, why),
-        None if judged == 0 => (crate::Outcome::Unknown, "no member resumed from a committed offset".into()),
-        None => (crate::Outcome::Kept, format!("{judged} partitions resumed from a committed offset")),
+    let (outcome, detail) = match (broken, describe_excuses(&expired)) {
+        (Some(why), _) => (crate::Outcome::Broken, why),
+        (None, Some(excuses)) => (crate::Outcome::Allowed, excuses),
+        (None, None) if judged == 0 => (crate::Outcome::Unknown, "no member resumed from a committed offset".into()),
+        (None, None) => (crate::Outcome::Kept, format!("{judged} partitions resumed from a committed offset")),
     };
+    excused.extend(expired);
     Verdict { promise: NAME, outcome, detail, at: None }
 }
 
@@ -92,10 +134,10 @@ fn commits(case: &Case<'_>) -> BTreeMap<(u32, u32), Vec<Commit>> {
     commits
 }
 
-fn beginnings(case: &Case<'_>) -> Vec<Beginning> {
+fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap<u32, Activity>) {
     let table = case.table;
     let mut members = vec![Member::default(); table.process_count()];
-    let mut beginnings = Vec::new();
+    let (mut beginnings, mut groups) = (Vec::new(), BTreeMap::<u32, Activity>::new());
     for row in table.answered().iter().map(|&operation| table.row(operation)) {
         let (Some(told), process) = (row.told, row.process) else { continue };
         let member = &mut members[process as usize];
@@ -108,6 +150,9 @@ fn beginnings(case: &Case<'_>) -> Vec<Beginning> {
                     beginnings.push(Beginning { process, group, key, offset: first.offset, from, to });
                 }
                 member.polled = case.when(row.asked);
+                if !member.has.is_empty() {
+                    groups.entry(member.group).or_default().note(member.polled, retention);
+                }
             }
             (Kind::Assigned, Some(Detail::Membership { group, keys, .. })) => {
                 // It fetched the offset within the poll that reported the assignment.
@@ -115,6 +160,8 @@ fn beginnings(case: &Case<'_>) -> Vec<Beginning> {
                     keys.iter().filter(|key| !member.has.contains(key)).map(|key| (*key, (*group, member.polled)));
                 member.given.extend(given);
                 member.has.extend(keys);
+                member.group = *group;
+                groups.entry(*group).or_default().note(case.when(told), retention);
             }
             (Kind::Revoked | Kind::Lost, Some(Detail::Membership { keys, .. })) => {
                 for key in keys {
@@ -125,5 +172,5 @@ fn beginnings(case: &Case<'_>) -> Vec<Beginning> {
             _ => {}
         }
     }
-    beginnings
+    (beginnings, groups)
 }
