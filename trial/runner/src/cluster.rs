@@ -125,6 +125,9 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
     if members_max < Config::default().groups.size_max {
         asked.push(("group.max.size", members_max as u128));
     }
+    if config.groups.offsets_retention != Config::default().groups.offsets_retention {
+        asked.push(("offsets.retention.minutes", (config.groups.offsets_retention.as_secs() / 60).into()));
+    }
     if config.groups.replication_factor.is_none() {
         asked.push(("offsets.topic.replication.factor", 0));
     }
