@@ -37,6 +37,23 @@ pub(crate) fn reads(topic: &str) -> TraceBuilder {
     )
 }
 
+/// Only broker 2 has applied the removal of the ACL.
+fn is_denied_by_lagging_broker(request: &str) -> TraceBuilder {
+    let SecurityChange::AclAdded(acl) = may_read_orders("alice") else { unreachable!() };
+    let removed = Event::SecurityChanged { offset: Offset(1), change: SecurityChange::AclRemoved(acl).into() };
+    let applied = reads("orders").says(2, removed).says(2, Event::MetadataApplied { end: Offset(2), digest: 0 });
+    let (request, operation, resource) = (request.into(), AclOperation::Read, ResourceType::Topic);
+    let seen = Seen::Access { request, operation, resource, name: "orders".into(), is_allowed: false };
+    let (broker, sent) = (Some(NodeName("broker-1".into())), Time(applied.index * 1000 + 1));
+    applied.what(9, What::Probed(Probe { user: "alice".into(), broker, sent, seen }.into()))
+}
+
+#[test]
+fn newer_acls_may_deny_only_a_forwarded_request() {
+    is_denied_by_lagging_broker("CreateTopics").keeps();
+    is_denied_by_lagging_broker("Fetch").breaks("access follows the ACLs");
+}
+
 /// The password of 4096 iterations has been replaced by one of 4097.
 pub(crate) fn logs_in(iterations: i32) -> TraceBuilder {
     let mechanism = ScramMechanism::Sha256;

@@ -1,7 +1,7 @@
 //! A broker allows a request, and shows a name, exactly if the ACLs say so.
 //!
 //! Violated if a scan of all ACLs gives the other decision for every state that the broker has had between the request
-//! and its response.
+//! and its response. The controller authorizes a forwarded request again (KIP-590), so its newer ACLs may deny one.
 
 use evidence::{Entry, Probe, Seen};
 use model::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
@@ -9,6 +9,26 @@ use model::{Acl, PatternType, Permission, ResourceType};
 
 use super::policy::History;
 use crate::trace::{Invariant, NodeId, World};
+
+/// The requests that a broker forwards to the active controller.
+const FORWARDED: &[&str] = &[
+    "AddRaftVoter",
+    "AlterClientQuotas",
+    "AlterConfigs",
+    "AlterPartitionReassignments",
+    "AlterUserScramCredentials",
+    "CreateAcls",
+    "CreatePartitions",
+    "CreateTopics",
+    "DeleteAcls",
+    "DeleteTopics",
+    "DescribeQuorum",
+    "ElectLeaders",
+    "IncrementalAlterConfigs",
+    "RemoveRaftVoter",
+    "UnregisterBroker",
+    "UpdateFeatures",
+];
 
 #[derive(Clone, Default)]
 pub(crate) struct AccessFollowsTheAcls {
@@ -33,7 +53,12 @@ impl Invariant for AccessFollowsTheAcls {
             let of_cluster = |operation| allows(acls, user, operation, ResourceType::Cluster, Acl::CLUSTER);
             allows(acls, user, *operation, *resource, name) || alternative(request).is_some_and(of_cluster)
         };
-        if states.clone().any(|acls| decide(&acls) == *is_allowed) {
+        let is_denied_by_controller = || {
+            !is_allowed
+                && FORWARDED.contains(&&**request)
+                && self.history.since(&None, *sent).any(|policy| !decide(&policy.acls()))
+        };
+        if states.clone().any(|acls| decide(&acls) == *is_allowed) || is_denied_by_controller() {
             return Ok(());
         }
         let acls: Vec<String> = states.next().into_iter().flatten().map(ToString::to_string).collect();
