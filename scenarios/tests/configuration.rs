@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use config::keys::{Key, Kind, Shape, keys};
-use scenarios::{Cluster, ConfigValue, SERVER_KEYS, Scenario, ScenarioError, schema};
+use scenarios::{Cluster, ConfigValue, SERVER_KEYS, Scenario, ScenarioError};
 
 use crate::schema_check;
 
@@ -54,7 +54,7 @@ fn every_key_can_be_set_or_is_refused_with_the_reason() {
             Ok(scenario) => {
                 assert_eq!(key.value(&scenario.cluster.node_config()).unwrap(), value.trim_matches('"'), "{line}");
                 let json = serde_json::to_value(text(&line).parse::<toml::Table>().unwrap()).unwrap();
-                schema_check::check(&schema(), &json).unwrap();
+                schema_check::check(&json).unwrap();
             }
             Err(error) => {
                 assert!(error.message().contains("the simulator decides"), "{error}");

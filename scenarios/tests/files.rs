@@ -1,7 +1,7 @@
 //! Scenario files: the catalogue reads, is whole and keeps to the schema; every kind of mistake has its message.
 
 use proptest::prelude::*;
-use scenarios::{ExtendedScenario, catalogue, schema};
+use scenarios::{ExtendedScenario, catalogue};
 
 use crate::schema_check;
 
@@ -167,7 +167,7 @@ fn acks_may_be_a_number_as_in_kafka() {
         let with = |acks: &str| GOOD.replace("rate = ", &format!("acks = {acks}\nrate = "));
         let parse = |text: String| ExtendedScenario::parse("first.toml", &text).unwrap();
         assert_eq!(parse(with(number)), parse(with(&format!("\"{word}\""))));
-        schema_check::check(&schema(), &toml::from_str(&with(number)).unwrap()).unwrap();
+        schema_check::check(&toml::from_str(&with(number)).unwrap()).unwrap();
     }
 }
 
@@ -218,7 +218,7 @@ fn the_schema_refuses_what_the_reader_refuses() {
         ("title = \"A tale\"\n", ""),
     ] {
         let value: serde_json::Value = toml::from_str(&GOOD.replace(good, bad)).unwrap();
-        schema_check::check(&schema(), &value).expect_err(bad);
+        schema_check::check(&value).expect_err(bad);
     }
 }
 

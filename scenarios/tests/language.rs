@@ -61,10 +61,9 @@ fn every_key_and_every_word_of_the_language_is_on_the_page_and_in_an_example() {
 
 #[test]
 fn the_schema_takes_every_tale_every_example_and_hundreds_of_random_scenarios() {
-    let schema = schema();
     let check = |name: &str, text: &str| {
         let value: serde_json::Value = toml::from_str(text).unwrap();
-        schema_check::check(&schema, &value).unwrap_or_else(|why| panic!("{name}: {why}\n{text}"));
+        schema_check::check(&value).unwrap_or_else(|why| panic!("{name}: {why}\n{text}"));
     };
     catalogue().iter().for_each(|file| check(file.path, file.text));
     examples().iter().for_each(|text| check("docs/scenarios.md", text));
