@@ -2,10 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+/// The top-level folders of sources that are not crates themselves.
+const FOLDERS: &[&str] = &["broker", "checks", "packaging"];
+
 /// The Markdown files of the repository, but for what builds and runs have left.
 fn pages(folder: &Path, pages: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
+        // A symbolic link is an old path of a folder that is visited anyway.
+        if path.is_symlink() {
+            continue;
+        }
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() && !name.starts_with('.') && !["target", "runs", "node_modules"].contains(&name.as_str()) {
             self::pages(&path, pages);
@@ -51,7 +58,9 @@ fn every_source_path_in_the_pages_exists() {
         {
             let path = match root.join("broker").join(first).join("src") {
                 sources if sources.is_dir() => sources.join(rest),
-                _ if root.join(first).join("Cargo.toml").is_file() || first == "broker" => root.join(first).join(rest),
+                _ if root.join(first).join("Cargo.toml").is_file() || FOLDERS.contains(&first) => {
+                    root.join(first).join(rest)
+                }
                 _ => continue,
             };
             if !first.is_empty() && !path.exists() && !path.with_extension("rs").exists() {
