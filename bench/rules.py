@@ -38,7 +38,7 @@ def is_noise(one: Sequence[float], other: Sequence[float]) -> bool:
 
 
 def chance(one: Sequence[float], other: Sequence[float]) -> float:
-    """The p-value of the exact two-sided Mann-Whitney test, as `broker bench report` computes it (broker/figures/src/noise.rs)."""
+    """The p-value of the exact two-sided Mann-Whitney test, as `broker bench report` computes it (reports/figures/src/noise.rs)."""
     values = [*one, *other]
     # Ties share the mean of their ranks; doubling keeps it an integer.
     ranks = [2 * sum(each < value for each in values) + values.count(value) + 1 for value in values]

@@ -28,7 +28,7 @@ def test_a_generator_is_the_limit_if_it_fills_a_core_and_uses_more_than_the_brok
 
 
 def test_chances_are_those_of_the_report():
-    # The cases of broker/figures/src/noise.rs.
+    # The cases of reports/figures/src/noise.rs.
     assert chance([1, 2, 3], [4, 5, 6]) == pytest.approx(2 / 20)
     assert chance([1, 2, 3, 4, 5], [6, 7, 8, 9, 10]) == pytest.approx(2 / 252)
     assert chance([1, 2, 3, 4, 7], [5, 6, 8, 9, 10]) == pytest.approx(8 / 252)

@@ -41,7 +41,7 @@ def simulations(tree: Path) -> list[Simulation]:
     return [
         *(Simulation(name, {"file": text}, tomllib.loads(text).get("seed", 1)) for name, text in texts.items()),
         *(Simulation(f"random seed {seed}", {"random": "standard"}, seed) for seed in range(1, RANDOM_SEEDS + 1)),
-        *(Simulation(path.name, path) for path in sorted(tree.glob("conform/recorded/*.jsonl"))),
+        *(Simulation(path.name, path) for path in sorted(tree.glob("trial/conform/recorded/*.jsonl"))),
     ]
 
 

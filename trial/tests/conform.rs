@@ -9,7 +9,7 @@ use conform::{Broker, Case, Coverage, Finding, Intended, Pace, compare, explain,
 use protocol::{Listeners, SUPPORTED};
 use trial::SimulatedBroker;
 
-const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../conform/recorded");
+const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/conform/recorded");
 const RECORDED_BYTES_MAX: usize = 5_000_000;
 
 fn recorded() -> Vec<Case> {
@@ -42,7 +42,7 @@ fn the_broker_responds_as_kafka_did_except_where_it_is_meant_not_to() {
     );
 
     let gone: Vec<_> = intended.descriptions().enumerate().filter(|(index, _)| !occurred.contains(index)).collect();
-    assert!(gone.is_empty(), "no recorded program shows these entries of conform/intended.toml: {gone:#?}");
+    assert!(gone.is_empty(), "no recorded program shows these entries of trial/conform/intended.toml: {gone:#?}");
 
     let reached = coverage.versions();
     let for_clients = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller);

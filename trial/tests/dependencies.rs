@@ -17,7 +17,6 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("broker/client", &["model", "assignors", "protocol", "security", "host"]),
     ("broker/config", &["model", "protocol", "roles", "security"]),
     ("broker/server", &["model", "protocol", "roles", "security", "host", "storage", "client", "config"]),
-    ("broker/figures", &["page"]),
     (
         "broker/cli",
         &["model", "protocol", "host", "security", "tls", "storage", "client", "config", "server", "figures"],
@@ -28,8 +27,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("invariants", &["model", "evidence"]),
     ("reports", &["model", "evidence", "invariants", "scenarios", "page"]),
     ("reports/page", &[]),
-    ("conform", &["model", "compression", "host"]),
-    ("audit", &["model", "protocol", "evidence", "invariants", "page"]),
+    ("reports/figures", &["page"]),
+    ("trial/conform", &["model", "compression", "host"]),
+    ("trial/audit", &["model", "protocol", "evidence", "invariants", "page"]),
     ("trial/allocator", &["sim"]),
     ("trial/sim-server", &["server", "sim"]),
     (

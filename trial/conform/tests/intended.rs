@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::case;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/conform.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/conform.md");
 
 fn entry(keys: &str) -> String {
     format!("[[difference]]\nwhat = 'w'\nreason = 'r'\nclients = 'c'\napis = ['ListOffsets']\n{keys}")
