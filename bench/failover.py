@@ -10,7 +10,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "checks/clients"))
 from cluster import Cluster
 
 RATE, SECONDS = 200, 8

@@ -13,7 +13,7 @@ import tempfile
 import time
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "checks/clients"))
 from cluster import Cluster, free_ports, resident_bytes
 
 OFFLINE = "kafka_controller_kafkacontroller_offlinepartitionscount"

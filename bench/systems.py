@@ -13,8 +13,8 @@ import time
 import uuid
 from collections.abc import Mapping, Sequence
 
-# Last, because compat/ also has a transactions.py.
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
+# Last, because checks/clients/ also has a transactions.py.
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "checks/clients"))
 from certificates import Authority  # type: ignore[import-not-found]
 from cluster import Cluster  # type: ignore[import-not-found]
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes src/wire/protocol.txt: the layout of Kafka's messages and the names of its error codes, read from its jars.
 
-trial/conform/describe_protocol.py "$(compat/apache-kafka --jars)" > trial/conform/src/wire/protocol.txt
+trial/conform/describe_protocol.py "$(checks/clients/apache-kafka --jars)" > trial/conform/src/wire/protocol.txt
 """
 
 import json

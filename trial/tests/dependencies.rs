@@ -104,7 +104,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "fuzz",
+        "checks/parsers",
         &[
             "model",
             "protocol",
@@ -164,8 +164,12 @@ fn every_room_names_only_the_rooms_that_it_may() {
         ARROWS.iter().map(|(folder, may)| (folder.rsplit('/').next().unwrap(), *may)).collect();
     for (folder, may) in ARROWS {
         for name in named(&manifest(folder)) {
-            // The binary of the cli is called `broker`.
-            let room = if name == "broker" { "cli" } else { &name };
+            // Two crates are not named after their folders.
+            let room = match name.as_str() {
+                "broker" => "cli",
+                "fuzz" => "parsers",
+                name => name,
+            };
             let is_arrow = rooms.contains_key(room);
             assert!(!is_arrow || may.contains(&room), "{folder}/Cargo.toml names {name}, which it may not");
         }

@@ -195,7 +195,7 @@ fn wait_for(name: &str, told: impl Fn() -> String) {
 #[test]
 fn a_recording_of_format_1_is_replayed() {
     let site = Site::new();
-    let old = concat!(env!("CARGO_MANIFEST_DIR"), "/../fuzz/seeds/recordings/a-question-and-a-crash");
+    let old = concat!(env!("CARGO_MANIFEST_DIR"), "/../checks/parsers/seeds/recordings/a-question-and-a-crash");
     assert!(std::fs::read(old).unwrap().starts_with(b"{\"trial_recording\":1,"));
     std::fs::copy(old, site.path("traffic.trial")).unwrap();
     let replayed = trial(&["replay", &site.path(""), "--trace"]);

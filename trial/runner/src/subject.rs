@@ -19,7 +19,7 @@ const RUN_MAX: Duration = Duration::from_secs(3_000);
 /// Until the broker listens.
 const STARTUP: Duration = Duration::from_millis(500);
 
-/// Runs each program against a new cluster of one node, configured as `compat/apache-kafka` configures Kafka.
+/// Runs each program against a new cluster of one node, configured as `checks/clients/apache-kafka` configures Kafka.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SimulatedBroker;
 

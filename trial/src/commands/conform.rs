@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     /// Saved programs to run instead of new ones. Without --reference, the saved responses are the reference
     #[arg(value_name = "FILE", conflicts_with_all = ["seed", "programs", "time", "theme"])]
     files: Vec<PathBuf>,
-    /// The broker that is taken to be right, alone in its cluster. `compat/apache-kafka` starts one
+    /// The broker that is taken to be right, alone in its cluster. `checks/clients/apache-kafka` starts one
     #[arg(long, value_name = "HOST:PORT", required_unless_present = "files")]
     reference: Option<Endpoint>,
     /// The broker to check, alone in its cluster [default: Trial's broker, in the simulator]

@@ -3,7 +3,7 @@
 //! `recorded/` has Kafka's outcomes, and `differences.txt` where ours may differ. To record them again:
 //!
 //! ```sh
-//! APACHE_KAFKA=$(compat/apache-kafka --jars) cargo test --workspace --test broker logins::
+//! APACHE_KAFKA=$(checks/clients/apache-kafka --jars) cargo test --workspace --test broker logins::
 //! ```
 
 mod attempts;

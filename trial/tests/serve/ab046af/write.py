@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes this fixture with a build of ab046af: write.py TRIAL DIR PORT. Needs compat/requirements.txt.
+"""Writes this fixture with a build of ab046af: write.py TRIAL DIR PORT. Needs checks/clients/requirements.txt.
 
 DIR/traffic.trial is the kept cluster; DIR/expected.txt is what that build serves from a copy of it.
 With a fourth argument, only prints what TRIAL serves from DIR.

@@ -154,7 +154,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--broker", required=True)
     parser.add_argument("--trial", required=True)
-    parser.add_argument("--home", required=True, type=pathlib.Path, help="where compat/run has installed the clients")
+    parser.add_argument("--home", required=True, type=pathlib.Path, help="where checks/clients/run has installed the clients")
     parser.add_argument("--kills", type=int, default=50)
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:

@@ -19,7 +19,7 @@ from cluster import Cluster, ports_in_a_row
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic  # type: ignore[attr-defined]
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOPICS = {
     "orders": {"retention.ms": "123456789", "max.message.bytes": "2000000", "compression.type": "zstd"},
     "balances": {"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"},
@@ -144,7 +144,7 @@ def migrate(source: Site, target: Site, configuration: str, jars: pathlib.Path, 
 
 @contextlib.contextmanager
 def apache_kafka(port: int, directory: pathlib.Path) -> Iterator[str]:
-    with subprocess.Popen([ROOT / "compat/apache-kafka", "--port", str(port), "--data", directory], stdout=subprocess.PIPE) as kafka:
+    with subprocess.Popen([ROOT / "checks/clients/apache-kafka", "--port", str(port), "--data", directory], stdout=subprocess.PIPE) as kafka:
         try:
             if kafka.stdout is None or not kafka.stdout.readline().startswith(b"ready"):
                 sys.exit("Apache Kafka did not start")
@@ -156,7 +156,7 @@ def apache_kafka(port: int, directory: pathlib.Path) -> Iterator[str]:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("--broker", required=True, help="path of the broker binary")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which checks/clients/run built the clients")
     arguments.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/mirror-maker"), help="for broker data and logs")
     arguments.add_argument("--port", type=int, help="the first of five ports for the two clusters; by default, any that are free")
     given = arguments.parse_args()

@@ -205,7 +205,7 @@ def audit_copy(log: Log) -> str:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("--broker", required=True, help="path of the broker binary")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which checks/clients/run built the clients")
     arguments.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/kafka-tools"), help="for broker data and logs")
     arguments.add_argument("--port", type=int, help="the first of three ports for the brokers; by default, any that are free")
     given = arguments.parse_args()

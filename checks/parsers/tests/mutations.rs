@@ -33,7 +33,7 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
 
 fn seeds(parser: &Parser) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
-    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(parser.seeds), &mut found);
+    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(parser.seeds), &mut found);
     #[allow(clippy::disallowed_methods, reason = "a test reads the project's own files")]
     let read = |path: &PathBuf| std::fs::read(path).unwrap();
     found.iter().map(read).collect()

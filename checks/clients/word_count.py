@@ -100,7 +100,7 @@ class Story:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("--broker", required=True, help="path of the broker binary")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which checks/clients/run built the clients")
     arguments.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/word-count"), help="for broker data and logs")
     given = arguments.parse_args()
     began = time.monotonic()

@@ -40,7 +40,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import IO, Any, Self
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "bench"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench"))
 import systems
 from cluster import Cluster
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
@@ -405,7 +405,7 @@ def main() -> None:
     tried = arguments.add_mutually_exclusive_group(required=True)
     tried.add_argument("--broker", help="path of the broker binary")
     tried.add_argument("--apache-kafka", metavar="JARS", help="test Apache Kafka instead, from the directory of jars that bench/run downloads")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which checks/clients/run built the clients")
     arguments.add_argument("client", nargs="*", help="clients to test (default: all)")
     given = arguments.parse_args()
     known = {client.name: client for client in clients(given.home)}

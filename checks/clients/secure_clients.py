@@ -101,7 +101,7 @@ def attempt(client: Client, login: str, variables: dict[str, str], port: int) ->
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--broker", required=True)
-    parser.add_argument("--home", required=True, type=pathlib.Path, help="where compat/run has built the clients")
+    parser.add_argument("--home", required=True, type=pathlib.Path, help="where checks/clients/run has built the clients")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
         authority, ports = Authority(pathlib.Path(directory)), free_ports(3)
