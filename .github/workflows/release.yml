@@ -45,10 +45,10 @@ jobs:
       - name: Check that the tag is the version of the workspace
         run: diff <(echo "trial ${GITHUB_REF_NAME#v}") <(target/release/trial --version)
       - name: Test the wheel
-        run: python/test target/release
+        run: packaging/python/test target/release
       - name: Package
         run: |
-          python/build target/release dist
+          packaging/python/build target/release dist
           mkdir "$ARCHIVE"
           cp target/release/{broker,trial} LICENSE README.md "$ARCHIVE"
           tar -czf "dist/$ARCHIVE.tar.gz" "$ARCHIVE"

@@ -1,9 +1,9 @@
-//! The files in docs/deploy give configurations that the broker takes.
+//! The files in packaging/deploy give configurations that the broker takes.
 
 use std::fs::read_to_string;
 use std::process::Command;
 
-const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy");
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/deploy");
 
 #[test]
 fn the_image_has_a_whole_configuration() {

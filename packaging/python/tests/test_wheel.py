@@ -1,4 +1,4 @@
-"""What the installed wheel contains. `python/test` runs these tests."""
+"""What the installed wheel contains. `packaging/python/test` runs these tests."""
 
 import re
 import subprocess

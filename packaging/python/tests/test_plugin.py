@@ -1,4 +1,4 @@
-"""The plugin as a user sees it: most tests write a test file and run pytest on it. `python/test` runs these tests."""
+"""The plugin as a user sees it: most tests write a test file and run pytest on it. `packaging/python/test` runs these tests."""
 
 import os
 import shlex

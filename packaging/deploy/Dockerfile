@@ -1,4 +1,4 @@
-# docker build -f docs/deploy/Dockerfile -t broker .
+# docker build -f packaging/deploy/Dockerfile -t broker .
 # docker run -p 9092:9092 -v broker-data:/var/lib/broker broker
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
@@ -6,13 +6,13 @@ COPY . .
 RUN cargo build --release --locked -p broker
 
 # A replacement for apache/kafka in Compose files and Testcontainers, described in docs/container.md:
-# docker build -f docs/deploy/Dockerfile --target kafka -t broker-kafka .
+# docker build -f packaging/deploy/Dockerfile --target kafka -t broker-kafka .
 FROM debian:bookworm-slim AS kafka
 # For health checks that call `nc -z`.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends netcat-openbsd \
  && rm -rf /var/lib/apt/lists/*
-COPY docs/deploy/kafka /tmp/kafka
+COPY packaging/deploy/kafka /tmp/kafka
 # The user has the id that it has in apache/kafka. Testcontainers writes to /etc/confluent and /opt/kafka as that user.
 RUN useradd --uid 1000 --create-home appuser \
  && /tmp/kafka/install / \
@@ -32,7 +32,7 @@ FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 --home-dir /var/lib/broker broker \
  && install -d -o broker -g broker /var/lib/broker
 COPY --from=build /src/target/release/broker /usr/local/bin/broker
-COPY docs/deploy/container.toml /etc/broker/broker.toml
+COPY packaging/deploy/container.toml /etc/broker/broker.toml
 USER broker
 VOLUME /var/lib/broker
 EXPOSE 9092 9404

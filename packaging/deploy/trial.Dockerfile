@@ -1,4 +1,4 @@
-# docker build -f docs/deploy/trial.Dockerfile -t trial .
+# docker build -f packaging/deploy/trial.Dockerfile -t trial .
 # docker run -v "$PWD/runs:/runs" trial fuzz --for 10m --out /runs/fuzz
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
