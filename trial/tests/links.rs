@@ -70,3 +70,11 @@ fn every_source_path_in_the_pages_exists() {
     }
     assert!(missing.is_empty(), "{}", missing.join("\n"));
 }
+
+#[test]
+fn the_paths_in_the_commands_of_a516b818_still_exist() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    for path in ["compat/run", "conform/recorded", "fuzz/libfuzzer", "python/build", "docs/deploy/Dockerfile"] {
+        assert!(root.join(path).exists(), "{path} is gone; docs/compatibility.md says that it is kept");
+    }
+}
