@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use serde_json::json;
 
-use super::wire::State;
+use super::traffic::wire::State;
 use runner::driver::drive::Workload;
 use runner::nodes::Role;
 use runner::view::ClusterView;

@@ -18,34 +18,27 @@
 //!
 //! With `--data`, `persistent` sits between the gateway and `live`. It saves the simulated disks (`folder`, `disks`)
 //! before a response leaves, and the next session starts its servers on them (`resume`).
+//!
+//! | folder | modules |
+//! |---|---|
+//! | `network` | `port`, `connections`, `live`, `terminator`, `secure` |
+//! | `traffic` | `gateway`, `proxy`, `wire`, `access` |
+//! | `faults` | `words`, `injector` |
+//! | `recording` | `replay`, `frame` |
+//! | `stored` | `persistent`, `folder`, `disks`, `resume`, `migration` |
 
-mod access;
-mod connections;
 mod control;
 mod director;
-mod disks;
+mod faults;
 mod feed;
-mod feed_contents;
 mod final_read;
-mod folder;
-mod frame;
-mod gateway;
-mod injector;
-mod live;
-mod migration;
-mod persistent;
+mod network;
 mod plan;
-mod port;
-mod proxy;
 mod recording;
-mod replay;
-mod resume;
-mod secure;
 mod served;
 mod session;
-mod terminator;
-mod wire;
-mod words;
+mod stored;
+mod traffic;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -56,22 +49,22 @@ use scenarios::Span;
 use serde::{Deserialize, Serialize};
 use sim::{Knock, Node};
 
-pub use self::connections::Processes;
-pub use self::disks::Stored;
-pub use self::feed_contents::FeedContents;
-pub(crate) use self::feed_contents::Source;
-pub use self::folder::Folder;
-pub use self::live::{Hand, Live, Pace, ServeError, listen, now};
-pub use self::migration::Contents;
-pub use self::persistent::Kept;
+pub use self::feed::contents::FeedContents;
+pub(crate) use self::feed::contents::Source;
+pub use self::network::connections::Processes;
+pub use self::network::live::{Hand, Live, Pace, ServeError, listen, now};
+pub use self::network::secure::Security;
+pub use self::network::terminator::Terminator;
 pub use self::plan::{FaultProfile, Feed, Plan, ScheduledFault, Signal, TestPlan};
+pub use self::recording::replay::{Difference, Replay};
 pub use self::recording::{Header, Recorded, RecordingError};
-pub use self::replay::{Difference, Replay};
-pub use self::secure::Security;
 pub(crate) use self::served::Site;
 pub use self::served::{Served, with_cluster, with_recorded_cluster};
 pub use self::session::{Judged, run, run_extended, run_with};
-pub use self::terminator::Terminator;
+pub use self::stored::disks::Stored;
+pub use self::stored::folder::Folder;
+pub use self::stored::migration::Contents;
+pub use self::stored::persistent::Kept;
 
 /// Simulated time between two polls for external input.
 pub(crate) const TICK: Duration = Duration::from_millis(1);

@@ -9,7 +9,8 @@ use audit::{Checks, Expectation};
 use scenarios::{ConfigValue, Rate, Scenario, Span, Topic};
 use serde::{Deserialize, Serialize};
 
-use super::{FeedContents, words};
+use super::FeedContents;
+use super::faults::words;
 
 /// More than a simulated cluster takes in real time.
 const FEED_PER_SECOND_MAX: u32 = 10_000;

@@ -8,8 +8,8 @@ use std::thread::JoinHandle;
 
 use scenarios::{ExtendedScenario, Scenario};
 
-use super::connections::thread;
-use super::live::{Hand, Live, Pace, ServeError, listen, now};
+use super::network::connections::thread;
+use super::network::live::{Hand, Live, Pace, ServeError, listen, now};
 use super::session::{Judged, run_extended};
 use super::{Command, Gate, Header, Plan, Processes, Signal, Terminator};
 use runner::driver::{Options, quoted};

@@ -12,10 +12,12 @@ use scenarios::{ExtendedScenario, Range, Scenario, Span, When};
 use tokio::sync::mpsc;
 
 use super::director::{Director, Remarks};
-use super::gateway::{self, Link};
-use super::injector::{Injector, Target};
-use super::wire::{Event, Wire};
-use super::{Command, Gate, Output, Plan, access, control, final_read, resume};
+use super::faults::injector::{Injector, Target};
+use super::stored::resume;
+use super::traffic::access;
+use super::traffic::gateway::{self, Link};
+use super::traffic::wire::{Event, Wire};
+use super::{Command, Gate, Output, Plan, control, final_read};
 use runner::Finished;
 use runner::cluster;
 use runner::driver::drive::Workload;

@@ -13,7 +13,7 @@ use super::generated::{Generator, Kind, Planned};
 use super::waiting::PATIENCE_MIN;
 use crate::serve::ScheduledFault;
 use crate::serve::feed::Allowance;
-use crate::serve::wire::Event;
+use crate::serve::traffic::wire::Event;
 
 const BETWEEN_FAULTS: std::ops::Range<Duration> = Duration::from_millis(300)..Duration::from_millis(900);
 /// The cluster may refuse a fault for a moment, such as while a replica is still out of sync.

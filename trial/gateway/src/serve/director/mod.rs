@@ -24,8 +24,8 @@ use tokio::sync::watch;
 use self::faults::Halt;
 use self::generated::Kind;
 use super::feed::{self, Allowance};
-use super::gateway::Link;
-use super::wire::Wire;
+use super::traffic::gateway::Link;
+use super::traffic::wire::Wire;
 use super::{FaultProfile, Plan, ScheduledFault, Signal, TestPlan};
 use runner::workload::WorkloadContext;
 

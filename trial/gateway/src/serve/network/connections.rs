@@ -17,7 +17,7 @@ use parking_lot::{Condvar, Mutex};
 use rustix::net::sockopt::set_socket_linger;
 
 use super::terminator::{Terminated, Terminator};
-use super::{Input, SERIAL_BITS, WINDOW};
+use crate::serve::{Input, SERIAL_BITS, WINDOW};
 
 /// More than a test has open at once, and fewer than the 1,024 files that a login shell allows.
 const CONNECTIONS_MAX: usize = 1_000;
@@ -28,12 +28,12 @@ const READ_BYTES: usize = 64 << 10;
 /// How soon a writer whose client reads nothing notices that it was cut.
 const PATIENCE: Duration = Duration::from_millis(200);
 
-pub(super) struct Connections {
+pub(crate) struct Connections {
     connections: Mutex<BTreeMap<u32, Connection>>,
     next: AtomicU32,
     inputs: Sender<Input>,
-    pub(super) processes: Processes,
-    pub(super) terminator: OnceLock<Arc<Terminator>>,
+    pub(crate) processes: Processes,
+    pub(crate) terminator: OnceLock<Arc<Terminator>>,
 }
 
 /// Tells the audit which process of the application has opened a connection.
@@ -61,7 +61,7 @@ struct Connection {
     outgoing: Sender<Out>,
 }
 
-pub(super) enum Out {
+pub(crate) enum Out {
     Bytes(Bytes),
     Finished,
 }
@@ -80,12 +80,12 @@ struct Flow {
     is_cut: bool,
 }
 
-pub(super) fn thread(name: &str) -> Builder {
+pub(crate) fn thread(name: &str) -> Builder {
     Builder::new().name(name.into()).stack_size(STACK_BYTES)
 }
 
 impl Connections {
-    pub(super) fn new(inputs: Sender<Input>) -> Connections {
+    pub(crate) fn new(inputs: Sender<Input>) -> Connections {
         Connections {
             connections: Mutex::default(),
             next: AtomicU32::new(1),
@@ -95,14 +95,14 @@ impl Connections {
         }
     }
 
-    pub(super) fn send(&self, connection: u32, out: Out) {
+    pub(crate) fn send(&self, connection: u32, out: Out) {
         if let Some(Connection { outgoing, .. }) = self.connections.lock().get(&connection) {
             let _gone_already = outgoing.send(out);
         }
     }
 
     /// The world took so much of what a client sent.
-    pub(super) fn taken(&self, connection: u32, length: usize) {
+    pub(crate) fn taken(&self, connection: u32, length: usize) {
         if let Some(Connection { socket, .. }) = self.connections.lock().get(&connection) {
             let mut flow = socket.flow.lock();
             flow.unread = flow.unread.saturating_sub(length);
@@ -111,7 +111,7 @@ impl Connections {
     }
 
     /// Ends both threads of a connection. Its client sees a reset, as one in the world does.
-    pub(super) fn cut(&self, connection: u32) {
+    pub(crate) fn cut(&self, connection: u32) {
         let Some(Connection { socket, .. }) = self.connections.lock().remove(&connection) else { return };
         let _gone_already = set_socket_linger(&socket.stream, Some(Duration::ZERO));
         socket.flow.lock().is_cut = true;
@@ -120,7 +120,7 @@ impl Connections {
         let _gone_already = socket.stream.shutdown(Shutdown::Read);
     }
 
-    pub(super) fn admit(self: &Arc<Self>, stream: TcpStream, door: u32) -> io::Result<()> {
+    pub(crate) fn admit(self: &Arc<Self>, stream: TcpStream, door: u32) -> io::Result<()> {
         if CONNECTIONS_MAX <= self.connections.lock().len() {
             eprintln!("limit of {CONNECTIONS_MAX} connections reached; closing a new connection");
             return Ok(());

@@ -7,12 +7,12 @@ use audit::{Observed, Tap, Trigger};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 
-use super::Command;
 use super::access::Access;
-use super::words::{Action, Interception, Moment};
+use crate::serve::Command;
+use crate::serve::faults::words::{Action, Interception, Moment};
 
 /// What the session acts on.
-pub(super) enum Event {
+pub(crate) enum Event {
     /// From outside, with the number of its response.
     Command(u32, Command),
     /// A test injects a fault, and gets its id or why it is refused.
@@ -27,31 +27,31 @@ pub(super) enum Event {
 
 /// A fault that waits for a request.
 #[derive(Clone)]
-pub(super) struct Armed {
-    pub(super) id: u32,
-    pub(super) words: String,
-    pub(super) since: model::Time,
-    pub(super) moment: Moment,
-    pub(super) trigger: Trigger,
-    pub(super) action: Action,
+pub(crate) struct Armed {
+    pub(crate) id: u32,
+    pub(crate) words: String,
+    pub(crate) since: model::Time,
+    pub(crate) moment: Moment,
+    pub(crate) trigger: Trigger,
+    pub(crate) action: Action,
 }
 
 #[derive(Clone)]
-pub(super) struct Wire {
+pub(crate) struct Wire {
     state: Arc<Mutex<State>>,
-    pub(super) events: mpsc::UnboundedSender<Event>,
+    pub(crate) events: mpsc::UnboundedSender<Event>,
 }
 
-pub(super) struct State {
-    pub(super) tap: Tap,
-    pub(super) armed: Vec<Armed>,
+pub(crate) struct State {
+    pub(crate) tap: Tap,
+    pub(crate) armed: Vec<Armed>,
     /// The error for each batch that fails until its client gives up, by process and [`audit::batch_identities`].
-    pub(super) failing: BTreeMap<(u32, u64), i16>,
-    pub(super) access: Access,
+    pub(crate) failing: BTreeMap<(u32, u64), i16>,
+    pub(crate) access: Access,
 }
 
 impl Wire {
-    pub(super) fn new(tap: Tap, users: Vec<String>) -> (Wire, mpsc::UnboundedReceiver<Event>) {
+    pub(crate) fn new(tap: Tap, users: Vec<String>) -> (Wire, mpsc::UnboundedReceiver<Event>) {
         let (events, received) = mpsc::unbounded_channel();
         (
             Wire {
@@ -67,13 +67,13 @@ impl Wire {
         )
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock()
     }
 
     /// Injects the fault that waits for this message, if one does, and returns what to do with the message. If several
     /// wait for it, or `is_possible` rejects one, they wait for the next.
-    pub(super) async fn trigger(
+    pub(crate) async fn trigger(
         &self,
         moment: Moment,
         observed: &Observed,

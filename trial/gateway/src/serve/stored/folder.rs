@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::disks::{self, Cluster, Exports, Images, Stored};
-use super::live::now;
 use super::migration;
-use super::recording::{self, Header, Recorded, Recorder, RecordingError, own};
+use crate::serve::network::live::now;
+use crate::serve::recording::{self, Header, Recorded, Recorder, RecordingError, own};
 
 const LOCK: &str = "lock";
 const DISKS: &str = "cluster.disks";
@@ -36,7 +36,7 @@ pub struct Folder {
 }
 
 /// The file of disks while a session appends to it.
-pub(super) struct Store {
+pub(crate) struct Store {
     path: PathBuf,
     _lock: File,
     cluster: Cluster,
@@ -117,7 +117,7 @@ impl Folder {
     }
 
     /// Begins a session of the cluster `asked`, recorded to `record` or else to this folder.
-    pub(super) fn begin(
+    pub(crate) fn begin(
         self,
         asked: &Header,
         record: Option<&Path>,
@@ -162,7 +162,7 @@ impl Folder {
 
 impl Store {
     /// Appends what has changed on the disks. It then survives the end of this process.
-    pub(super) fn save(&mut self, exports: &mut Exports) -> Result<(), RecordingError> {
+    pub(crate) fn save(&mut self, exports: &mut Exports) -> Result<(), RecordingError> {
         self.length +=
             disks::write_changes(&mut self.file, exports).map_err(|error| at(&self.path.join(DISKS))(error))?;
         Ok(())
@@ -170,7 +170,7 @@ impl Store {
 
     /// Rewrites the file if most of it is outdated. Call it right after [`Store::save`]. True if it did: the last session's
     /// starting disks are gone then, and so is its recording.
-    pub(super) fn compact(&mut self, exports: &Exports) -> Result<bool, RecordingError> {
+    pub(crate) fn compact(&mut self, exports: &Exports) -> Result<bool, RecordingError> {
         if self.length < self.retry_at || self.length < SLACK_BYTES + 2 * disks::whole_length(exports) {
             return Ok(false);
         }
@@ -190,7 +190,7 @@ impl Store {
 }
 
 /// Refuses a folder that has a kept cluster as the place of a recording.
-pub(super) fn refuse_kept(path: &Path) -> Result<(), RecordingError> {
+pub(crate) fn refuse_kept(path: &Path) -> Result<(), RecordingError> {
     if !path.join(DISKS).exists() {
         return Ok(());
     }
@@ -199,7 +199,7 @@ pub(super) fn refuse_kept(path: &Path) -> Result<(), RecordingError> {
 }
 
 /// The recording in a folder of `--record` or `--data`, and the disks that it starts on.
-pub(super) fn read_session(path: &Path) -> Result<(Recorded, Images), RecordingError> {
+pub(crate) fn read_session(path: &Path) -> Result<(Recorded, Images), RecordingError> {
     let (recorded, disks) = match (path.join(DISKS).exists(), Folder::has_session(path)) {
         (true, true) => (Recorded::read(&path.join(LAST_SESSION))?, DISKS),
         (true, false) => return Err(RecordingError::NoSession { path: path.into() }),

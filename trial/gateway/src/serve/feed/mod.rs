@@ -1,5 +1,7 @@
 //! Writes the input of `trial test --feed`. No fault is aimed at its requests.
 
+pub(super) mod contents;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ use sim::{SimHost, World};
 use tokio::sync::watch;
 
 use super::session::SESSION_MAX;
-use super::wire::Wire;
+use super::traffic::wire::Wire;
 use super::{Feed, FeedContents};
 use runner::workload::{WorkloadContext, tasks};
 

@@ -17,8 +17,8 @@ use sim::Knock;
 
 use super::connections::{Connections, Out, Processes, thread};
 use super::port::Port;
-use super::recording::{Header, Recorder, RecordingError, Sent};
-use super::{Command, Input, Output, Outside, Signal, TICK, Terminator};
+use crate::serve::recording::{Header, Recorder, RecordingError, Sent};
+use crate::serve::{Command, Input, Output, Outside, Signal, TICK, Terminator};
 
 /// A world that is so late has lost the pace.
 const LATE: Duration = Duration::from_millis(250);
@@ -100,7 +100,7 @@ impl Live {
         Live::open(doors, recorder)
     }
 
-    pub(super) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
+    pub(crate) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
         let (inputs, come) = channel();
         let connections = Arc::new(Connections::new(inputs.clone()));
         let shared = Arc::new(Shared {
@@ -214,31 +214,31 @@ impl Live {
         self.secure_with(Arc::new(terminator));
     }
 
-    pub(super) fn secure_with(&self, terminator: Arc<Terminator>) {
+    pub(crate) fn secure_with(&self, terminator: Arc<Terminator>) {
         self.connections.terminator.get_or_init(|| terminator);
     }
 
-    pub(super) fn signals(&mut self) -> Receiver<Signal> {
+    pub(crate) fn signals(&mut self) -> Receiver<Signal> {
         let (sender, signals) = channel();
         self.signals = Some(sender);
         signals
     }
 
-    pub(super) fn processes(&self) -> Processes {
+    pub(crate) fn processes(&self) -> Processes {
         self.connections.processes.clone()
     }
 
     /// The cluster cannot be saved: nothing more is sent, the run ends, and [`Hand::end`] returns the error.
-    pub(super) fn fail(&self, error: RecordingError) {
+    pub(crate) fn fail(&self, error: RecordingError) {
         *self.shared.record.lock() = Record::Failed(error);
     }
 
-    pub(super) fn end_recording(&self) {
+    pub(crate) fn end_recording(&self) {
         *self.shared.record.lock() = Record::Off;
     }
 
     /// What has come by this tick, behind `inputs`, which come from nobody outside.
-    pub(super) fn until_with(&mut self, tick: u64, mut inputs: Vec<Input>) -> Vec<Input> {
+    pub(crate) fn until_with(&mut self, tick: u64, mut inputs: Vec<Input>) -> Vec<Input> {
         if self.ticks.send((tick, std::mem::take(&mut self.knocks))).is_ok() {
             inputs.extend(self.given.recv().into_iter().flatten());
         }

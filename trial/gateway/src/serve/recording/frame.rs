@@ -15,23 +15,23 @@ const HEAD_BYTES: usize = 17;
 const SUM_BYTES: usize = 4;
 
 /// What a record needs besides its bytes.
-pub(super) const OVERHEAD: u64 = (HEAD_BYTES + 2 * SUM_BYTES) as u64;
+pub(crate) const OVERHEAD: u64 = (HEAD_BYTES + 2 * SUM_BYTES) as u64;
 
 /// One record. Its kind says what the two numbers mean.
-pub(super) struct Frame {
-    pub(super) kind: u8,
-    pub(super) long: u64,
-    pub(super) short: u32,
-    pub(super) bytes: Bytes,
+pub(crate) struct Frame {
+    pub(crate) kind: u8,
+    pub(crate) long: u64,
+    pub(crate) short: u32,
+    pub(crate) bytes: Bytes,
 }
 
-pub(super) enum Next {
+pub(crate) enum Next {
     Frame(Frame),
     Damage,
 }
 
 /// Returns the number of bytes written.
-pub(super) fn write(out: &mut impl Write, kind: u8, long: u64, short: u32, bytes: &[u8]) -> io::Result<u64> {
+pub(crate) fn write(out: &mut impl Write, kind: u8, long: u64, short: u32, bytes: &[u8]) -> io::Result<u64> {
     let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
     let head = [&[kind][..], &long.to_le_bytes(), &short.to_le_bytes(), &length.to_le_bytes()].concat();
     [&head[..], &sum(&head), &sum(bytes), bytes].iter().try_for_each(|part| out.write_all(part))?;
@@ -39,12 +39,12 @@ pub(super) fn write(out: &mut impl Write, kind: u8, long: u64, short: u32, bytes
 }
 
 /// The next record; none at the end, or where the file was cut short.
-pub(super) fn read(content: &mut Bytes) -> Option<Next> {
+pub(crate) fn read(content: &mut Bytes) -> Option<Next> {
     read_with(content, SUM_BYTES)
 }
 
 /// The same for recordings of format 1.
-pub(super) fn read_without_sums(content: &mut Bytes) -> Option<Next> {
+pub(crate) fn read_without_sums(content: &mut Bytes) -> Option<Next> {
     read_with(content, 0)
 }
 

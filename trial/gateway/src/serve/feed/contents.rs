@@ -32,7 +32,7 @@ pub(crate) enum Source {
 
 impl FeedContents {
     /// Ends at a record that is not valid, which [`Source::check`] finds first.
-    pub(super) fn records(&self, topic: &str) -> Box<dyn Iterator<Item = InputRecord> + Send> {
+    pub(crate) fn records(&self, topic: &str) -> Box<dyn Iterator<Item = InputRecord> + Send> {
         let template = match &self.source {
             Source::Lines(text) => return Box::new(json_lines::read(text).unwrap_or_default().into_iter()),
             Source::Template(template) => template.clone(),

@@ -16,11 +16,11 @@ use protocol::frame_size;
 use sim::SimHost;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
-use super::Output;
 use super::access::LENGTH_BYTES;
 use super::gateway::Link;
 use super::wire::Wire;
-use super::words::{Action, Interception, Moment};
+use crate::serve::Output;
+use crate::serve::faults::words::{Action, Interception, Moment};
 
 /// How long the bootstrap port waits for one broker before it also tries the next.
 const NEXT_BROKER_AFTER: Duration = Duration::from_millis(500);
@@ -29,15 +29,15 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// How long a connection stays open after a late request, so that the broker executes that.
 const LINGER: Duration = Duration::from_secs(5);
 /// The default of `socket.request.max.bytes`. A longer request is forwarded as it arrives, and not observed.
-pub(super) const REQUEST_BYTES_MAX: usize = 100 << 20;
+pub(crate) const REQUEST_BYTES_MAX: usize = 100 << 20;
 
-pub(super) struct Proxy {
-    pub(super) host: SimHost,
-    pub(super) link: Link,
-    pub(super) wire: Wire,
-    pub(super) origin: Origin,
+pub(crate) struct Proxy {
+    pub(crate) host: SimHost,
+    pub(crate) link: Link,
+    pub(crate) wire: Wire,
+    pub(crate) origin: Origin,
     /// What the client may still be sent before it has read the rest.
-    pub(super) window: Arc<Semaphore>,
+    pub(crate) window: Arc<Semaphore>,
 }
 
 /// The responses that the client is owed, in order: none stands for one of the broker's.
@@ -51,7 +51,7 @@ struct Owed {
 
 impl Proxy {
     /// Carries the connection to its end. `origin.broker` is zero for the bootstrap port.
-    pub(super) async fn run(mut self, brokers: &[Endpoint], input: mpsc::UnboundedReceiver<Bytes>) {
+    pub(crate) async fn run(mut self, brokers: &[Endpoint], input: mpsc::UnboundedReceiver<Bytes>) {
         let result = async {
             let (broker, connection) = connect(&self.host, brokers, self.origin).await?;
             self.origin.broker = broker;

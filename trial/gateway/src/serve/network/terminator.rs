@@ -14,9 +14,9 @@ use protocol::{ErrorCode, Header, Request, Response, decode_request, frame_size}
 use security::jwt::{self, Keys, TokenRules};
 use security::{Accounts, Exchange, LoginError, Mechanism, Step, scram};
 
-use super::access::{LENGTH_BYTES, api_of, encode, placeholder_login};
 use super::live::now;
-use super::proxy::REQUEST_BYTES_MAX;
+use crate::serve::traffic::access::{LENGTH_BYTES, api_of, encode, placeholder_login};
+use crate::serve::traffic::proxy::REQUEST_BYTES_MAX;
 
 /// What clients authenticate with.
 pub struct Terminator {
@@ -52,7 +52,7 @@ impl Terminator {
         Terminator { token_keys, token_rules: TokenRules { audiences, ..self.token_rules }, ..self }
     }
 
-    pub(super) fn accept(self: &Arc<Self>) -> io::Result<Terminated> {
+    pub(crate) fn accept(self: &Arc<Self>) -> io::Result<Terminated> {
         let tls = self.tls.as_ref().map(tls::Server::accept).transpose()?;
         let (requests, responses, for_client) = Default::default();
         Ok(Terminated { terminator: self.clone(), tls, requests, responses, for_client, stage: Stage::New, end: None })
@@ -71,7 +71,7 @@ impl Terminator {
 }
 
 /// One connection.
-pub(super) struct Terminated {
+pub(crate) struct Terminated {
     terminator: Arc<Terminator>,
     tls: Option<tls::Session>,
     /// Incomplete frames.
@@ -109,7 +109,7 @@ fn plain_handshake(header: &Header) -> io::Result<Bytes> {
 
 impl Terminated {
     /// Takes bytes from the client, and returns those for the broker.
-    pub(super) fn receive(&mut self, bytes: &[u8]) -> io::Result<Vec<Bytes>> {
+    pub(crate) fn receive(&mut self, bytes: &[u8]) -> io::Result<Vec<Bytes>> {
         match &mut self.tls {
             Some(tls) => self.requests.extend_from_slice(&tls.decrypt(bytes)?),
             None => self.requests.extend_from_slice(bytes),
@@ -125,7 +125,7 @@ impl Terminated {
     }
 
     /// Takes bytes from the broker, and returns all that is due for the client.
-    pub(super) fn send(&mut self, bytes: &[u8], is_last: bool) -> io::Result<Vec<u8>> {
+    pub(crate) fn send(&mut self, bytes: &[u8], is_last: bool) -> io::Result<Vec<u8>> {
         self.responses.extend_from_slice(bytes);
         while let Some(frame) = next_frame(&mut self.responses, usize::MAX)? {
             self.response(&frame)?;

@@ -13,7 +13,7 @@ const BACKLOG: i32 = 1_024;
 /// Earlier failures are not reported: a child process holds a copy of the socket between its fork and its exec.
 const REPORTED_FAILURE: u32 = 100;
 
-pub(super) struct Port {
+pub(crate) struct Port {
     address: SocketAddr,
     /// Bound even while it does not listen, so that the system gives the port to no client.
     socket: Option<TcpListener>,
@@ -24,12 +24,12 @@ pub(super) struct Port {
 }
 
 impl Port {
-    pub(super) fn new(listener: TcpListener) -> io::Result<Port> {
+    pub(crate) fn new(listener: TcpListener) -> io::Result<Port> {
         Ok(Port { address: listener.local_addr()?, socket: Some(listener), knock: None, failures: 0 })
     }
 
     /// Answers like this from now on, and hands over the clients that have come. Never waits.
-    pub(super) fn update(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
+    pub(crate) fn update(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
         let result = self.set_state(knock).and_then(|()| self.accept(admit));
         self.failures = if result.is_err() { self.failures.saturating_add(1) } else { 0 };
         if let (Err(error), REPORTED_FAILURE) = (&result, self.failures) {

@@ -1,6 +1,6 @@
 //! The users of a served cluster inside the simulation, and the faults that concern them.
 //!
-//! Their real passwords stay with the [`Terminator`](super::Terminator). Here each has the same placeholder.
+//! Their real passwords stay with the [`Terminator`](crate::serve::Terminator). Here each has the same placeholder.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,14 +19,14 @@ use sim::{SimHost, World};
 use runner::cluster::OUTSIDE;
 use runner::workload::{WorkloadContext, tasks};
 
-pub(super) const LENGTH_BYTES: usize = 4;
+pub(crate) const LENGTH_BYTES: usize = 4;
 const PLACEHOLDER: &str = "placeholder";
 /// Less than a command waits for its response.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum AccessFault {
+pub(crate) enum AccessFault {
     Deny(Acl),
     Throttle(String, QuotaEntity, QuotaKey, f64),
     ChangePassword(String),
@@ -35,7 +35,7 @@ pub(super) enum AccessFault {
 
 impl AccessFault {
     /// None if the words are another kind of fault.
-    pub(super) fn parse(words: &[&str]) -> Option<Result<AccessFault, String>> {
+    pub(crate) fn parse(words: &[&str]) -> Option<Result<AccessFault, String>> {
         let empty = SecurityChange::at(Range::exactly(Duration::ZERO));
         let (user, change) = match *words {
             ["change", "password", "of", user] => return Some(Ok(AccessFault::ChangePassword(user.into()))),
@@ -56,7 +56,7 @@ impl AccessFault {
         }
     }
 
-    pub(super) fn user(&self) -> &str {
+    pub(crate) fn user(&self) -> &str {
         match self {
             AccessFault::Deny(acl) => acl.principal.strip_prefix("User:").unwrap_or_default(),
             AccessFault::Throttle(user, ..) | AccessFault::ChangePassword(user) | AccessFault::ExpireLogins(user) => {
@@ -66,7 +66,7 @@ impl AccessFault {
     }
 
     /// True if ending one of the two would also end the other.
-    pub(super) fn overlaps(&self, other: &AccessFault) -> bool {
+    pub(crate) fn overlaps(&self, other: &AccessFault) -> bool {
         match (self, other) {
             (AccessFault::Throttle(user, _, key, _), AccessFault::Throttle(second, _, of, _)) => {
                 (user, key) == (second, of)
@@ -76,7 +76,7 @@ impl AccessFault {
     }
 
     /// Makes or undoes its change of the cluster, if it has one.
-    pub(super) async fn apply(&self, is_on: bool, world: &World, context: &WorkloadContext) -> Result<(), String> {
+    pub(crate) async fn apply(&self, is_on: bool, world: &World, context: &WorkloadContext) -> Result<(), String> {
         let fault = self.clone();
         let change = move |admin: Admin<SimHost>| {
             let fault = fault.clone();
@@ -116,7 +116,7 @@ where
 }
 
 /// Gives the listener for external clients SASL, and the node an authorizer.
-pub(super) fn secure(config: &mut Config, users: &[String]) {
+pub(crate) fn secure(config: &mut Config, users: &[String]) {
     let security = &mut config.security;
     security.protocols.insert(OUTSIDE.into(), Protocol::SaslPlaintext);
     security.has_authorizer = true;
@@ -133,7 +133,7 @@ pub(super) fn secure(config: &mut Config, users: &[String]) {
 }
 
 /// Each user may do everything until a fault, or the application, changes its ACLs.
-pub(super) async fn allow_all(world: &World, context: &WorkloadContext, users: &[String]) -> Result<(), String> {
+pub(crate) async fn allow_all(world: &World, context: &WorkloadContext, users: &[String]) -> Result<(), String> {
     let resources = [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId, ResourceType::Cluster];
     let acl = |user: &String, resource| Acl {
         resource,
@@ -152,39 +152,39 @@ pub(super) async fn allow_all(world: &World, context: &WorkloadContext, users: &
     administer(world, context, create).await
 }
 
-pub(super) fn api_of(frame: &[u8]) -> Option<ApiKey> {
+pub(crate) fn api_of(frame: &[u8]) -> Option<ApiKey> {
     ApiKey::try_from(i16::from_be_bytes(*frame.get(LENGTH_BYTES..)?.first_chunk()?)).ok()
 }
 
-pub(super) fn encode(header: &Header, request: &impl RequestMessage) -> io::Result<Bytes> {
+pub(crate) fn encode(header: &Header, request: &impl RequestMessage) -> io::Result<Bytes> {
     let client_id = header.client_id.clone().unwrap_or_default();
     protocol::encode_request(header.version, header.correlation_id, &client_id, request).map_err(io::Error::other)
 }
 
-pub(super) fn placeholder_login(header: &Header, user: &str, is_right: bool) -> io::Result<Bytes> {
+pub(crate) fn placeholder_login(header: &Header, user: &str, is_right: bool) -> io::Result<Bytes> {
     let message = format!("\0{user}\0{}", if is_right { PLACEHOLDER } else { "wrong" });
     encode(header, &SaslAuthenticateRequest::default().with_auth_bytes(message.into()))
 }
 
 /// The state of these faults.
 #[derive(Default)]
-pub(super) struct Access {
-    pub(super) users: Vec<String>,
+pub(crate) struct Access {
+    pub(crate) users: Vec<String>,
     /// By id, with their words.
-    pub(super) active: BTreeMap<u32, (AccessFault, String)>,
+    pub(crate) active: BTreeMap<u32, (AccessFault, String)>,
     /// How often each user's logins were expired.
-    pub(super) expiries: BTreeMap<String, u32>,
+    pub(crate) expiries: BTreeMap<String, u32>,
 }
 
 /// The user of a connection, and its count in [`Access::expiries`] at the login.
-pub(super) type Login = Option<(String, u32)>;
+pub(crate) type Login = Option<(String, u32)>;
 
 impl Access {
     /// The frame that the broker is to get.
     ///
     /// # Errors
     /// If the login has expired. A broker then closes the connection at its next request.
-    pub(super) fn pass(&self, frame: Bytes, login: &mut Login) -> io::Result<Bytes> {
+    pub(crate) fn pass(&self, frame: Bytes, login: &mut Login) -> io::Result<Bytes> {
         let expiries = |user: &str| self.expiries.get(user).copied().unwrap_or(0);
         match api_of(&frame).filter(|_| !self.users.is_empty()) {
             Some(ApiKey::SaslAuthenticate) => {

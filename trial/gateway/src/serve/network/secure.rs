@@ -13,7 +13,7 @@ use security::jwt::Keys;
 use security::{ANONYMOUS, Mechanism, Protocol};
 use tls::generate::Authority;
 
-use super::Terminator;
+use crate::serve::Terminator;
 
 const MECHANISM: Mechanism = Mechanism::Scram(ScramMechanism::Sha512);
 

@@ -12,8 +12,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sim::{DiskChange, DiskExport, DiskImage, Node};
 
-use super::frame::{self, Frame, Next};
-use super::recording::{Header, RecordingError};
+use crate::serve::recording::frame::{self, Frame, Next};
+use crate::serve::recording::{Header, RecordingError};
 
 const VERSION: u32 = 1;
 
@@ -27,29 +27,29 @@ const TRUNCATE: u8 = 7;
 const COMMIT: u8 = 8;
 
 /// Disks by the name of their server.
-pub(super) type Images = BTreeMap<String, DiskImage>;
-pub(super) type Exports = Vec<(String, DiskExport)>;
+pub(crate) type Images = BTreeMap<String, DiskImage>;
+pub(crate) type Exports = Vec<(String, DiskExport)>;
 
 /// Which cluster the disks belong to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Cluster {
-    pub(super) scenario: String,
-    pub(super) source: String,
-    pub(super) seed: u64,
-    pub(super) brokers: Vec<SocketAddr>,
+pub(crate) struct Cluster {
+    pub(crate) scenario: String,
+    pub(crate) source: String,
+    pub(crate) seed: u64,
+    pub(crate) brokers: Vec<SocketAddr>,
     /// How many sessions have begun.
-    pub(super) sessions: u64,
+    pub(crate) sessions: u64,
     /// The length of the recording that it was migrated from.
-    pub(super) migrated_bytes: Option<u64>,
+    pub(crate) migrated_bytes: Option<u64>,
 }
 
 /// The disks of a kept cluster, as read from their file.
 #[derive(Debug)]
 pub struct Stored {
-    pub(super) cluster: Cluster,
-    pub(super) images: Images,
+    pub(crate) cluster: Cluster,
+    pub(crate) images: Images,
     /// Bytes of the file up to its last commit.
-    pub(super) length: u64,
+    pub(crate) length: u64,
 }
 
 #[derive(Deserialize)]
@@ -58,7 +58,7 @@ struct Version {
 }
 
 impl Cluster {
-    pub(super) fn of(header: &Header) -> Cluster {
+    pub(crate) fn of(header: &Header) -> Cluster {
         let Header { scenario, source, seed, brokers, .. } = header.clone();
         Cluster { scenario, source, seed, brokers, sessions: 0, migrated_bytes: None }
     }
@@ -135,7 +135,7 @@ fn apply(
 }
 
 /// Moves the images onto the disks of their servers. The keys of `images` stay.
-pub(super) fn restore(images: &mut Images, servers: &[Node]) -> Exports {
+pub(crate) fn restore(images: &mut Images, servers: &[Node]) -> Exports {
     let restore = |server: &Node| {
         let image = images.get_mut(server.name()).map(std::mem::take).unwrap_or_default();
         (server.name().to_owned(), server.disk().restore(image))
@@ -144,12 +144,12 @@ pub(super) fn restore(images: &mut Images, servers: &[Node]) -> Exports {
 }
 
 /// About the length of a file that [`write_whole`] would write.
-pub(super) fn whole_length(exports: &Exports) -> u64 {
+pub(crate) fn whole_length(exports: &Exports) -> u64 {
     exports.iter().map(|(_, export)| export.size()).map(|(names, bytes)| 2 * frame::OVERHEAD * names + bytes).sum()
 }
 
 /// Writes a new file, with the disks as they were last exported. Like the others, returns the number of bytes written.
-pub(super) fn write_whole(out: &mut impl Write, cluster: &Cluster, exports: &Exports) -> io::Result<u64> {
+pub(crate) fn write_whole(out: &mut impl Write, cluster: &Cluster, exports: &Exports) -> io::Result<u64> {
     let line = format!("{{\"trial_disks\":{VERSION}}}\n");
     out.write_all(line.as_bytes())?;
     let mut commit = Commit { out, written: Ok(line.len() as u64) };
@@ -161,14 +161,14 @@ pub(super) fn write_whole(out: &mut impl Write, cluster: &Cluster, exports: &Exp
     commit.finish()
 }
 
-pub(super) fn write_cluster(out: &mut impl Write, cluster: &Cluster) -> io::Result<u64> {
+pub(crate) fn write_cluster(out: &mut impl Write, cluster: &Cluster) -> io::Result<u64> {
     let mut commit = Commit { out, written: Ok(0) };
     commit.record(CLUSTER, 0, 0, &serde_json::to_vec(cluster)?);
     commit.finish()
 }
 
 /// Appends what has changed on the disks, if anything has.
-pub(super) fn write_changes(out: &mut impl Write, exports: &mut Exports) -> io::Result<u64> {
+pub(crate) fn write_changes(out: &mut impl Write, exports: &mut Exports) -> io::Result<u64> {
     let mut commit = Commit { out, written: Ok(0) };
     for (server, export) in exports {
         let mut server = Some(server.as_str());

@@ -24,8 +24,8 @@ use scenarios::Scenario;
 use sim::SimHost;
 
 use super::{Batch, Contents, Partition, Settings, Topic};
-use crate::serve::disks::{self, Cluster, Images};
 use crate::serve::now;
+use crate::serve::stored::disks::{self, Cluster, Images};
 use runner::cluster::{bootstrap, open_outside, plans};
 use runner::nodes::Nodes;
 use runner::workload::tasks;
@@ -202,7 +202,7 @@ impl Writer {
     }
 
     async fn write(mut self, contents: Arc<Contents>) -> Result<Done, String> {
-        crate::serve::resume::wait_for_recovery(&self.host, &self.leader.brokers).await;
+        crate::serve::stored::resume::wait_for_recovery(&self.host, &self.leader.brokers).await;
         let mut groups: BTreeMap<&str, BTreeMap<TopicPartition, GroupOffset>> = BTreeMap::new();
         for topic in &contents.topics {
             if !self.create(topic).await? {

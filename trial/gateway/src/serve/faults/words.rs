@@ -15,21 +15,21 @@ use audit::{REFUSABLE, Trigger, error_by_name};
 use protocol::messages::ApiKey;
 use scenarios::{PartitionName, Selector, Span};
 
-use super::Signal;
-use super::access::AccessFault;
+use crate::serve::Signal;
+use crate::serve::traffic::access::AccessFault;
 use runner::faults::words::{split, without_length};
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Order {
-    pub(super) action: Action,
-    pub(super) trigger: Option<(Moment, Trigger)>,
+pub(crate) struct Order {
+    pub(crate) action: Action,
+    pub(crate) trigger: Option<(Moment, Trigger)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Action {
+pub(crate) enum Action {
     /// A fault of scenario files. It is parsed when it is injected, because it names the topics of that moment.
     Cluster {
         words: String,
@@ -57,7 +57,7 @@ pub(super) enum Action {
 
 /// What the gateway does with the selected request or response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interception {
+pub(crate) enum Interception {
     /// Resets the connection instead of forwarding it, since TCP cannot lose one message alone.
     Drop,
     Delay(Duration),
@@ -69,7 +69,7 @@ pub(super) enum Interception {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
+pub(crate) enum Moment {
     /// Before the broker gets the request.
     Request,
     /// Before the client gets the response.
@@ -77,7 +77,7 @@ pub(super) enum Moment {
 }
 
 /// `lasts` is the fault's length if `words` do not have it.
-pub(super) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+pub(crate) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
     if let Some((held, then)) =
         words.trim().strip_prefix("hold ").map(|rest| rest.split_once(", then ").unwrap_or((rest, "")))
     {

@@ -9,6 +9,9 @@
 //! Numbers are little-endian. The last one is the end, with the digest of the run; without it the run was cut short, and is played up to there.
 //! Earlier releases kept a cluster as such a recording (`is_kept`), with the records of each later session behind the end.
 
+pub(super) mod frame;
+pub(super) mod replay;
+
 use std::collections::VecDeque;
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
@@ -21,14 +24,14 @@ use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::frame::{self, Frame, Next};
+use self::frame::{Frame, Next};
 use super::{Command, Input, Output, Plan, TICK};
 
 /// The form of this file.
 const VERSION: u32 = 2;
 
 /// In the folder of a recording.
-pub(super) const FILE: &str = "traffic.trial";
+pub(crate) const FILE: &str = "traffic.trial";
 
 /// The world that was talked to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,14 +113,14 @@ pub enum RecordingError {
 
 /// What was sent, as far as it is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Sent {
+pub(crate) struct Sent {
     pub(super) connection: u32,
     pub(super) length: u32,
     pub(super) checksum: u64,
 }
 
 impl Sent {
-    pub(super) fn of(output: &Output) -> Option<Sent> {
+    pub(crate) fn of(output: &Output) -> Option<Sent> {
         match output {
             Output::Bytes { connection, bytes } => {
                 let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
@@ -152,7 +155,7 @@ const SENT: u8 = 7;
 const END: u8 = 8;
 
 /// A recording that is written.
-pub(super) struct Recorder {
+pub(crate) struct Recorder {
     path: PathBuf,
     file: BufWriter<File>,
     pub(super) is_kept: bool,
@@ -162,10 +165,10 @@ pub(super) struct Recorder {
 
 impl Recorder {
     #[allow(clippy::disallowed_methods, reason = "what real clients say is kept in a real file")]
-    pub(super) fn begin(folder: &Path, header: &Header) -> Result<Recorder, RecordingError> {
+    pub(crate) fn begin(folder: &Path, header: &Header) -> Result<Recorder, RecordingError> {
         let path = folder.join(FILE);
         let failed = |error| RecordingError::Disk { path: path.clone(), error };
-        super::folder::refuse_kept(folder)?;
+        super::stored::folder::refuse_kept(folder)?;
         std::fs::create_dir_all(folder).map_err(failed)?;
         let file = own(&path)?;
         let mut before = Vec::new();
@@ -180,7 +183,7 @@ impl Recorder {
         Ok(Recorder { path, file, is_kept: header.is_kept, written: 0, bytes_max: u64::MAX })
     }
 
-    pub(super) fn input(&mut self, tick: u64, input: &Input) -> Result<(), RecordingError> {
+    pub(crate) fn input(&mut self, tick: u64, input: &Input) -> Result<(), RecordingError> {
         match input {
             Input::Opened { connection, door } => self.write(OPENED, tick, *connection, &door.to_le_bytes()),
             Input::Bytes { connection, bytes } => self.write(BYTES, tick, *connection, bytes),
@@ -194,7 +197,7 @@ impl Recorder {
         }
     }
 
-    pub(super) fn sent(
+    pub(crate) fn sent(
         &mut self,
         tick: u64,
         Sent { connection, length, checksum }: Sent,
@@ -203,12 +206,12 @@ impl Recorder {
         self.write(SENT, tick, connection, &bytes)
     }
 
-    pub(super) fn end(&mut self, digest: &str) -> Result<(), RecordingError> {
+    pub(crate) fn end(&mut self, digest: &str) -> Result<(), RecordingError> {
         self.write(END, 0, 0, digest.as_bytes())
     }
 
     /// What is written by now outlives this process.
-    pub(super) fn flush(&mut self) -> Result<(), RecordingError> {
+    pub(crate) fn flush(&mut self) -> Result<(), RecordingError> {
         self.file.flush().map_err(|error| RecordingError::Disk { path: self.path.clone(), error })
     }
 
@@ -223,7 +226,7 @@ impl Recorder {
 }
 
 /// Opens and locks a file that no other process writes.
-pub(super) fn own(path: &Path) -> Result<File, RecordingError> {
+pub(crate) fn own(path: &Path) -> Result<File, RecordingError> {
     let file = File::options().read(true).append(true).create(true).open(path);
     let file = file.map_err(|error| RecordingError::Disk { path: path.into(), error })?;
     match file.try_lock() {
@@ -256,7 +259,7 @@ impl Recorded {
     }
 
     /// The last tick of which anything is known.
-    pub(super) fn last_tick(&self) -> u64 {
+    pub(crate) fn last_tick(&self) -> u64 {
         let ticks = self.inputs.back().map(|(tick, _)| *tick).into_iter();
         ticks.chain(self.sent.back().map(|(tick, _)| *tick)).max().unwrap_or(0)
     }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use sim::Node;
 
-use super::disks::{self, Images};
-use super::folder;
-use super::recording::{Header, Recorded, RecordingError, Sent};
-use super::{Input, Output, Outside, TICK};
+use super::{Header, Recorded, RecordingError, Sent};
+use crate::serve::stored::disks::{self, Images};
+use crate::serve::stored::folder;
+use crate::serve::{Input, Output, Outside, TICK};
 
 /// Gives what was recorded, tick by tick, and ends the run when that is over.
 pub struct Replay {

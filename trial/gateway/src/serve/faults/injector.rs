@@ -12,11 +12,11 @@ use scenarios::{PartitionName, Span};
 use sim::World;
 use tokio::sync::oneshot;
 
-use super::access::AccessFault;
-use super::gateway::Link;
-use super::wire::{Armed, Event, Wire};
 use super::words::{self, Action, Interception, Order};
-use super::{Plan, Signal};
+use crate::serve::traffic::access::AccessFault;
+use crate::serve::traffic::gateway::Link;
+use crate::serve::traffic::wire::{Armed, Event, Wire};
+use crate::serve::{Plan, Signal};
 use runner::driver::Simulation;
 use runner::driver::drive::Workload;
 use runner::view::ClusterView;
@@ -32,7 +32,7 @@ const MOMENT: Duration = Duration::from_millis(100);
 const MOVE_TIME_MAX: Duration = Duration::from_secs(5);
 const MOVE_BACKOFF: Duration = Duration::from_millis(10);
 
-pub(super) struct Injector {
+pub(crate) struct Injector {
     world: World,
     wire: Wire,
     link: Link,
@@ -45,18 +45,18 @@ pub(super) struct Injector {
     /// The id that an armed fault got when it began, by the id under which it was armed.
     begun_as: BTreeMap<u32, u32>,
     /// The faults that were asked for and did not happen, a sentence each.
-    pub(super) missed: Vec<String>,
+    pub(crate) missed: Vec<String>,
 }
 
 /// The cluster at the moment of a command.
-pub(super) struct Target<'a> {
-    pub(super) simulation: &'a Simulation,
-    pub(super) workload: &'a mut Workload,
-    pub(super) view: &'a ClusterView,
+pub(crate) struct Target<'a> {
+    pub(crate) simulation: &'a Simulation,
+    pub(crate) workload: &'a mut Workload,
+    pub(crate) view: &'a ClusterView,
 }
 
 impl Injector {
-    pub(super) fn new(world: World, wire: Wire, link: Link, plan: &Plan) -> Injector {
+    pub(crate) fn new(world: World, wire: Wire, link: Link, plan: &Plan) -> Injector {
         let (copies, services) = (plan.test.as_ref().map_or(0, |test| test.copies), plan.services.clone());
         Injector {
             world,
@@ -71,7 +71,7 @@ impl Injector {
     }
 
     /// Returns the fault's id.
-    pub(super) async fn inject(
+    pub(crate) async fn inject(
         &mut self,
         text: &str,
         lasts: Option<Span>,
@@ -92,7 +92,7 @@ impl Injector {
     }
 
     /// Begins an armed fault, and tells the gateway what to do with the message that it holds.
-    pub(super) async fn trigger(
+    pub(crate) async fn trigger(
         &mut self,
         armed: Armed,
         done: oneshot::Sender<Option<Interception>>,
@@ -123,7 +123,7 @@ impl Injector {
     }
 
     /// Ends every fault, also those that repeat or wait for a request.
-    pub(super) async fn heal(&mut self, target: &mut Target<'_>) {
+    pub(crate) async fn heal(&mut self, target: &mut Target<'_>) {
         target.workload.faults.end_all(&mut target.workload.nodes, target.view);
         let active: Vec<u32> = self.wire.lock().access.active.keys().copied().collect();
         for id in active {
@@ -136,7 +136,7 @@ impl Injector {
     }
 
     /// Notes the faults whose request never came.
-    pub(super) fn give_up_armed(&mut self) {
+    pub(crate) fn give_up_armed(&mut self) {
         let armed = std::mem::take(&mut self.wire.lock().armed);
         self.missed.extend(armed.iter().map(|armed| format!("the fault '{}' never met its request", armed.words)));
     }
@@ -261,7 +261,7 @@ impl Injector {
     }
 
     /// The time of a fault that concerns a user is over. It stays until the cluster has confirmed its end.
-    pub(super) async fn expire(&self, id: u32, target: &Target<'_>) {
+    pub(crate) async fn expire(&self, id: u32, target: &Target<'_>) {
         if self.end_access(id, target).await.is_err() {
             self.end_later(id, MOVE_BACKOFF);
         }

@@ -14,14 +14,15 @@ use tokio::sync::{Semaphore, mpsc};
 
 use super::proxy::Proxy;
 use super::wire::{Event, Wire};
-use super::{Gate, Input, Output, Outside, Plan, SERIAL_BITS, Signal, TICK, WINDOW, resume};
+use crate::serve::stored::resume;
+use crate::serve::{Gate, Input, Output, Outside, Plan, SERIAL_BITS, Signal, TICK, WINDOW};
 use runner::nodes::{ClientStatus, Nodes, Role};
 
 const NODE: &str = "gateway";
 
 /// The simulation's end of the [`Outside`].
 #[derive(Clone)]
-pub(super) struct Link(Arc<Shared>);
+pub(crate) struct Link(Arc<Shared>);
 
 struct Shared {
     outside: Mutex<Box<dyn Outside>>,
@@ -34,11 +35,11 @@ impl Link {
         self.0.outside.lock().until(tick)
     }
 
-    pub(super) fn send(&self, output: Output) {
+    pub(crate) fn send(&self, output: Output) {
         self.0.outside.lock().send(self.0.tick.load(Ordering::Relaxed), output);
     }
 
-    pub(super) fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         self.0.outside.lock().signal(signal);
     }
 }
@@ -63,7 +64,7 @@ struct Proxied {
 }
 
 /// Starts the gateway's node.
-pub(super) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: Wire, plan: &Plan) -> Link {
+pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: Wire, plan: &Plan) -> Link {
     let resumed = gate.outside.is_resumed().then(|| (nodes.world.clone(), gate.epoch));
     let link = Link(Arc::new(Shared { outside: Mutex::new(gate.outside), tick: AtomicU64::new(0) }));
     let (network, has_processes) = (nodes.world.network().clone(), plan.test.is_some());

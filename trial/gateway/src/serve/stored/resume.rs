@@ -16,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const METADATA_VERSION: i16 = 12;
 
 /// The scenario without what has happened in the first session. Repeating its changes could delete a topic again.
-pub(super) fn cluster_only(scenario: &Scenario) -> Scenario {
+pub(crate) fn cluster_only(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();
     (scenario.old, scenario.jobs, scenario.workers) = Default::default();
     (scenario.topics, scenario.producers, scenario.consumers, scenario.pipelines) = Default::default();
@@ -25,7 +25,7 @@ pub(super) fn cluster_only(scenario: &Scenario) -> Scenario {
 }
 
 /// Waits until each broker reports all brokers, and a leader and a full in-sync set for every partition.
-pub(super) async fn wait_for_recovery(host: &SimHost, brokers: &[Endpoint]) {
+pub(crate) async fn wait_for_recovery(host: &SimHost, brokers: &[Endpoint]) {
     let recovery = async {
         for broker in brokers {
             while has_recovered(host, broker, brokers.len()).await != Some(true) {

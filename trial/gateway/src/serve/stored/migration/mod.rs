@@ -29,8 +29,8 @@ use scenarios::Scenario;
 use self::connection::Connection;
 use self::effects::Model;
 use super::disks::Cluster;
-use super::recording::Recorded;
-use super::{Command, Input};
+use crate::serve::recording::Recorded;
+use crate::serve::{Command, Input};
 
 type Settings = BTreeMap<String, String>;
 
@@ -120,7 +120,7 @@ impl Contents {
 }
 
 /// Returns the file of disks, and lines for the terminal.
-pub(super) fn migrate(recorded: &Recorded, cluster: Cluster) -> Result<(Vec<u8>, Vec<String>), String> {
+pub(crate) fn migrate(recorded: &Recorded, cluster: Cluster) -> Result<(Vec<u8>, Vec<String>), String> {
     let scenario = Scenario::parse_ground(&cluster.source, &cluster.scenario).map_err(|error| error.to_string())?;
     let contents = Contents::of(recorded, &scenario);
     let (topics, mut warnings) = (contents.topics.len(), contents.warnings.clone());
