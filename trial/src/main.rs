@@ -130,7 +130,7 @@ fn main() -> ExitCode {
         Some(Command::Status(arguments)) => serve::client::status(arguments),
         Some(Command::Report(arguments)) => run::report::report(arguments),
         Some(Command::Compare(arguments)) => run::compare::compare(arguments),
-        Some(Command::Worker) => campaign::worker::worker(),
+        Some(Command::Worker) => campaign::worker(),
         Some(Command::Check(arguments)) => run::check::check(arguments),
         Some(Command::New(arguments)) => new::new(arguments),
         Some(Command::Lesson(arguments)) => course::lesson::lesson(arguments),

@@ -54,7 +54,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("examples/outbox", &["campaigns"]),
     (
         "trial/campaigns",
-        &["model", "host", "client", "evidence", "sim", "scenarios", "invariants", "reports", "runner"],
+        &["model", "host", "client", "server", "evidence", "sim", "scenarios", "invariants", "reports", "runner"],
     ),
     (
         "trial/gateway",

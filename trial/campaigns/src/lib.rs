@@ -5,7 +5,18 @@
 
 mod assert;
 #[doc(hidden)]
+pub mod exit;
+#[doc(hidden)]
 pub mod explore;
+#[doc(hidden)]
+pub mod files;
+#[doc(hidden)]
+pub mod fuzz;
+mod guided_search;
+#[doc(hidden)]
+pub mod hunt;
+#[doc(hidden)]
+pub mod points;
 #[doc(hidden)]
 pub mod replay;
 #[doc(hidden)]
@@ -13,7 +24,11 @@ pub mod shard;
 mod shrink;
 mod simulation;
 #[doc(hidden)]
+pub mod twice;
+#[doc(hidden)]
 pub mod why;
+#[doc(hidden)]
+pub mod workers;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
 pub use runner::workload::application::{ApplicationResult, Context, Emitted, Observed};

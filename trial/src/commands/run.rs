@@ -2,7 +2,6 @@
 
 pub(crate) mod check;
 pub(crate) mod compare;
-pub(crate) mod determinism;
 pub(crate) mod first;
 pub(crate) mod inspect;
 pub(crate) mod replay;
@@ -21,8 +20,7 @@ use trial::{Branch, Finished, Fork, Options};
 
 use self::summary::Summary;
 use super::{
-    Exit, NamedScenario, coverage, parse_bug, print, print_stderr, read_scenario_with, report_folder, write_file,
-    write_report,
+    Exit, NamedScenario, parse_bug, print, print_stderr, read_scenario_with, report_folder, write_file, write_report,
 };
 
 /// The seed of a run whose scenario pins none and whose caller names none.
@@ -91,7 +89,7 @@ pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
         print(&summary.text());
     }
     if let Some(path) = &arguments.points {
-        coverage::add(path, reached)?;
+        campaigns::points::add(path, reached)?;
     }
     Ok(exit)
 }
@@ -145,7 +143,11 @@ fn one(
     }
     let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected };
     if arguments.twice {
-        match determinism::compare(named, &finished)? {
+        match campaigns::twice::compare(
+            &named.scenario,
+            &replay::replay_of(&finished.scenario, &finished.run)?,
+            &finished,
+        )? {
             None if arguments.json => {}
             None => print("twice     the same digest in another process\n"),
             Some(difference) => {

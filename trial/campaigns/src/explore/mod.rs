@@ -1,6 +1,8 @@
 //! Runs a scenario once for every placement of a fault, and of a second fault in the recovery from it.
 
 mod coverage;
+mod resumable;
+mod state;
 
 use std::collections::BTreeSet;
 
@@ -8,6 +10,7 @@ use miette::miette;
 use runner::{Branch, Fork, Placements};
 
 pub use self::coverage::{Coverage, Failure};
+pub use self::resumable::{Settings, explore_in_workers};
 use crate::shard::Shard;
 
 /// A scenario with more placements of one fault takes days, and is refused.

@@ -1,7 +1,7 @@
-//! Commands that work for long: whoever ends one by a signal is told first what was done until then.
+//! SIGINT and SIGTERM for long commands, which print their results so far before they exit.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Sender};
 
 use miette::{IntoDiagnostic, WrapErr};
@@ -9,9 +9,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level::emulate_default_handler;
 
-static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-/// A thread that is over says so, however it ends.
+/// Reports the end of a thread, even after a panic.
 struct Thread(Sender<Option<i32>>);
 
 impl Drop for Thread {
@@ -24,7 +22,7 @@ impl Drop for Thread {
 /// process by that signal. A second signal ends it at once.
 ///
 /// # Errors
-/// If signals cannot be heard.
+/// If the signal handlers cannot be installed.
 pub(crate) fn work(threads: u64, task: impl Fn() + Sync, on_signal: impl FnOnce()) -> miette::Result<()> {
     let (sender, events) = mpsc::channel();
     let mut signals =
@@ -33,7 +31,7 @@ pub(crate) fn work(threads: u64, task: impl Fn() + Sync, on_signal: impl FnOnce(
     #[allow(clippy::disallowed_methods, reason = "it listens for as long as there is a process")]
     std::thread::spawn(move || {
         for signal in signals.forever() {
-            let is_second = IS_INTERRUPTED.swap(true, Ordering::SeqCst);
+            let is_second = campaigns::workers::note_interrupt();
             if is_second || signal_sender.send(Some(signal)).is_err() {
                 end(signal);
             }
@@ -79,18 +77,6 @@ impl Interruption {
         if self.has_come() {
             end(self.0.load(Ordering::SeqCst) as i32);
         }
-    }
-}
-
-/// Where a process was ended by a signal that this one gets too, as on ctrl-c: waits for that, and does not come back.
-pub(crate) fn wait_if_interrupted(signal: Option<i32>) {
-    if !signal.is_some_and(|signal| [SIGINT, SIGTERM].contains(&signal)) {
-        return;
-    }
-    #[allow(clippy::disallowed_methods, reason = "a signal reaches one process after the other")]
-    std::thread::sleep(std::time::Duration::from_millis(500));
-    while IS_INTERRUPTED.load(Ordering::SeqCst) {
-        std::thread::park();
     }
 }
 

@@ -3,19 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use campaigns::replay::Replay;
-use campaigns::why::{Inquiry, main_reason};
+use campaigns::why::Inquiry;
+use campaigns::workers::{Pool, shrink_run};
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 use miette::miette;
 use reports::Explanation;
 use serde_json::json;
-use trial::{Branch, Finished, Options, ShrinkLimits};
+use trial::{Branch, Finished};
 
-use super::branches::Pool;
-use super::shrink::Shrinker;
-use super::without_expectations;
-use super::worker::Worker;
+use super::progress::Progress;
 use crate::commands::run::replay::{read_saved, replay_of};
 use crate::commands::run::report::LoadedRun;
 use crate::commands::{Exit, cores, parse_span, print, print_stderr, write_file, write_report};
@@ -78,7 +74,7 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     if arguments.shrink || is_worth_shrinking && !arguments.no_shrink {
         #[allow(clippy::disallowed_methods, reason = "--for is real time")]
         let started = Instant::now();
-        if let Some(shrunk) = shrink(&replay, &original, time / 3, &out)? {
+        if let Some(shrunk) = shrink_run(&replay, &original, time / 3, &out)? {
             let before = original.run.entries.len();
             (original, replay) = (shrunk.run(&branch), shrunk);
             let (after, folder) = (original.run.entries.len(), out.join("failing"));
@@ -96,30 +92,13 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     let mut passing = None;
     if !arguments.no_forks {
         let mut pool = Pool::new(&replay, arguments.jobs.unwrap_or_else(cores));
-        let progress = ProgressBar::no_length();
-        progress.set_style(
-            ProgressStyle::with_template("{pos} forks in {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
-        );
+        let progress = Progress::new(None, "{pos} forks in {elapsed}").bar;
         let run_all = |branches: &[Branch]| pool.run_all(branches).inspect(|all| progress.inc(all.len() as u64));
         passing = inquiry.fork(&replay, arguments.forks, time, run_all)?;
         progress.finish_and_clear();
     }
     present(&inquiry.explanation, &original, passing.as_ref(), &out, arguments.json)?;
     Ok(Exit::AsExpected)
-}
-
-/// A smaller run with the same failure. None if the failure depends on forks, or on the scenario's bounds and goals.
-fn shrink(replay: &Replay, original: &Finished, time: Duration, out: &Path) -> miette::Result<Option<Replay>> {
-    let Some((reason, _)) = main_reason(original).filter(|_| replay.forks.is_empty()) else { return Ok(None) };
-    let (scenario, plant) = (without_expectations(replay.scenario.clone()), replay.options.plant);
-    let mut shrinker = Shrinker::new(Worker::new(), plant, ShrinkLimits { time, ..ShrinkLimits::default() });
-    let failure = shrinker.failure(&scenario, replay.seed)?.filter(|failure| failure.reason.is_same(&reason));
-    let Some(failure) = failure else { return Ok(None) };
-    let scenario = shrinker.shrink(scenario, failure)?.scenario;
-    let options =
-        Options { source: out.join("failing/scenario.toml").display().to_string(), plant, ..Options::default() };
-    let seed = scenario.seed.unwrap_or(replay.seed);
-    Ok(Some(Replay::new(scenario, seed, options)))
 }
 
 fn present(

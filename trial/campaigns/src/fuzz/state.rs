@@ -19,14 +19,14 @@ use std::time::Duration;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
+use runner::Reason;
+use runner::files::{read_text, write_file};
 use scenarios::Profile;
 use serde::{Deserialize, Serialize};
-use trial::Reason;
 
 use super::findings::{Findings, SeedResult, ShrunkFailure};
 use super::plan::{End, Plan};
-use crate::commands::campaign::build_id;
-use crate::commands::{read_text, write_file};
+use crate::files::build_id;
 
 pub(super) const FILE: &str = "fuzz.jsonl";
 

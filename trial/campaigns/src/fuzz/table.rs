@@ -1,9 +1,8 @@
 //! `trial fuzz table`: the requests, coverage points and keys of random scenarios, next to those of the scenario files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::Path;
 
-use clap::Args;
 use miette::{IntoDiagnostic, miette};
 use scenarios::{ExtendedScenario, SERVER_KEYS, catalogue};
 use server::keys::TOPIC_SETTINGS;
@@ -12,35 +11,23 @@ use super::location::Location;
 use super::mirror;
 use super::parse_profile;
 use super::state::{self, Saved};
-use crate::commands::{Exit, coverage, print};
+use crate::points;
 
-/// Where a scenario has the configuration of its nodes, and where it tells a topic its settings.
+/// Where a scenario has the configuration of its nodes, and the settings of a topic.
 const CONFIG: &str = "cluster.config";
 const SETTINGS: &str = "changes.alter_topic.settings";
 
-/// No word of a scenario lies deeper.
+/// No key of a scenario lies deeper.
 const DEPTH_MAX: usize = 6;
 
-#[derive(Args)]
-pub(crate) struct Arguments {
-    /// The --out folders of `trial fuzz`
-    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Location::parser())]
-    places: Vec<Location>,
-    /// Coverage points that the scenario files reached, from `trial run --points`
-    #[arg(long, value_name = "FILE")]
-    points: Option<PathBuf>,
-    /// List only what no random run reached or used
-    #[arg(long)]
-    missing: bool,
-}
-
-/// In how many random runs, and in how many scenario files, by word.
+/// In how many random runs, and in how many scenario files, by key.
 type KeyCounts = BTreeMap<String, (usize, usize)>;
 
-pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
-    let by_files = arguments.points.as_deref().map(coverage::read).transpose()?;
+/// The tables as Markdown. `is_listed` selects rows by whether a random run reached or used them.
+pub fn table(places: &[Location], points: Option<&Path>, is_listed: impl Fn(bool) -> bool) -> miette::Result<String> {
+    let by_files = points.map(points::read).transpose()?;
     let (mut words, mut runs, mut first) = (possible(), 0, BTreeMap::new());
-    for folder in &mirror::gather(&arguments.places)? {
+    for folder in &mirror::gather(places)? {
         let saved = Saved::read(&state::file(folder))?;
         saved.header.has_seeds(folder)?;
         let profile = parse_profile(saved.header.profile()).map_err(|error| miette!("{error}"))?;
@@ -55,23 +42,24 @@ pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
         files += 1;
         count(&mut words, &scenario, |row| &mut row.1)?;
     }
-    let is_listed = |is_generated: bool| !arguments.missing || !is_generated;
+    let mut text = String::new();
     let (requests, places): (Vec<String>, Vec<String>) =
-        coverage::all().into_iter().partition(|point| point.starts_with(REQUEST_PREFIX));
+        points::all().into_iter().partition(|point| point.starts_with(REQUEST_PREFIX));
     for (title, points) in [("Requests", requests), ("Coverage points", places)] {
-        print(&format!("## {title}\n\n| | first random run | scenario files |\n|---|---:|---|\n"));
+        text += &format!("## {title}\n\n| | first random run | scenario files |\n|---|---:|---|\n");
         for point in points.iter().filter(|point| is_listed(first.contains_key(*point))) {
             let seed = first.get(point).map_or("none".into(), |seed| format!("seed {seed}"));
-            let told = by_files.as_ref().map_or("", |points| if points.contains(point) { "yes" } else { "no" });
-            print(&format!("| {} | {seed} | {told} |\n", point.strip_prefix(REQUEST_PREFIX).unwrap_or(point)));
+            let in_files = by_files.as_ref().map_or("", |points| if points.contains(point) { "yes" } else { "no" });
+            text += &format!("| {} | {seed} | {in_files} |\n", point.strip_prefix(REQUEST_PREFIX).unwrap_or(point));
         }
-        print("\n");
+        text += "\n";
     }
-    print(&format!("## Scenario keys\n\n| | random runs, of {runs} | scenario files, of {files} |\n|---|---:|---:|\n"));
-    for (word, (random, told)) in words.iter().filter(|(_, (random, _))| is_listed(0 < *random)) {
-        print(&format!("| `{word}` | {random} | {told} |\n"));
+    text +=
+        &format!("## Scenario keys\n\n| | random runs, of {runs} | scenario files, of {files} |\n|---|---:|---:|\n");
+    for (key, (random, in_files)) in words.iter().filter(|(_, (random, _))| is_listed(0 < *random)) {
+        text += &format!("| `{key}` | {random} | {in_files} |\n");
     }
-    Ok(Exit::AsExpected)
+    Ok(text)
 }
 
 /// How the coverage point of each kind of request begins.
@@ -86,8 +74,8 @@ fn count(
     let value: toml::Value = toml::from_str(&scenario.to_toml()).into_diagnostic()?;
     let mut keys = BTreeSet::new();
     collect_keys(&mut keys, String::new(), &value);
-    for word in keys {
-        *of(words.entry(word).or_default()) += 1;
+    for key in keys {
+        *of(words.entry(key).or_default()) += 1;
     }
     Ok(())
 }
@@ -106,7 +94,7 @@ fn below(here: &str, key: &str) -> String {
     if here.is_empty() { key.to_owned() } else { format!("{here}.{key}") }
 }
 
-/// Every word that a scenario may have, by the schema of its files; with what nodes and topics may be told.
+/// Every key of the scenario schema, and the configuration keys of nodes and topics.
 fn possible() -> KeyCounts {
     let schema = scenarios::schema();
     let mut words = BTreeSet::new();
@@ -114,8 +102,8 @@ fn possible() -> KeyCounts {
     words.extend(SERVER_KEYS.iter().map(|key| below(CONFIG, key.name)));
     words.extend(TOPIC_SETTINGS.iter().map(|setting| below(SETTINGS, setting.name)));
     // These two are tables of what follows.
-    words.retain(|word| word != CONFIG && word != SETTINGS);
-    words.into_iter().map(|word| (word, (0, 0))).collect()
+    words.retain(|key| key != CONFIG && key != SETTINGS);
+    words.into_iter().map(|key| (key, (0, 0))).collect()
 }
 
 /// Adds the words below `here` that a part of the schema allows.
@@ -142,8 +130,8 @@ fn collect_schema_keys(
     let alternatives = ["anyOf", "oneOf", "allOf"].iter().find_map(|key| schema[key].as_array());
     match (alternatives, schema.get("items")) {
         (Some(alternatives), _) => {
-            let told = alternatives.iter().filter(|one| one["type"] != "null");
-            told.for_each(|one| collect_schema_keys(words, all, one, here.clone(), depth));
+            let non_null = alternatives.iter().filter(|one| one["type"] != "null");
+            non_null.for_each(|one| collect_schema_keys(words, all, one, here.clone(), depth));
         }
         (None, Some(items)) => collect_schema_keys(words, all, items, here, depth),
         (None, None) => _ = words.insert(here),

@@ -19,7 +19,7 @@ use std::time::Duration;
 use scenarios::{ExtendedScenario, Profile, catalogue};
 use sim::{Stream, Streams};
 
-use super::without_expectations;
+use crate::replay::without_expectations;
 
 /// A longer scenario of the catalogue takes as long as many random ones, and is left out.
 const LENGTH_MAX: Duration = Duration::from_secs(90);

@@ -3,15 +3,13 @@
 use std::fmt::{Display, Formatter};
 use std::path::PathBuf;
 
-use clap::builder::{PathBufValueParser, TypedValueParser};
-
-use crate::commands::folder;
+use crate::files::folder;
 
 /// Working copies lie below this folder.
 const COPIES: &str = "runs";
 
 #[derive(Clone, Debug)]
-pub(super) struct Location {
+pub struct Location {
     pub(super) folder: PathBuf,
     pub(super) url: Option<Url>,
 }
@@ -32,11 +30,7 @@ pub(super) enum Cloud {
 }
 
 impl Location {
-    pub(super) fn parser() -> impl TypedValueParser<Value = Location> {
-        PathBufValueParser::new().try_map(Location::parse)
-    }
-
-    fn parse(path: PathBuf) -> Result<Location, String> {
+    pub fn parse(path: PathBuf) -> Result<Location, String> {
         let url = path.to_str().and_then(|text| text.split_once("://"));
         let Some((scheme, rest)) = url.filter(|(scheme, _)| *scheme != "file") else {
             return Ok(Location { folder: folder(path)?, url: None });

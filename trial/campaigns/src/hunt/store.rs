@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
+use runner::Reason;
+use runner::files::{read_text, write_file};
 use scenarios::ExtendedScenario;
-use trial::{Failure, Reason, Seen, ShrinkLimits};
 
-use crate::commands::campaign::is_same_failure;
-use crate::commands::campaign::shrink::seen;
-use crate::commands::campaign::worker::{Response, Worker};
-use crate::commands::{parse_bug, read_text, write_file};
+use super::parse_bug;
+use crate::replay::is_same_failure;
+use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_extended};
+use crate::workers::{Response, Worker, seen};
 
 /// A scenario is stored if `HITS` of at most `TRIES` new seeds show the bug.
 const HITS: usize = 3;
@@ -59,7 +60,7 @@ impl Reducer<'_> {
     pub(super) fn store(&mut self, original: ExtendedScenario, folder: &Path, time: Duration) -> miette::Result<bool> {
         let Some(failure) = self.reliable_failure(&original)? else { return Ok(false) };
         let (first, limits) = (failure.seed, ShrinkLimits { time, ..ShrinkLimits::default() });
-        let shrunk = trial::shrink_extended(original.clone(), failure, limits, |candidate, seed| {
+        let shrunk = shrink_extended(original.clone(), failure, limits, |candidate, seed| {
             // A candidate gets no second chance, and must fail twice in a row.
             let mut run = || self.run_next(candidate).map(|(_, seen)| seen);
             if seed != first || run()?.reasons.is_empty() { Ok(Seen::default()) } else { run() }

@@ -4,14 +4,13 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
-use campaigns::replay::{BranchResult, Replay};
-
 use model::Bug;
+use runner::{Branch, Options, Reason};
 use scenarios::ExtendedScenario;
 use serde::{Deserialize, Serialize};
-use trial::{Branch, Options, Reason};
 
-use super::worker::{Response, Worker};
+use super::{Response, Worker};
+use crate::replay::{BranchResult, Replay};
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct BranchJob {
@@ -26,25 +25,25 @@ impl BranchJob {
     pub(super) fn work(&self) -> miette::Result<BranchResult> {
         let scenario = ExtendedScenario::parse("the forked scenario", &self.scenario)?;
         let options = Options { plant: self.plant, without_trace: true, ..Options::default() };
-        Ok(BranchResult::of(trial::run_extended_branch(&scenario, self.seed, &options, &self.branch)))
+        Ok(BranchResult::of(runner::run_extended_branch(&scenario, self.seed, &options, &self.branch)))
     }
 }
 
 /// Workers for the forks of one run.
-pub(super) struct Pool {
+pub struct Pool {
     workers: Vec<Worker>,
     job: BranchJob,
 }
 
 impl Pool {
-    pub(super) fn new(replay: &Replay, workers: u64) -> Pool {
+    pub fn new(replay: &Replay, workers: u64) -> Pool {
         let (scenario, branch) = (replay.scenario.to_toml(), Branch::default());
         let job = BranchJob { scenario, seed: replay.seed, plant: replay.options.plant, branch };
         Pool { workers: (0..workers).map(|_| Worker::new()).collect(), job }
     }
 
     /// Passes each result and the index of its branch to `each` when it arrives, until that breaks.
-    pub(super) fn run(
+    pub(crate) fn run(
         &mut self,
         branches: &[Branch],
         mut each: impl FnMut(usize, BranchResult) -> miette::Result<ControlFlow<()>>,
@@ -83,7 +82,7 @@ impl Pool {
     }
 
     /// The results in the order of the branches.
-    pub(super) fn run_all(&mut self, branches: &[Branch]) -> miette::Result<Vec<BranchResult>> {
+    pub fn run_all(&mut self, branches: &[Branch]) -> miette::Result<Vec<BranchResult>> {
         let mut results: Vec<BranchResult> = branches.iter().map(|_| BranchResult::default()).collect();
         self.run(branches, |index, result| {
             results[index] = result;

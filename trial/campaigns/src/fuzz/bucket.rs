@@ -1,4 +1,4 @@
-//! A bucket of S3, Google Cloud Storage or Azure, for a program that waits for each answer.
+//! A bucket of S3, Google Cloud Storage or Azure, with blocking requests.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::location::{Cloud, Url};
 
-/// Kubernetes kills a pod 30 s after it has asked it to end, and a wrong address is to be told soon.
+/// Kubernetes kills a pod 30 s after it has asked it to end, and a wrong address should be reported soon.
 const RETRYING_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct Bucket {

@@ -2,35 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use clap::Args;
 use miette::miette;
+use runner::files::{read_file, write_file};
 
+use super::findings::Findings;
 use super::location::Location;
 use super::mirror::{self, Mirror};
 use super::plan::{NotRun, Plan};
 use super::state::{self, Saved};
-use crate::commands::{Exit, coverage, print, read_file, write_file};
-use campaigns::shard::Shard;
+use crate::exit::Exit;
+use crate::points;
+use crate::shard::Shard;
 
 /// More missing shards than this are not named one by one.
 const MISSING_MAX: usize = 100;
-
-#[derive(Args)]
-pub(crate) struct Arguments {
-    /// The --out folders of all shards, or of several runs of the same seeds. A URL includes the shards below it
-    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Location::parser())]
-    places: Vec<Location>,
-    /// Write the merged results and the folders of all failures to this folder
-    #[arg(long, value_name = "DIR|URL", value_parser = Location::parser())]
-    out: Option<Location>,
-    /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
-    #[arg(long, value_name = "FILE")]
-    points: Option<PathBuf>,
-    /// Print one JSON object and nothing else
-    #[arg(long)]
-    json: bool,
-}
 
 /// The results of one folder.
 struct Part {
@@ -39,11 +26,17 @@ struct Part {
     is_running: bool,
 }
 
-pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
-    let reached_elsewhere = arguments.points.as_deref().map(coverage::read).transpose()?.unwrap_or_default();
-    let folders = mirror::gather(&arguments.places)?;
-    let mut mirror = arguments.out.as_ref().map_or(Ok(None), Mirror::open)?;
-    let out = arguments.out.as_ref().map(|out| out.folder.as_path());
+/// `print` gets the merged findings and their wall time, before the upload to `out`.
+pub fn merge(
+    places: &[Location],
+    out: Option<&Location>,
+    points: Option<&Path>,
+    print: impl FnOnce(&Findings, Duration),
+) -> miette::Result<Exit> {
+    let reached_elsewhere = points.map(points::read).transpose()?.unwrap_or_default();
+    let folders = mirror::gather(places)?;
+    let mut mirror = out.map_or(Ok(None), Mirror::open)?;
+    let out = out.map(|out| out.folder.as_path());
     let parts: Vec<Part> = folders.iter().map(|folder| Part::read(folder)).collect::<miette::Result<_>>()?;
     let Some((first, others)) = parts.split_first() else { return Err(miette!("there is no folder to merge")) };
     for other in others {
@@ -63,11 +56,7 @@ pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
     let (wall, mut findings) = (saved.wall, saved.findings());
     findings.reached_elsewhere = reached_elsewhere;
     findings.left = left;
-    if arguments.json {
-        print(&format!("{}\n", findings.json(wall)));
-    } else {
-        print(&findings.summary(wall));
-    }
+    print(&findings, wall);
     mirror.as_mut().map_or(Ok(()), Mirror::upload)?;
     Ok(findings.exit())
 }

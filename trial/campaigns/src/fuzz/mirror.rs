@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
+use runner::files::{read_file, write_file};
 
 use super::bucket::Bucket;
 use super::location::{Location, Url};
 use super::state;
-use crate::commands::{print_stderr, read_file, write_file};
 
 /// The work that is lost with a machine.
 const UPLOAD_EVERY: Duration = Duration::from_secs(30);
@@ -36,13 +36,8 @@ impl Mirror {
         Ok(Some(Mirror { bucket, url, uploaded: BTreeMap::new(), due: Instant::now() }))
     }
 
-    /// A store that is away for a while ends no fuzz.
-    pub(super) fn upload_if_due(&mut self) {
-        if self.due <= Instant::now()
-            && let Err(error) = self.upload()
-        {
-            print_stderr(&format!("{error}: {}", error.root_cause()));
-        }
+    pub(super) fn upload_if_due(&mut self) -> miette::Result<()> {
+        if self.due <= Instant::now() { self.upload() } else { Ok(()) }
     }
 
     pub(super) fn upload(&mut self) -> miette::Result<()> {

@@ -6,7 +6,7 @@ use std::fmt::{Display, Formatter};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use campaigns::shard::Shard;
+use crate::shard::Shard;
 
 /// More spans of seeds than this are counted, not named.
 const NAMED_MAX: usize = 5;
@@ -44,7 +44,7 @@ pub(crate) struct Span {
 #[derive(Clone, Debug)]
 pub(crate) struct NotRun {
     pub(crate) plan: Plan,
-    /// Where its results are, if several fuzzes are told of.
+    /// Where its results are, in a merge of several campaigns.
     pub(crate) folder: Option<String>,
     pub(crate) spans: Vec<Span>,
     pub(crate) why: &'static str,

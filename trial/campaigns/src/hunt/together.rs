@@ -4,12 +4,11 @@
 //! a hunt of its own: the run fails with that bug alone, and passes without it.
 
 use model::Bug;
+use runner::Reason;
 use scenarios::{ExtendedScenario, Profile};
-use trial::Reason;
 
-use super::{Hunt, first_reason, line};
-use crate::commands::campaign::worker::{Response, Worker};
-use crate::commands::print_stderr;
+use super::{Hunt, first_reason};
+use crate::workers::{Response, Worker};
 
 /// Removing even a harmless bug can change the timing, and so hide the failure. The scenario then gets this many seeds.
 const SEEDS_PER_SCENARIO: u64 = 4;
@@ -19,10 +18,10 @@ pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
     let mut worker = Worker::new();
     while hunt.error.lock().is_none() {
         let Some(number) = hunt.next.lock().next() else { break };
-        let seed = hunt.arguments.from.saturating_add(number as u64);
+        let seed = hunt.settings.from.saturating_add(number as u64);
         let scenario = ExtendedScenario::random(seed, Profile::Standard);
         let mut search = Search { hunt, worker: &mut worker, scenario, own_seed: seed, seed, sound_seed: None };
-        let bugs = search.unfound(hunt.arguments.bugs());
+        let bugs = search.unfound(hunt.settings.bugs());
         if bugs.is_empty() {
             break;
         }
@@ -85,7 +84,7 @@ impl Search<'_> {
         if self.sound_seed != Some(self.seed) {
             if let Some(reason) = first_reason(&self.worker.probe(&self.scenario, self.seed, &[])?) {
                 let Search { own_seed, seed, .. } = self;
-                print_stderr(&format!(
+                (self.hunt.settings.warn)(&format!(
                     "warning: scenario {own_seed} fails with seed {seed} and no planted bug: {reason}"
                 ));
                 return Ok(false);
@@ -108,9 +107,7 @@ impl Search<'_> {
         for hunted in self.hunt.hunted.lock().iter_mut().filter(|hunted| hunted.bug == bug && !hunted.found) {
             hunted.set_found(reason.clone(), self.own_seed);
             hunted.seeds = self.own_seed - hunted.from + 1;
-            if !self.hunt.arguments.json {
-                print_stderr(&line(hunted));
-            }
+            (self.hunt.settings.on_result)(hunted);
         }
         Ok(())
     }

@@ -10,16 +10,16 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use campaigns::replay::Replay;
 use miette::{IntoDiagnostic, WrapErr};
+use runner::files::{read_file, write_file};
+use runner::{Fork, Reason};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use trial::{Fork, Reason};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::commands::campaign::build_id;
-use crate::commands::{print_stderr, read_file, write_file};
-use campaigns::shard::Shard;
+use crate::files::build_id;
+use crate::replay::Replay;
+use crate::shard::Shard;
 
 const VERSION: u32 = 1;
 
@@ -48,7 +48,7 @@ pub(super) struct State {
 
 impl State {
     /// Reads the earlier runs if they are of the same build, scenario, seed and bug, and discards them otherwise.
-    pub(super) fn open(folder: &Path, replay: &Replay, shard: Shard) -> miette::Result<State> {
+    pub(super) fn open(folder: &Path, replay: &Replay, shard: Shard, warn: fn(&str)) -> miette::Result<State> {
         let path = folder.join(format!("explore-{}-of-{}.jsonl", shard.number, shard.of));
         let scenario = format!("{:016x}", xxh3_64(replay.scenario.to_toml().as_bytes()));
         let Replay { seed, options, .. } = replay;
@@ -57,7 +57,7 @@ impl State {
         let earlier = bytes.strip_prefix(header.as_bytes());
         if earlier.is_none() {
             if !bytes.is_empty() {
-                print_stderr(&format!("{} is of another build, scenario or bug; starting over", path.display()));
+                warn(&format!("{} is of another build, scenario or bug; starting over", path.display()));
             }
             write_file(&path, header.as_bytes())?;
         }

@@ -1,4 +1,4 @@
-//! Workers: processes that run what they are asked to, one run after the other, so that no run can harm another or whoever asked.
+//! Worker processes. Each executes one run after the other, so that a crash harms neither other runs nor the campaign.
 //!
 //! ```text
 //! fuzz, shrink ── Job ────────▶ trial worker ── RunResult ────▶    one line of JSON each
@@ -8,26 +8,48 @@
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
 //! [`Response::Died`].
 
+mod pool;
+mod shrinker;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use campaigns::replay::BranchResult;
 use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
+use runner::{Branch, Finished, Options, Reason};
 use scenarios::{ExtendedScenario, Happened, Profile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use trial::{Branch, Finished, Options, Reason};
 
-use super::branches::BranchJob;
-use super::interrupt;
-use crate::commands::{Exit, print, write_report};
+use self::pool::BranchJob;
+pub use self::pool::Pool;
+pub(crate) use self::shrinker::seen;
+pub use self::shrinker::{Shrinker, shrink_run};
+use crate::exit::Exit;
+use crate::files::write_report;
+use crate::replay::BranchResult;
+
+/// SIGINT and SIGTERM, which reach the workers and the campaign alike.
+const INTERRUPTS: [i32; 2] = [2, 15];
+
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Notes that a signal is about to end this process. True if one came before.
+pub fn note_interrupt() -> bool {
+    IS_INTERRUPTED.swap(true, Ordering::SeqCst)
+}
+
+/// How many runs this machine can do at once.
+pub fn cores() -> u64 {
+    std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64)
+}
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -59,16 +81,16 @@ pub(crate) enum ScenarioSource {
     File(String),
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RunResult {
     pub(crate) seed: u64,
     pub(crate) digest: String,
     pub(crate) simulated: Duration,
     pub(crate) wall: Duration,
-    /// What speaks against it, with details; empty: it went as expected.
+    /// Why it failed, with details; empty if it went as expected.
     pub(crate) reasons: Vec<(Reason, String)>,
-    /// Promises that it gave no evidence for.
+    /// The invariants that it did not exercise.
     pub(crate) unknown: Vec<String>,
     /// What it reached, and the points in the code that it passed, by name.
     pub(crate) reached: Vec<String>,
@@ -77,12 +99,12 @@ pub(crate) struct RunResult {
     pub(crate) excuses: BTreeSet<Excuse>,
     /// The bugs of a probe that had no effect.
     pub(crate) unchecked_bugs: Vec<Bug>,
-    /// Its faults as they came, and when it ended, from when the workload began: of a run that did not go as expected.
+    /// The faults and the end of a failed run, timed from the start of the workload.
     pub(crate) happened: Vec<Happened>,
     pub(crate) ended: Option<Duration>,
 }
 
-/// What a worker is heard to say.
+/// The response of a worker.
 #[derive(Debug)]
 pub(crate) enum Response<T = RunResult> {
     Completed(Box<T>),
@@ -95,7 +117,7 @@ pub(crate) enum Response<T = RunResult> {
 }
 
 impl Response {
-    /// What speaks against the run.
+    /// Why the run failed.
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         match self {
             Response::Completed(result) => result.reasons.iter().map(|(reason, _)| reason.clone()).collect(),
@@ -110,7 +132,7 @@ impl RunResult {
         let seen = run.reached.iter().map(ToString::to_string);
         let points = run.points.keys().map(|point| (*point).to_owned());
         let unknown = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Unknown);
-        // The workload has neither groups nor transactions: nothing can be said of theirs.
+        // A workload without groups and transactions cannot exercise their invariants.
         let unknown = unknown.filter(|verdict| !invariants::NEEDS_MORE_THAN_SENDS_AND_POLLS.contains(&verdict.promise));
         RunResult {
             seed: run.seed,
@@ -129,8 +151,8 @@ impl RunResult {
     }
 }
 
-/// `trial worker`: answers each line of its input with one of its output, until there is no more.
-pub(crate) fn worker() -> miette::Result<Exit> {
+/// `trial worker`: prints one line of response for each request on standard input.
+pub fn serve(print: fn(&str)) -> miette::Result<()> {
     for line in std::io::stdin().lines() {
         let line = line.into_diagnostic()?;
         let result = match serde_json::from_str(&line).into_diagnostic().wrap_err("cannot parse the worker's job")? {
@@ -145,7 +167,7 @@ pub(crate) fn worker() -> miette::Result<Exit> {
         };
         print(&format!("{}\n", result.into_diagnostic()?));
     }
-    Ok(Exit::AsExpected)
+    Ok(())
 }
 
 fn work(job: &Job) -> miette::Result<RunResult> {
@@ -161,11 +183,11 @@ fn work(job: &Job) -> miette::Result<RunResult> {
         without_trace: job.report.is_none(),
         ..Options::default()
     };
-    let mut finished = trial::run_extended(&scenario, job.seed, &options);
+    let mut finished = runner::run_extended(&scenario, job.seed, &options);
     if options.without_trace && !finished.is_as_expected() {
-        // What went wrong is told with what befell the run, and the trace shows that: the same run again, with it.
+        // A failure is reported with its faults, which only the trace has.
         options.without_trace = false;
-        finished = trial::run_extended(&scenario, job.seed, &options);
+        finished = runner::run_extended(&scenario, job.seed, &options);
     }
     if let Some(folder) = &job.report {
         write_report(folder, &finished)?;
@@ -176,10 +198,15 @@ fn work(job: &Job) -> miette::Result<RunResult> {
 fn probe(scenario: &str, seed: u64, bugs: Vec<Bug>) -> miette::Result<RunResult> {
     let (options, mut branch) = (Options { without_trace: true, ..Options::default() }, Branch::default());
     branch.plant = bugs;
-    Ok(RunResult::of(&trial::run_extended_branch(&ExtendedScenario::parse("hunt", scenario)?, seed, &options, &branch)))
+    Ok(RunResult::of(&runner::run_extended_branch(
+        &ExtendedScenario::parse("hunt", scenario)?,
+        seed,
+        &options,
+        &branch,
+    )))
 }
 
-/// A worker, as seen by who asks. Started again whenever it died.
+/// The handle of a worker process, which is restarted whenever it has died.
 pub(crate) struct Worker {
     process: Option<Process>,
 }
@@ -195,24 +222,24 @@ impl Worker {
         Worker { process: None }
     }
 
-    /// Has a job done.
+    /// Runs a job.
     ///
     /// # Errors
-    /// If no process can be started, or one says what nobody understands.
+    /// If no process can be started, or its response cannot be parsed.
     pub(crate) fn run(&mut self, job: &Job) -> miette::Result<Response> {
         self.request(&Request::Run(job.clone()))
     }
 
     /// Runs a scenario with these bugs. Unlike a job it is not run again for its trace if it fails, so the result lacks
     /// the events and times.
-    pub(super) fn probe(&mut self, scenario: &ExtendedScenario, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
+    pub(crate) fn probe(&mut self, scenario: &ExtendedScenario, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
         let mut scenario = scenario.clone();
         // A TOML integer cannot hold every seed.
         scenario.seed = None;
         self.request(&Request::Probe { scenario: scenario.to_toml(), seed, bugs: bugs.into() })
     }
 
-    pub(super) fn run_branch(&mut self, job: BranchJob) -> miette::Result<Response<BranchResult>> {
+    fn run_branch(&mut self, job: BranchJob) -> miette::Result<Response<BranchResult>> {
         self.request(&Request::Branch(job))
     }
 
@@ -226,7 +253,7 @@ impl Worker {
         let read = writeln!(process.stdin, "{line}").and_then(|()| process.stdout.read_line(&mut result));
         if read.is_err() || !result.ends_with('\n') {
             let status = process.child.wait().into_diagnostic()?;
-            interrupt::wait_if_interrupted(status.signal());
+            wait_if_interrupted(status.signal());
             return Ok(death(status));
         }
         self.process = Some(process);
@@ -259,10 +286,22 @@ impl Drop for Worker {
     }
 }
 
+/// Never returns if the signal that ended a worker reaches this process too, as on ctrl-c: that is no failure of the run.
+fn wait_if_interrupted(signal: Option<i32>) {
+    if !signal.is_some_and(|signal| INTERRUPTS.contains(&signal)) {
+        return;
+    }
+    #[allow(clippy::disallowed_methods, reason = "a signal reaches one process after the other")]
+    std::thread::sleep(std::time::Duration::from_millis(500));
+    while IS_INTERRUPTED.load(Ordering::SeqCst) {
+        std::thread::park();
+    }
+}
+
 /// Exit code of a run in which a task never waits.
 const WATCHDOG: i32 = Exit::Stuck as i32;
 
-/// What a process says by its death.
+/// The response that stands for a dead process.
 fn death<T>(status: ExitStatus) -> Response<T> {
     if status.code() == Some(WATCHDOG) {
         return Response::Died { how: "a task never waits".into(), is_stuck: true };

@@ -5,21 +5,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use evidence::Excuse;
+use runner::Reason;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use trial::Reason;
 
 use super::plan::NotRun;
-use crate::commands::Exit;
-use crate::commands::campaign::worker::Response;
-use crate::commands::coverage;
+use crate::exit::Exit;
+use crate::points;
+use crate::workers::Response;
 
 /// The reduced scenario, in the folder of its failure.
 const FILE: &str = "/scenario.toml";
 
 /// Everything that was found so far.
 #[derive(Debug, Default)]
-pub(crate) struct Findings {
+pub struct Findings {
     /// Seeds that were run.
     pub(crate) ran: BTreeSet<u64>,
     pub(crate) simulated: Duration,
@@ -110,8 +110,8 @@ impl SeedResult {
         self.stuck |= other.stuck;
         self.passes |= other.passes;
         if (&self.digest, &self.reason) != (&other.digest, &other.reason) {
-            let told = |digest: &Option<String>| digest.clone().unwrap_or_else(|| "none".into());
-            let difference = || format!("digest {} and then {}", told(&self.digest), told(&other.digest));
+            let shown = |digest: &Option<String>| digest.clone().unwrap_or_else(|| "none".into());
+            let difference = || format!("digest {} and then {}", shown(&self.digest), shown(&other.digest));
             self.different.get_or_insert_with(difference);
             self.reason = self.reason.take().or(other.reason);
         }
@@ -185,7 +185,7 @@ impl Findings {
     }
 
     fn unreached(&self) -> Vec<String> {
-        coverage::all()
+        points::all()
             .into_iter()
             .filter(|point| !self.reached.contains(point) && !self.reached_elsewhere.contains(point))
             .collect()
@@ -205,8 +205,14 @@ impl Findings {
         }
     }
 
+    /// The totals so far, for a progress line.
+    pub fn totals(&self) -> String {
+        let (reached, all, failed) = (self.reached.len(), points::all().len(), self.failed.len());
+        format!("{} simulated, {reached} of {all} coverage points, {failed} not as expected", hours(self.simulated))
+    }
+
     /// One line a kind of failure, then what was covered.
-    pub(crate) fn summary(&self, wall: Duration) -> String {
+    pub fn summary(&self, wall: Duration) -> String {
         let mut text = String::new();
         for (reason, kind) in &self.kinds {
             let seeds = kind.seeds.len();
@@ -220,7 +226,7 @@ impl Findings {
         for (seed, difference) in &self.different {
             text.push_str(&format!("nondeterminism: seed {seed} differs in another process: {difference}\n"));
         }
-        let (all, unreached) = (coverage::all().len(), self.unreached());
+        let (all, unreached) = (points::all().len(), self.unreached());
         text.push_str(&format!("reached   {} of {all} coverage points\n", all - unreached.len()));
         for point in &unreached {
             text.push_str(&format!("          not reached: {point}\n"));
@@ -245,7 +251,7 @@ impl Findings {
         text
     }
 
-    pub(crate) fn json(&self, wall: Duration) -> serde_json::Value {
+    pub fn json(&self, wall: Duration) -> serde_json::Value {
         let milliseconds = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         let failures = self.kinds.iter().map(|(reason, kind)| {
             let Reason { promise, shape, event } = reason;
@@ -278,7 +284,7 @@ pub(crate) fn line(reason: &Reason, shrunk: &ShrunkFailure) -> String {
 }
 
 /// Simulated time in a unit that fits.
-pub(crate) fn hours(span: Duration) -> String {
+fn hours(span: Duration) -> String {
     let seconds = span.as_secs_f64();
     if seconds < 7_200.0 { format!("{seconds:.0} s") } else { format!("{:.1} h", seconds / 3_600.0) }
 }

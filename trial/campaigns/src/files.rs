@@ -1,0 +1,61 @@
+//! The files that commands and campaigns write: the report of a run, and the state that a campaign resumes from.
+
+use std::path::{Path, PathBuf};
+
+use evidence::History;
+use miette::{IntoDiagnostic, WrapErr};
+use reports::{Finding, Run};
+use runner::Finished;
+use runner::files::write_file;
+use scenarios::ExtendedScenario;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Reads a folder from a command line: a URL would be taken for a folder of that name.
+pub fn folder(path: PathBuf) -> Result<PathBuf, String> {
+    match path.to_string_lossy().split_once("://") {
+        None => Ok(path),
+        Some(("file", path)) => Err(format!("expected a folder, not a URL: write {path}")),
+        Some(_) => {
+            Err("expected a folder, not a URL: use a local folder, and copy it with the object store's own tool".into())
+        }
+    }
+}
+
+/// A run as a JSON object, with what it showed.
+pub fn json(run: &Run, findings: &[Finding]) -> serde_json::Value {
+    let mut object = reports::json(run);
+    object["findings"] = serde_json::json!(findings);
+    object
+}
+
+/// The file of a run in its report's folder.
+pub const RUN_FILE: &str = "run.jsonl";
+
+/// Writes everything about a run into `folder`, and says where its page is.
+pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBuf> {
+    write_run(folder, &finished.scenario, &finished.run, &finished.history)
+}
+
+/// The same from the parts that a saved run has.
+pub fn write_run(folder: &Path, scenario: &ExtendedScenario, run: &Run, history: &History) -> miette::Result<PathBuf> {
+    let page = folder.join("report.html");
+    write_file(&page, reports::report_extended(scenario, run, history).as_bytes())?;
+    write_file(&folder.join("scenario.toml"), scenario.to_toml().as_bytes())?;
+    write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
+    write_file(&folder.join("run.json"), format!("{:#}\n", json(run, &reports::findings(run, history))).as_bytes())?;
+    let (mut whole, mut operations) = (Vec::new(), Vec::new());
+    reports::write_extended(scenario, run, history, &mut whole).into_diagnostic()?;
+    write_file(&folder.join(RUN_FILE), &whole)?;
+    history.write(&mut operations).into_diagnostic()?;
+    write_file(&folder.join("history.jsonl"), &operations)?;
+    Ok(page)
+}
+
+/// A hash of this executable. Another build gives other runs, so a campaign cannot resume its results.
+pub(crate) fn build_id() -> miette::Result<String> {
+    let path = std::env::current_exe().into_diagnostic()?;
+    #[allow(clippy::disallowed_methods, reason = "the program's own file")]
+    let bytes =
+        std::fs::read(&path).into_diagnostic().wrap_err("cannot read the trial executable to identify its build")?;
+    Ok(format!("{:016x}", xxh3_64(&bytes)))
+}
