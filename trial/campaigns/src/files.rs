@@ -1,5 +1,7 @@
 //! The files that commands and campaigns write: the report of a run, and the state that a campaign resumes from.
 
+use std::fs::File;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use evidence::History;
@@ -8,6 +10,7 @@ use reports::{Finding, Run};
 use runner::Finished;
 use runner::files::write_file;
 use scenarios::ExtendedScenario;
+use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Reads a folder from a command line: a URL would be taken for a folder of that name.
@@ -58,4 +61,28 @@ pub(crate) fn build_id() -> miette::Result<String> {
     let bytes =
         std::fs::read(&path).into_diagnostic().wrap_err("cannot read the trial executable to identify its build")?;
     Ok(format!("{:016x}", xxh3_64(&bytes)))
+}
+
+/// A file of JSON lines that a campaign appends to.
+pub(crate) struct StateFile {
+    path: PathBuf,
+    pub(crate) file: File,
+}
+
+impl StateFile {
+    pub(crate) fn open(path: PathBuf) -> miette::Result<StateFile> {
+        #[allow(clippy::disallowed_methods, reason = "a campaign saves its progress")]
+        let file = std::fs::OpenOptions::new().append(true).open(&path);
+        let file = file.into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
+        Ok(StateFile { path, file })
+    }
+
+    pub(crate) fn append(&mut self, value: &impl Serialize) -> miette::Result<()> {
+        self.write_line(&serde_json::to_string(value).into_diagnostic()?)
+    }
+
+    pub(crate) fn write_line(&mut self, line: &str) -> miette::Result<()> {
+        let written = self.file.write_all(format!("{line}\n").as_bytes());
+        written.into_diagnostic().wrap_err_with(|| format!("cannot write {}", self.path.display()))
+    }
 }

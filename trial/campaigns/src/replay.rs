@@ -1,6 +1,9 @@
 //! Everything that it takes to repeat a run or to fork it.
 
+use std::path::Path;
+
 use invariants::Clue;
+use model::Bug;
 use runner::workload::application::UserCode;
 use runner::{Branch, Finished, Fork, Options, Placements, Reason};
 use scenarios::{Expect, ExtendedScenario};
@@ -55,6 +58,12 @@ impl BranchResult {
         }
         BranchResult { reasons, died: None, placements: finished.branch.placements, recovery: finished.branch.recovery }
     }
+}
+
+/// The command that repeats the run of a scenario file.
+pub(crate) fn replay_command(file: &Path, seed: u64, plant: Option<Bug>) -> String {
+    let plant = plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
+    format!("trial run {} --seed {seed}{plant}", file.display())
 }
 
 /// Bounds and goals describe the scenario as it was written. With other faults or seeds only the invariants must hold.

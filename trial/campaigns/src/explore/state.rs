@@ -6,18 +6,15 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use miette::{IntoDiagnostic, WrapErr};
 use runner::files::{read_file, write_file};
 use runner::{Fork, Reason};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::files::build_id;
+use crate::files::{StateFile, build_id};
 use crate::replay::Replay;
 use crate::shard::Shard;
 
@@ -41,8 +38,7 @@ struct Line {
 }
 
 pub(super) struct State {
-    path: PathBuf,
-    file: File,
+    file: StateFile,
     runs: BTreeMap<Vec<Fork>, Outcome>,
 }
 
@@ -65,12 +61,9 @@ impl State {
         let lines = earlier.unwrap_or_default().split(|byte| *byte == b'\n');
         let runs =
             lines.filter_map(|line| serde_json::from_slice(line).ok()).map(|line: Line| (line.forks, line.outcome));
-        #[allow(clippy::disallowed_methods, reason = "an exploration keeps its progress")]
-        let file = std::fs::OpenOptions::new().append(true).open(&path);
-        let file = file.into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
-        let mut state = State { path, file, runs: runs.collect() };
+        let mut state = State { file: StateFile::open(path)?, runs: runs.collect() };
         if earlier.is_some() && !bytes.ends_with(b"\n") {
-            state.write("")?;
+            state.file.write_line("")?;
         }
         Ok(state)
     }
@@ -81,13 +74,8 @@ impl State {
 
     pub(super) fn add(&mut self, forks: Vec<Fork>, outcome: Outcome) -> miette::Result<()> {
         let line = Line { forks, outcome };
-        self.write(&serde_json::to_string(&line).into_diagnostic()?)?;
+        self.file.append(&line)?;
         self.runs.insert(line.forks, line.outcome);
         Ok(())
-    }
-
-    fn write(&mut self, line: &str) -> miette::Result<()> {
-        let written = self.file.write_all(format!("{line}\n").as_bytes());
-        written.into_diagnostic().wrap_err_with(|| format!("cannot write {}", self.path.display()))
     }
 }

@@ -42,7 +42,7 @@ use self::state::{Header, Saved, State};
 pub use self::table::table;
 use crate::exit::Exit;
 use crate::guided_search::GuidedSearch;
-use crate::replay::Replay;
+use crate::replay::{Replay, replay_command};
 use crate::shard::Shard;
 use crate::shrink::ShrinkLimits;
 use crate::workers::{Job, Response, RunResult, ScenarioSource, Shrinker, Worker};
@@ -178,7 +178,7 @@ impl<'a> Fuzz<'a> {
                 *self.error.lock() = Some(error);
             }
         }
-        let mut worker = Worker::new();
+        let mut worker = Worker::default();
         while let Some(seed) = self.next() {
             if let Err(error) = self.one(seed, &mut worker, report) {
                 *self.error.lock() = Some(error);
@@ -283,13 +283,12 @@ impl<'a> Fuzz<'a> {
     fn write_generated(&self, generated: &Generated, folder: &str) -> miette::Result<String> {
         let file = self.settings.out.folder.join(folder).join(state::GENERATED_FILE);
         write_file(&file, self.scenario(generated).to_toml().as_bytes())?;
-        let plant = self.settings.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
-        Ok(format!("trial run {} --seed {}{plant}", file.display(), generated.seed))
+        Ok(replay_command(&file, generated.seed, self.settings.plant))
     }
 
     /// Runs a seed again, in a process that ran nothing before. What differs, if something does.
     fn difference(&self, generated: &Generated, first: &RunResult) -> miette::Result<Option<String>> {
-        let second = match Worker::new().run(&self.job(generated))? {
+        let second = match Worker::default().run(&self.job(generated))? {
             Response::Completed(result) if result.digest == first.digest => return Ok(None),
             Response::Completed(result) => format!("digest {} and then {}", first.digest, result.digest),
             Response::Died { how, .. } => format!("digest {} and then {how}", first.digest),

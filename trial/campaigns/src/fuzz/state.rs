@@ -13,7 +13,6 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -26,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use super::findings::{Findings, SeedResult, ShrunkFailure};
 use super::plan::{End, Plan};
-use crate::files::build_id;
+use crate::files::{StateFile, build_id};
 
 pub(super) const FILE: &str = "fuzz.jsonl";
 
@@ -101,11 +100,8 @@ pub(crate) struct Resumed {
     pub(crate) findings: Findings,
 }
 
-/// The file, open for more.
-pub(crate) struct State {
-    path: PathBuf,
-    file: File,
-}
+/// The file, open for appending.
+pub(crate) struct State(StateFile);
 
 impl State {
     /// Opens the state of a fuzz in a folder, or begins one.
@@ -119,40 +115,27 @@ impl State {
             let line = serde_json::to_string(&header).into_diagnostic()?;
             write_file(&path, format!("{line}\n").as_bytes())?;
         }
-        #[allow(clippy::disallowed_methods, reason = "a fuzz keeps what it did")]
-        let file = std::fs::OpenOptions::new().append(true).open(&path);
-        let file = file.into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
-        // Where no locks are, nobody can tell that this fuzz is running.
-        let _unlocked = file.try_lock_shared();
-        let mut state = State { path, file };
-        // A line that an interruption cut short is ended here, and is nobody's.
+        let mut state = StateFile::open(path)?;
+        // On a file system without locks, a merge cannot tell that this campaign is running.
+        let _unlocked = state.file.try_lock_shared();
+        // This ends a line that an interruption may have cut short.
         if !before.findings.ran.is_empty() {
-            state.line("")?;
+            state.write_line("")?;
         }
-        state.line(&serde_json::to_string(&PlanLine { plan }).into_diagnostic()?)?;
-        Ok((state, before))
+        state.append(&PlanLine { plan })?;
+        Ok((State(state), before))
     }
 
-    /// The fuzz is over.
     pub(crate) fn end(&mut self, end: End, wall: Duration) -> miette::Result<()> {
-        self.line(&serde_json::to_string(&EndLine::new(end, wall)).into_diagnostic()?)
+        self.0.append(&EndLine::new(end, wall))
     }
 
-    /// A run is done.
     pub(crate) fn write(&mut self, outcome: &SeedResult) -> miette::Result<()> {
-        let line = serde_json::to_string(outcome).into_diagnostic()?;
-        self.line(&line)
+        self.0.append(outcome)
     }
 
-    /// The first failure of a kind is made small.
     pub(crate) fn write_shrunk(&mut self, reason: &Reason, shrunk: &ShrunkFailure) -> miette::Result<()> {
-        let line = ShrunkLine { small: shrunk.clone(), reason: reason.clone() };
-        self.line(&serde_json::to_string(&line).into_diagnostic()?)
-    }
-
-    fn line(&mut self, line: &str) -> miette::Result<()> {
-        let written = self.file.write_all(format!("{line}\n").as_bytes());
-        written.into_diagnostic().wrap_err_with(|| format!("cannot write {}", self.path.display()))
+        self.0.append(&ShrunkLine { small: shrunk.clone(), reason: reason.clone() })
     }
 }
 

@@ -151,7 +151,7 @@ impl<'a> Hunt<'a> {
     }
 
     fn one(&self, place: usize) -> miette::Result<BugResult> {
-        let mut worker = Worker::new();
+        let mut worker = Worker::default();
         let mut hunted = self.hunted.lock()[place].clone();
         let bug = hunted.bug;
         let mut wall = Duration::ZERO;

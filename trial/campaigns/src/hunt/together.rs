@@ -15,7 +15,7 @@ const SEEDS_PER_SCENARIO: u64 = 4;
 
 /// Hunts in one scenario after another, until all bugs are found or no seed is left.
 pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
-    let mut worker = Worker::new();
+    let mut worker = Worker::default();
     while hunt.error.lock().is_none() {
         let Some(number) = hunt.next.lock().next() else { break };
         let seed = hunt.settings.from.saturating_add(number as u64);

@@ -6,11 +6,11 @@ use runner::{Branch, Fork, Placements};
 
 use crate::explore::Runs;
 use crate::replay::{BranchResult, Replay};
+use crate::workers::cores;
 
 /// The results in the order of the branches. It runs ahead by at most one branch for each CPU.
 pub(super) fn run_all(replay: &Replay, branches: &[Branch]) -> impl Iterator<Item = BranchResult> {
-    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-    branches.chunks(cpus).flat_map(move |branches| {
+    branches.chunks(cores() as usize).flat_map(move |branches| {
         let mut results: Vec<BranchResult> = branches.iter().map(|_| BranchResult::default()).collect();
         std::thread::scope(|scope| {
             for (branch, result) in branches.iter().zip(&mut results) {

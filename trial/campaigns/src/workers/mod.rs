@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! fuzz, shrink ── Job ────────▶ trial worker ── RunResult ────▶    one line of JSON each
-//! hunt ────────── Probe ──────▶ trial worker ── RunResult ────▶
+//! hunt ────────── BranchJob ──▶ trial worker ── RunResult ────▶
 //! explore, why ── BranchJob ──▶ trial worker ── BranchResult ─▶
 //! ```
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
@@ -28,7 +28,6 @@ use scenarios::{ExtendedScenario, Happened, Profile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use self::pool::BranchJob;
 pub use self::pool::Pool;
 pub(crate) use self::shrinker::seen;
 pub use self::shrinker::{Shrinker, shrink_run};
@@ -55,8 +54,18 @@ pub fn cores() -> u64 {
 #[serde(rename_all = "snake_case")]
 enum Request {
     Run(Job),
-    Probe { scenario: String, seed: u64, bugs: Vec<Bug> },
+    Probe(BranchJob),
     Branch(BranchJob),
+}
+
+/// A branch of a run, without a trace.
+#[derive(Clone, Serialize, Deserialize)]
+struct BranchJob {
+    /// The text of a scenario file.
+    scenario: String,
+    seed: u64,
+    plant: Option<Bug>,
+    branch: Branch,
 }
 
 /// One run.
@@ -162,8 +171,8 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
                 result.excuses.extend(exclusions);
                 serde_json::to_string(&result)
             }
-            Request::Probe { scenario, seed, bugs } => serde_json::to_string(&probe(&scenario, seed, bugs)?),
-            Request::Branch(job) => serde_json::to_string(&job.work()?),
+            Request::Probe(job) => serde_json::to_string(&RunResult::of(&run_branch(&job)?)),
+            Request::Branch(job) => serde_json::to_string(&BranchResult::of(run_branch(&job)?)),
         };
         print(&format!("{}\n", result.into_diagnostic()?));
     }
@@ -195,18 +204,14 @@ fn work(job: &Job) -> miette::Result<RunResult> {
     Ok(RunResult::of(&finished))
 }
 
-fn probe(scenario: &str, seed: u64, bugs: Vec<Bug>) -> miette::Result<RunResult> {
-    let (options, mut branch) = (Options { without_trace: true, ..Options::default() }, Branch::default());
-    branch.plant = bugs;
-    Ok(RunResult::of(&runner::run_extended_branch(
-        &ExtendedScenario::parse("hunt", scenario)?,
-        seed,
-        &options,
-        &branch,
-    )))
+fn run_branch(job: &BranchJob) -> miette::Result<Finished> {
+    let scenario = ExtendedScenario::parse("the forked scenario", &job.scenario)?;
+    let options = Options { plant: job.plant, without_trace: true, ..Options::default() };
+    Ok(runner::run_extended_branch(&scenario, job.seed, &options, &job.branch))
 }
 
 /// The handle of a worker process, which is restarted whenever it has died.
+#[derive(Default)]
 pub(crate) struct Worker {
     process: Option<Process>,
 }
@@ -218,10 +223,6 @@ struct Process {
 }
 
 impl Worker {
-    pub(crate) fn new() -> Worker {
-        Worker { process: None }
-    }
-
     /// Runs a job.
     ///
     /// # Errors
@@ -236,11 +237,9 @@ impl Worker {
         let mut scenario = scenario.clone();
         // A TOML integer cannot hold every seed.
         scenario.seed = None;
-        self.request(&Request::Probe { scenario: scenario.to_toml(), seed, bugs: bugs.into() })
-    }
-
-    fn run_branch(&mut self, job: BranchJob) -> miette::Result<Response<BranchResult>> {
-        self.request(&Request::Branch(job))
+        let mut branch = Branch::default();
+        branch.plant = bugs.into();
+        self.request(&Request::Probe(BranchJob { scenario: scenario.to_toml(), seed, plant: None, branch }))
     }
 
     fn request<T: DeserializeOwned>(&mut self, job: &Request) -> miette::Result<Response<T>> {

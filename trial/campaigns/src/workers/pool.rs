@@ -4,30 +4,10 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
-use model::Bug;
-use runner::{Branch, Options, Reason};
-use scenarios::ExtendedScenario;
-use serde::{Deserialize, Serialize};
+use runner::{Branch, Reason};
 
-use super::{Response, Worker};
+use super::{BranchJob, Request, Response, Worker};
 use crate::replay::{BranchResult, Replay};
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct BranchJob {
-    /// The text of a scenario file.
-    scenario: String,
-    seed: u64,
-    plant: Option<Bug>,
-    branch: Branch,
-}
-
-impl BranchJob {
-    pub(super) fn work(&self) -> miette::Result<BranchResult> {
-        let scenario = ExtendedScenario::parse("the forked scenario", &self.scenario)?;
-        let options = Options { plant: self.plant, without_trace: true, ..Options::default() };
-        Ok(BranchResult::of(runner::run_extended_branch(&scenario, self.seed, &options, &self.branch)))
-    }
-}
 
 /// Workers for the forks of one run.
 pub struct Pool {
@@ -39,7 +19,7 @@ impl Pool {
     pub fn new(replay: &Replay, workers: u64) -> Pool {
         let (scenario, branch) = (replay.scenario.to_toml(), Branch::default());
         let job = BranchJob { scenario, seed: replay.seed, plant: replay.options.plant, branch };
-        Pool { workers: (0..workers).map(|_| Worker::new()).collect(), job }
+        Pool { workers: (0..workers).map(|_| Worker::default()).collect(), job }
     }
 
     /// Passes each result and the index of its branch to `each` when it arrives, until that breaks.
@@ -58,7 +38,8 @@ impl Pool {
                     loop {
                         let index = next.fetch_add(1, Ordering::Relaxed);
                         let Some(branch) = branches.get(index).cloned() else { return };
-                        if sender.send((index, worker.run_branch(BranchJob { branch, ..job.clone() }))).is_err() {
+                        let request = Request::Branch(BranchJob { branch, ..job.clone() });
+                        if sender.send((index, worker.request::<BranchResult>(&request))).is_err() {
                             return;
                         }
                     }

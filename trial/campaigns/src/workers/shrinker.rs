@@ -9,7 +9,7 @@ use runner::{Finished, Options};
 use scenarios::ExtendedScenario;
 
 use super::{Job, Response, RunResult, ScenarioSource, Worker};
-use crate::replay::{Replay, without_expectations};
+use crate::replay::{Replay, replay_command, without_expectations};
 use crate::shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_extended};
 use crate::why::main_reason;
 
@@ -21,7 +21,7 @@ pub struct Shrinker {
 
 impl Shrinker {
     pub fn new(plant: Option<Bug>, limits: ShrinkLimits) -> Shrinker {
-        Shrinker { worker: Worker::new(), plant, limits }
+        Shrinker { worker: Worker::default(), plant, limits }
     }
 
     /// The first reason why a run fails; none if it goes as expected.
@@ -46,19 +46,10 @@ impl Shrinker {
             next = self.run(&scenario, seed)?.reasons().into_iter().find_map(|reason| reason.promise);
         }
         write_file(&file, scenario.to_toml().as_bytes())?;
-        let source = file.display().to_string();
-        let job = Job {
-            seed,
-            what: ScenarioSource::File(scenario.to_toml()),
-            plant: self.plant,
-            source,
-            report: Some(folder.into()),
-        };
-        let plant = self.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
-        let replay = format!("trial run {} --seed {seed}{plant}", job.source);
-        // A run that kills its process leaves no report; its scenario is there all the same.
-        let _reply = self.worker.run(&job)?;
-        Ok(replay)
+        let (what, source) = (ScenarioSource::File(scenario.to_toml()), file.display().to_string());
+        // A run that kills its process leaves no report, only its scenario.
+        self.worker.run(&Job { seed, what, plant: self.plant, source, report: Some(folder.into()) })?;
+        Ok(replay_command(&file, seed, self.plant))
     }
 
     fn run(&mut self, scenario: &ExtendedScenario, seed: u64) -> miette::Result<Response> {
