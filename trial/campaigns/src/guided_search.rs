@@ -109,18 +109,17 @@ impl GuidedSearch {
         }
         for _ in 0..8 {
             let donor = self.generate();
-            let (donor_faults, donor) = (donor.all_faults(), donor.base);
             let mut changed = scenario.clone();
             match self.stream.below(6) {
                 0 | 1 => seed = self.stream.bits() >> 1,
                 2 => {
                     let mut faults = changed.all_faults();
-                    replace_one(&mut faults, donor_faults, &mut self.stream);
+                    replace_one(&mut faults, donor.all_faults(), &mut self.stream);
                     changed.set_faults(faults);
                 }
-                3 => replace_one(&mut changed.changes, donor.changes, &mut self.stream),
-                4 => changed.cluster.config.extend(donor.cluster.config),
-                _ => changed.set_workloads(donor.into()),
+                3 => replace_one(&mut changed.changes, donor.base.changes, &mut self.stream),
+                4 => changed.cluster.config.extend(donor.base.cluster.config),
+                _ => changed.set_workloads(donor),
             }
             // Not every part goes with every other.
             if let Ok(whole) = ExtendedScenario::parse("changed", &changed.to_toml()) {
