@@ -36,7 +36,7 @@ type Feature = (u32, u32);
 pub(crate) struct GuidedSearch {
     profile: Profile,
     stream: Stream,
-    /// Seeds that an earlier fuzz commends.
+    /// Seeds that reached new coverage in an earlier campaign.
     first: Vec<u64>,
     /// The scenarios of the catalogue, and how many runs of them have been started.
     catalogue: Vec<ExtendedScenario>,
@@ -121,7 +121,7 @@ impl GuidedSearch {
                 4 => changed.cluster.config.extend(donor.base.cluster.config),
                 _ => changed.set_workloads(donor),
             }
-            // Not every part goes with every other.
+            // Some combinations are not valid scenarios.
             if let Ok(whole) = ExtendedScenario::parse("changed", &changed.to_toml()) {
                 scenario = whole;
                 break;

@@ -38,10 +38,10 @@ impl ShrinkLimits {
     /// # Errors
     /// If the variable is not a duration.
     pub fn from_environment(time_default: Duration) -> Result<ShrinkLimits, String> {
-        ShrinkLimits::said(std::env::var("TRIAL_SHRINK").ok(), time_default)
+        ShrinkLimits::from_text(std::env::var("TRIAL_SHRINK").ok(), time_default)
     }
 
-    fn said(text: Option<String>, time_default: Duration) -> Result<ShrinkLimits, String> {
+    fn from_text(text: Option<String>, time_default: Duration) -> Result<ShrinkLimits, String> {
         let time = match text {
             None => time_default,
             Some(text) if text == "0" => Duration::ZERO,
@@ -256,11 +256,11 @@ mod tests {
 
     #[test]
     fn the_environment_bounds_it_or_leaves_it_out() {
-        let said = |text: &str| ShrinkLimits::said(Some(text.to_owned()), BOUND).map(|limits| limits.time);
-        assert_eq!(ShrinkLimits::said(None, BOUND).map(|limits| limits.time), Ok(BOUND));
-        assert_eq!(said("1min"), Ok(Duration::from_secs(60)));
-        assert_eq!((said("0"), said("0s")), (Ok(Duration::ZERO), Ok(Duration::ZERO)));
-        assert!(said("soon").is_err_and(|error| error.contains("TRIAL_SHRINK=soon")));
+        let from_text = |text: &str| ShrinkLimits::from_text(Some(text.to_owned()), BOUND).map(|limits| limits.time);
+        assert_eq!(ShrinkLimits::from_text(None, BOUND).map(|limits| limits.time), Ok(BOUND));
+        assert_eq!(from_text("1min"), Ok(Duration::from_secs(60)));
+        assert_eq!((from_text("0"), from_text("0s")), (Ok(Duration::ZERO), Ok(Duration::ZERO)));
+        assert!(from_text("soon").is_err_and(|error| error.contains("TRIAL_SHRINK=soon")));
         let (before, small) = shrunk(ShrinkLimits { time: Duration::ZERO, runs: 600 });
         assert_eq!((small.scenario.faults.len(), small.runs), (before, 0));
     }

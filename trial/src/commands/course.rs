@@ -1,4 +1,4 @@
-//! What `trial lesson` and `trial site` share: a lesson's scenario is run, as it is or with its line changed, and told in numbers.
+//! What `trial lesson` and `trial site` share: a lesson's scenario is run, as it is or with its line changed, and measured.
 
 mod browser;
 pub(crate) mod lesson;
@@ -107,14 +107,14 @@ impl LessonRun {
         let counted = self.which(lesson.number.count).map_or(0, BTreeSet::len) as u64;
         let mut findings = reports::findings(run, &self.finished.history).into_iter();
         // One with another number beside ours would confuse: clients may have read what is gone now.
-        let told = findings.find(|finding| finding.kind != FindingKind::Unavailable && finding.amount == counted);
+        let matching = findings.find(|finding| finding.kind != FindingKind::Unavailable && finding.amount == counted);
         let violated = run.verdicts.iter().find(|verdict| {
             lesson.invariant.as_deref() == Some(verdict.promise)
                 && matches!(verdict.outcome, Outcome::Allowed | Outcome::Broken)
         });
         let detail = violated
             .map(|verdict| format!("Violated: {}. In this run: {}", verdict.promise, first_sentence(&verdict.detail)));
-        run.missed.first().cloned().or_else(|| told.map(|finding| finding.to_string())).or(detail)
+        run.missed.first().cloned().or_else(|| matching.map(|finding| finding.to_string())).or(detail)
     }
 
     /// Faults and new leaders, in order.
@@ -125,7 +125,7 @@ impl LessonRun {
         let mut faults: BTreeMap<u32, usize> = BTreeMap::new();
         let mut leaders = BTreeMap::new();
         for (number, starts) in (1..).zip(run.scenario.consumers.iter().map(|consumer| consumer.starts)) {
-            // One that is drawn from a range is not told by the trace.
+            // The trace does not have a value that was generated from a range.
             if let Some(starts) = starts.filter(|starts| starts.from == starts.to) {
                 timeline.push(TimelineEvent {
                     at: starts.from,

@@ -28,7 +28,7 @@ pub struct Findings {
     excuses: BTreeMap<Excuse, u64>,
     /// What other commands reached.
     pub(crate) reached_elsewhere: BTreeSet<String>,
-    /// Promises that no run gave evidence for; none: no run yet.
+    /// The invariants that no run exercised. None before the first run.
     unknown: Option<BTreeSet<String>>,
     /// Seeds that pass the point that is looked for.
     pub(crate) reaching: BTreeSet<u64>,
@@ -83,7 +83,7 @@ pub(crate) struct SeedResult {
     pub(crate) reached: Vec<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     excuses: BTreeSet<Excuse>,
-    /// Promises without evidence in this run and all before, if this run changed that.
+    /// The invariants that neither this run nor an earlier one exercised, if this run changed that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unknown: Option<BTreeSet<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -93,7 +93,7 @@ pub(crate) struct SeedResult {
     /// It passed the point that was looked for.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) passes: bool,
-    /// It is the first failure of its kind, and is made small next.
+    /// It is the first failure of its kind, and is shrunk next.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) reducing: bool,
     /// Nothing failed for this reason before.
@@ -118,7 +118,7 @@ impl SeedResult {
     }
 }
 
-/// Of promises without evidence, those that neither side has evidence for. None: a side says nothing of them.
+/// The invariants that neither side exercised. A side that is None has no information.
 fn in_both(one: Option<BTreeSet<String>>, other: Option<BTreeSet<String>>) -> Option<BTreeSet<String>> {
     match (one, other) {
         (Some(one), Some(other)) => Some(one.intersection(&other).cloned().collect()),
@@ -179,7 +179,7 @@ impl Findings {
         self.kinds.len()
     }
 
-    /// True if a fuzz need not go on that looks for one seed.
+    /// True if --until-first ends the campaign.
     pub(crate) fn has_found(&self) -> bool {
         !self.failed.is_empty() || !self.reaching.is_empty()
     }

@@ -1,4 +1,4 @@
-//! `trial fuzz merge`: one list of what several fuzzes found, as if one machine had run all their seeds.
+//! Merges the results of several campaigns, as if one machine had run all their seeds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,10 +1,10 @@
-//! What a fuzz has done, line by line in a file: whoever interrupts it, however rudely, loses the runs of the moment and nothing else.
+//! The results of a campaign, as a file of JSON lines. An interruption, even by SIGKILL, loses only the current runs.
 //!
 //! ```text
 //! {"fuzz":1,"profile":"standard","plant":null,"program":"…"}        which fuzz it is, and by which program
 //! {"plan":{"from":1,"last":100,"shard":"1/1"}}                      what it is asked to run, each time that it begins
 //! {"seed":7,"simulated":…,"reason":…}                               a run
-//! {"small":…,"reason":…}                                            the first failure of a kind, made small
+//! {"small":…,"reason":…}                                            the first failure of a kind, shrunk
 //! {"end":"all_ran","wall_ms":…}                                     why it ended
 //! ```
 //! Another program gives other runs: then all seeds are run again, those first that failed. As long as a fuzz runs, it holds a lock on
@@ -85,7 +85,7 @@ pub(crate) struct Saved {
     pub(crate) plans: BTreeMap<Plan, Option<End>>,
     pub(crate) runs: BTreeMap<u64, SeedResult>,
     pub(crate) small: BTreeMap<Reason, ShrunkFailure>,
-    /// Failures that were being made small when it was interrupted, by their seeds.
+    /// Failures that were being shrunk when it was interrupted, by their seeds.
     reducing: BTreeMap<Reason, u64>,
     pub(crate) wall: Duration,
 }
@@ -95,7 +95,7 @@ pub(crate) struct Saved {
 pub(crate) struct Resumed {
     /// Seeds that failed in another program.
     pub(crate) again: BTreeSet<u64>,
-    /// Failures that are still to be made small, by their seeds.
+    /// Failures that are still to be shrunk, by their seeds.
     pub(crate) reducing: BTreeMap<Reason, u64>,
     pub(crate) findings: Findings,
 }
@@ -210,7 +210,7 @@ impl Saved {
                 }
                 Ok(Line::End(EndLine { end, wall_ms })) => {
                     saved.plans.extend(current.map(|plan| (plan, Some(end))));
-                    // What failed to be made small would fail again.
+                    // What failed to be shrunk would fail again.
                     if end == End::Failed {
                         saved.reducing.clear();
                     }
@@ -230,7 +230,7 @@ impl Saved {
         }
     }
 
-    /// Keeps the one that was drawn first.
+    /// Keeps the one with the lowest seed.
     pub(crate) fn add_shrunk(&mut self, reason: Reason, small: ShrunkFailure) {
         let is_earlier = |other: &ShrunkFailure| other.generated() <= small.generated();
         if !self.small.get(&reason).is_some_and(is_earlier) {

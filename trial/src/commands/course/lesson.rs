@@ -95,7 +95,7 @@ fn teach(
     let began = clock(before.finished.zero().since(model::Time::ZERO));
     print(&format!(
         "\nWhat happened (seed {seed}; times count from the clients' start, which is at {began} in the report)\n\n{}",
-        told(&before, lesson)
+        describe(&before, lesson)
     ));
     print(&format!("\n{}\n", answer(lesson, chosen)));
     print(&format!("\n{}\n", wrapped(&lesson.explanation, "")));
@@ -176,14 +176,14 @@ fn prediction(count: usize) -> Option<usize> {
 /// What to say of the prediction, and which answer is right.
 fn answer(lesson: &Lesson, chosen: Option<usize>) -> String {
     let right = lesson.choices.iter().position(|choice| choice.is_right).unwrap_or(0);
-    let told = |place: usize| {
+    let choice_at = |place: usize| {
         let letter = letters().nth(place).unwrap_or('?');
         (letter, lesson.choices.get(place).map_or("", |choice| choice.feedback.as_str()))
     };
-    let (letter, feedback) = told(right);
+    let (letter, feedback) = choice_at(right);
     match chosen.filter(|chosen| *chosen != right) {
         Some(chosen) => {
-            let (own, why) = told(chosen);
+            let (own, why) = choice_at(chosen);
             wrapped(&format!("You said {own}. {why} The answer is {letter}."), "")
         }
         None if chosen.is_some() => wrapped(&format!("You said {letter}. {feedback}"), ""),
@@ -191,8 +191,8 @@ fn answer(lesson: &Lesson, chosen: Option<usize>) -> String {
     }
 }
 
-/// What became of a run: its faults, its number, what is wrong with it.
-fn told(played: &LessonRun, lesson: &Lesson) -> String {
+/// The faults of a run, its measurement and its violations.
+fn describe(played: &LessonRun, lesson: &Lesson) -> String {
     let mut text = String::new();
     for moment in played.timeline() {
         let _ = writeln!(text, "{:>8}  {}", clock(moment.at), moment.what);

@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use protocol::{Header, NO_ERROR, Request, decode_request, next_frame};
 
 use super::effects::{Model, Pending};
-use super::produce::{Part, Search, Told};
+use super::produce::{BatchResponse, Part, Search};
 use super::responses::{self, Verdict};
 use crate::serve::recording::Sent;
 
@@ -70,13 +70,13 @@ impl Connection {
 
     pub(super) fn respond(&mut self, sent: Sent, model: &mut Model) {
         let length = sent.length as usize;
-        if let Some((first, count, told)) = self.search(sent, model) {
+        if let Some((first, count, reply)) = self.search(sent, model) {
             self.misses = 0;
             self.pop(first, Verdict::Answered, model);
-            let mut told = told.into_iter();
+            let mut reply = reply.into_iter();
             for waiting in self.waiting.drain(..count) {
                 match waiting.pending {
-                    Pending::Produce(produce) => model.produced(&produce, &mut told),
+                    Pending::Produce(produce) => model.produced(&produce, &mut reply),
                     pending => model.settle(pending, Verdict::Succeeded),
                 }
             }
@@ -107,12 +107,12 @@ impl Connection {
     }
 
     /// Returns how many requests are skipped, how many the chunk answers, and what it says about their batches.
-    fn search(&self, sent: Sent, model: &Model) -> Option<(usize, usize, Vec<Told>)> {
+    fn search(&self, sent: Sent, model: &Model) -> Option<(usize, usize, Vec<BatchResponse>)> {
         let length = sent.length as usize;
         let attempt = |first: usize, count: usize, guess: &dyn Fn(&mut Search<'_>) -> bool| {
             let parts: Vec<Part<'_>> = self.waiting.range(first..first + count).map(Waiting::part).collect();
             let mut search = Search::new(&parts, sent, &model.topics, model.clock);
-            guess(&mut search).then(|| (first, count, search.told.clone()))
+            guess(&mut search).then(|| (first, count, search.reply.clone()))
         };
         let exact = || {
             let runs = (0..self.waiting.len().min(SKIPPED_MAX)).map(|first| (first, self.run(first, length)));

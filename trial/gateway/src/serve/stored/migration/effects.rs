@@ -9,7 +9,7 @@ use scenarios::Scenario;
 
 use super::log::{Entry, Evidence};
 use super::offsets::{Commit, Offsets, TopicKey};
-use super::produce::{Asked, Produce, Told};
+use super::produce::{BatchRequest, BatchResponse, Produce};
 use super::responses::Verdict;
 use super::topics::{self, Place, Topics};
 use super::transactions::{Scope, Transactions};
@@ -123,28 +123,28 @@ impl Model {
         })
     }
 
-    /// The response to `produce` was guessed: `told` has what it says about each batch.
-    pub(super) fn produced(&mut self, produce: &Produce, told: &mut impl Iterator<Item = Told>) {
-        for (asked, told) in produce.batches.iter().zip(told) {
-            let log = &mut self.topics[asked.place];
-            if told.refusal.is_some() {
-                log.refuse(asked.entry, self.tick);
+    /// The response to `produce` was guessed: `reply` has what it says about each batch.
+    pub(super) fn produced(&mut self, produce: &Produce, reply: &mut impl Iterator<Item = BatchResponse>) {
+        for (requested, reply) in produce.batches.iter().zip(reply) {
+            let log = &mut self.topics[requested.place];
+            if reply.refusal.is_some() {
+                log.refuse(requested.entry, self.tick);
                 continue;
             }
-            log.confirm(asked.entry, told.base, self.tick);
-            log.start = log.start.max(told.log_start).min(told.base.max(told.log_start));
-            if let Some(time) = told.append_time {
-                log.entries[asked.entry].append_time = Some(time);
-                self.clock = time.saturating_sub_unsigned(asked.tick);
+            log.confirm(requested.entry, reply.base, self.tick);
+            log.start = log.start.max(reply.log_start).min(reply.base.max(reply.log_start));
+            if let Some(time) = reply.append_time {
+                log.entries[requested.entry].append_time = Some(time);
+                self.clock = time.saturating_sub_unsigned(requested.tick);
             }
-            self.topics.prove(asked.place);
+            self.topics.prove(requested.place);
         }
     }
 
     pub(super) fn settle(&mut self, pending: Pending, verdict: Verdict) {
         match pending {
             Pending::Produce(produce) => {
-                for Asked { place, entry, .. } in produce.batches {
+                for BatchRequest { place, entry, .. } in produce.batches {
                     self.topics[place].entries[entry].is_answered |= verdict == Verdict::Answered;
                     match verdict {
                         Verdict::Refused(_) => self.topics[place].refuse(entry, self.tick),
@@ -223,10 +223,10 @@ impl Model {
                 names.for_each(|name| self.topics.create_by_default(name));
             }
             Request::Fetch(request) => {
-                for (topic, asked) in
+                for (topic, requested) in
                     request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
                 {
-                    self.offsets.observe(topic.topic_id, asked.partition, asked.fetch_offset, &self.topics);
+                    self.offsets.observe(topic.topic_id, requested.partition, requested.fetch_offset, &self.topics);
                 }
             }
             Request::JoinGroup(request) => {
@@ -251,7 +251,7 @@ impl Model {
             for data in &topic.partition_data {
                 let place = self.topics.place(&topic.name, data.index);
                 let entry = self.append(place, data.records.clone().unwrap_or_default(), request, version);
-                produce.batches.push(Asked { place, entry, tick: self.tick });
+                produce.batches.push(BatchRequest { place, entry, tick: self.tick });
             }
         }
         if request.acks != 0 {
@@ -315,12 +315,12 @@ impl Model {
             Request::TxnOffsetCommit(request) => {
                 for topic in &request.topics {
                     let Some(known) = scope.topics.find(&topic.name) else { continue };
-                    transactions.all[index].offsets.extend(topic.partitions.iter().map(|asked| Commit {
+                    transactions.all[index].offsets.extend(topic.partitions.iter().map(|requested| Commit {
                         group: request.group_id.to_string(),
                         topic: TopicKey::Index(known),
-                        partition: asked.partition_index,
+                        partition: requested.partition_index,
                         request: arrival.request,
-                        value: Some(offset(asked.committed_offset, asked.committed_metadata.as_ref())),
+                        value: Some(offset(requested.committed_offset, requested.committed_metadata.as_ref())),
                     }));
                 }
             }
@@ -381,18 +381,18 @@ impl Model {
                 }
             }
             Request::DeleteRecords(request) => {
-                for (topic, asked) in
+                for (topic, requested) in
                     request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
                 {
-                    let place = topics.place(&topic.name, asked.partition_index);
+                    let place = topics.place(&topic.name, requested.partition_index);
                     let log = &mut topics[place];
                     // -1 stands for the high watermark: the end of what was acknowledged by then.
                     let committed =
                         || log.present().rfind(|entry| entry.earliest < arrival.tick && entry.latest != u64::MAX);
-                    let below = if asked.offset == -1 {
+                    let below = if requested.offset == -1 {
                         committed().map_or(0, |entry| entry.base + entry.count)
                     } else {
-                        asked.offset
+                        requested.offset
                     };
                     if below <= log.end {
                         log.start = log.start.max(below);
@@ -400,22 +400,22 @@ impl Model {
                 }
             }
             Request::OffsetCommit(request) => {
-                for (topic, asked) in
+                for (topic, requested) in
                     request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
                 {
-                    offsets.observe(topic.topic_id, asked.partition_index, asked.committed_offset, topics);
+                    offsets.observe(topic.topic_id, requested.partition_index, requested.committed_offset, topics);
                     let by_id = (!topic.topic_id.is_nil()).then_some(TopicKey::Id(topic.topic_id));
                     let Some(key) = by_id.or_else(|| topics.find(&topic.name).map(TopicKey::Index)) else { continue };
-                    let value = offset(asked.committed_offset, asked.committed_metadata.as_ref());
-                    offsets.commit(commit(&request.group_id, key, asked.partition_index, Some(value)));
+                    let value = offset(requested.committed_offset, requested.committed_metadata.as_ref());
+                    offsets.commit(commit(&request.group_id, key, requested.partition_index, Some(value)));
                 }
             }
             Request::OffsetDelete(request) => {
-                for (topic, asked) in
+                for (topic, requested) in
                     request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
                 {
                     let Some(known) = topics.find(&topic.name) else { continue };
-                    offsets.commit(commit(&request.group_id, TopicKey::Index(known), asked.partition_index, None));
+                    offsets.commit(commit(&request.group_id, TopicKey::Index(known), requested.partition_index, None));
                 }
             }
             Request::DeleteGroups(request) => request.groups_names.iter().for_each(|group| offsets.delete_group(group)),

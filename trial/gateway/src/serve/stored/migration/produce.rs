@@ -43,11 +43,11 @@ pub(super) struct Produce {
     pub(super) correlation_id: i32,
     /// Each topic, with the number of its batches in `batches`.
     pub(super) topics: Vec<(TopicName, usize)>,
-    pub(super) batches: Vec<Asked>,
+    pub(super) batches: Vec<BatchRequest>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Asked {
+pub(super) struct BatchRequest {
     pub(super) place: Place,
     /// Its index among the entries of that log.
     pub(super) entry: usize,
@@ -57,7 +57,7 @@ pub(super) struct Asked {
 
 /// What a response says about one batch.
 #[derive(Clone, Copy)]
-pub(super) struct Told {
+pub(super) struct BatchResponse {
     pub(super) refusal: Option<Refusal>,
     pub(super) base: i64,
     pub(super) append_time: Option<i64>,
@@ -74,13 +74,13 @@ impl Produce {
     /// The length of the response if nothing is refused.
     pub(super) fn response_length(&self) -> usize {
         let mut out = Vec::new();
-        let told = Told { refusal: None, base: 0, append_time: None, log_start: 0 };
-        self.encode(&vec![told; self.batches.len()], &mut out);
+        let reply = BatchResponse { refusal: None, base: 0, append_time: None, log_start: 0 };
+        self.encode(&vec![reply; self.batches.len()], &mut out);
         out.len()
     }
 
     /// Versions 3 to 12. Written by hand because a search encodes thousands of guesses.
-    fn encode(&self, told: &[Told], out: &mut Vec<u8>) {
+    fn encode(&self, reply: &[BatchResponse], out: &mut Vec<u8>) {
         let is_flexible = 9 <= self.version;
         let tags = |out: &mut Vec<u8>| out.put_bytes(0, usize::from(is_flexible));
         let count = |out: &mut Vec<u8>, count: usize| match is_flexible {
@@ -99,21 +99,21 @@ impl Produce {
         out.put_i32(self.correlation_id);
         tags(out);
         count(out, self.topics.len());
-        let mut batches = self.batches.iter().zip(told);
+        let mut batches = self.batches.iter().zip(reply);
         for (name, partitions) in &self.topics {
             string(out, Some(name.as_str()));
             count(out, *partitions);
-            for (asked, told) in batches.by_ref().take(*partitions) {
-                let numbers = match told.refusal {
-                    None => [told.base, told.append_time.unwrap_or(-1), told.log_start],
+            for (requested, reply) in batches.by_ref().take(*partitions) {
+                let numbers = match reply.refusal {
+                    None => [reply.base, reply.append_time.unwrap_or(-1), reply.log_start],
                     Some(_) => [-1; 3],
                 };
-                out.put_i32(asked.place.partition);
-                out.put_i16(told.refusal.map_or(0, |(code, _)| code.code()));
+                out.put_i32(requested.place.partition);
+                out.put_i16(reply.refusal.map_or(0, |(code, _)| code.code()));
                 numbers[..if self.version < 5 { 2 } else { 3 }].iter().for_each(|number| out.put_i64(*number));
                 if 8 <= self.version {
                     count(out, 0);
-                    string(out, told.refusal.and_then(|(_, message)| message));
+                    string(out, reply.refusal.and_then(|(_, message)| message));
                 }
                 tags(out);
             }
@@ -139,10 +139,10 @@ pub(super) struct Search<'a> {
     parts: &'a [Part<'a>],
     sent: Sent,
     topics: &'a Topics,
-    batches: Vec<Asked>,
-    predicted: Vec<Told>,
+    batches: Vec<BatchRequest>,
+    predicted: Vec<BatchResponse>,
     /// The last guess: the right one, once a search has succeeded.
-    pub(super) told: Vec<Told>,
+    pub(super) reply: Vec<BatchResponse>,
     buffer: Vec<u8>,
 }
 
@@ -153,15 +153,15 @@ impl<'a> Search<'a> {
             Part::Produce(produce) => &produce.batches[..],
             Part::Fixed(_) => &[],
         };
-        let batches: Vec<Asked> = parts.iter().flat_map(of_part).copied().collect();
-        let predict = |asked: &Asked| {
-            let log = &topics[asked.place];
-            let entry = &log.entries[asked.entry];
-            let append_time = entry.append_time.map(|_| clock.saturating_add_unsigned(asked.tick));
-            Told { refusal: None, base: entry.base, append_time, log_start: log.start }
+        let batches: Vec<BatchRequest> = parts.iter().flat_map(of_part).copied().collect();
+        let predict = |requested: &BatchRequest| {
+            let log = &topics[requested.place];
+            let entry = &log.entries[requested.entry];
+            let append_time = entry.append_time.map(|_| clock.saturating_add_unsigned(requested.tick));
+            BatchResponse { refusal: None, base: entry.base, append_time, log_start: log.start }
         };
-        let predicted: Vec<Told> = batches.iter().map(predict).collect();
-        Search { parts, sent, topics, batches, told: predicted.clone(), predicted, buffer: Vec::new() }
+        let predicted: Vec<BatchResponse> = batches.iter().map(predict).collect();
+        Search { parts, sent, topics, batches, reply: predicted.clone(), predicted, buffer: Vec::new() }
     }
 
     pub(super) fn as_predicted(&mut self) -> bool {
@@ -178,12 +178,12 @@ impl<'a> Search<'a> {
             .any(|refusal| {
                 let mut refuse = |is_refused: &dyn Fn(usize) -> bool| {
                     let mut missing: BTreeMap<Place, i64> = BTreeMap::new();
-                    self.fits(|at, asked, told| {
-                        let missing = missing.entry(asked.place).or_default();
-                        told.base -= *missing;
+                    self.fits(|at, requested, reply| {
+                        let missing = missing.entry(requested.place).or_default();
+                        reply.base -= *missing;
                         if is_refused(at) {
-                            told.refusal = Some(refusal);
-                            *missing += topics[asked.place].entries[asked.entry].count;
+                            reply.refusal = Some(refusal);
+                            *missing += topics[requested.place].entries[requested.entry].count;
                         }
                     })
                 };
@@ -203,11 +203,14 @@ impl<'a> Search<'a> {
 
     /// Other requests overtook these, or the other way round, or were not appended after all.
     pub(super) fn orders(&mut self) -> bool {
-        let own: Vec<u64> =
-            self.batches.iter().map(|asked| self.topics[asked.place].entries[asked.entry].request).collect();
+        let own: Vec<u64> = self
+            .batches
+            .iter()
+            .map(|requested| self.topics[requested.place].entries[requested.entry].request)
+            .collect();
         let mut moves: Vec<(u64, Vec<i64>)> = Vec::new();
-        for (at, asked) in self.batches.iter().enumerate() {
-            for (request, shift) in self.topics[asked.place].neighbours(asked.entry) {
+        for (at, requested) in self.batches.iter().enumerate() {
+            for (request, shift) in self.topics[requested.place].neighbours(requested.entry) {
                 if moves.len() < COMBINED_MAX
                     && !own.contains(&request)
                     && moves.iter().all(|(known, _)| *known != request)
@@ -219,16 +222,17 @@ impl<'a> Search<'a> {
         }
         (1..1_usize << moves.len()).any(|bits| {
             let chosen = || (0_u32..).zip(&moves).filter(|(bit, _)| bits >> bit & 1 == 1);
-            self.fits(|at, _, told| told.base += chosen().map(|(_, (_, shifts))| shifts[at]).sum::<i64>())
+            self.fits(|at, _, reply| reply.base += chosen().map(|(_, (_, shifts))| shifts[at]).sum::<i64>())
         })
     }
 
     /// The requests of other connections were appended in their order, but at other places between these batches.
     pub(super) fn interleavings(&mut self) -> bool {
         let topics = self.topics;
-        let own: Vec<u64> = self.batches.iter().map(|asked| topics[asked.place].entries[asked.entry].request).collect();
-        let others_of = |asked: &Asked| {
-            let mut around = topics[asked.place].around(asked.entry);
+        let own: Vec<u64> =
+            self.batches.iter().map(|requested| topics[requested.place].entries[requested.entry].request).collect();
+        let others_of = |requested: &BatchRequest| {
+            let mut around = topics[requested.place].around(requested.entry);
             around.retain(|(entry, _)| !own.contains(&entry.request));
             around
         };
@@ -259,7 +263,7 @@ impl<'a> Search<'a> {
         let (length, last) = (chosen.len(), chosen.last().copied());
         if steps == 0 {
             *budget -= 1;
-            return self.fits(|at, _, told| told.base += shifts[at][chosen.get(at).copied().or(last).unwrap_or(0)]);
+            return self.fits(|at, _, reply| reply.base += shifts[at][chosen.get(at).copied().or(last).unwrap_or(0)]);
         }
         let first_cut = last.map_or(0, |last| last + 1);
         let cuts_end = (shifts[0].len() + 1).saturating_sub(steps);
@@ -275,14 +279,14 @@ impl<'a> Search<'a> {
 
     fn offsets(&mut self) -> bool {
         let (count, distance_max) = (self.batches.len(), self.values_each() as i64);
-        let mut shift = |first, shift: i64| self.fits_from(first, |told| told.base += shift);
+        let mut shift = |first, shift: i64| self.fits_from(first, |reply| reply.base += shift);
         if (1..=distance_max).any(|distance| (0..count).any(|first| shift(first, distance) || shift(first, -distance)))
         {
             return true;
         }
         // The log was lost with its disk.
         let base = self.predicted[0].base;
-        self.fits_from(0, |told| told.base -= base)
+        self.fits_from(0, |reply| reply.base -= base)
     }
 
     /// Retention moves the start to the base of a batch.
@@ -293,17 +297,17 @@ impl<'a> Search<'a> {
                 log.present().rev().map(|entry| entry.base).take_while(|base| log.start < *base).collect();
             let limit = self.values_each();
             let mut starts = bases.iter().rev().take(limit).chain(bases.iter().take(limit));
-            starts.any(|start| self.fits_from(first, |told| told.log_start = *start))
+            starts.any(|start| self.fits_from(first, |reply| reply.log_start = *start))
         })
     }
 
     fn append_times(&mut self) -> bool {
-        if self.predicted.iter().all(|told| told.append_time.is_none()) {
+        if self.predicted.iter().all(|reply| reply.append_time.is_none()) {
             return false;
         }
         let count = self.batches.len().min(COMBINED_MAX);
         let mut shift = |shift: &dyn Fn(usize) -> i64| {
-            self.fits(|at, _, told| told.append_time = told.append_time.map(|time| time.saturating_add(shift(at))))
+            self.fits(|at, _, reply| reply.append_time = reply.append_time.map(|time| time.saturating_add(shift(at))))
         };
         // Batches that arrive in one tick may be appended in two milliseconds.
         let is_split = |bits: usize, at: usize| i64::from(at < count && bits >> at & 1 == 1);
@@ -317,26 +321,30 @@ impl<'a> Search<'a> {
     }
 
     /// Changes the batch `first`, and the later ones of its partition.
-    fn fits_from(&mut self, first: usize, change: impl Fn(&mut Told)) -> bool {
+    fn fits_from(&mut self, first: usize, change: impl Fn(&mut BatchResponse)) -> bool {
         let place = self.batches[first].place;
-        self.fits(|at, asked, told| {
-            if first <= at && asked.place == place {
-                change(told);
+        self.fits(|at, requested, reply| {
+            if first <= at && requested.place == place {
+                change(reply);
             }
         })
     }
 
     /// Whether the prediction has the recorded checksum once `change` is applied to each batch.
-    fn fits(&mut self, mut change: impl FnMut(usize, &Asked, &mut Told)) -> bool {
-        self.told.copy_from_slice(&self.predicted);
-        self.told.iter_mut().zip(&self.batches).enumerate().for_each(|(at, (told, asked))| change(at, asked, told));
+    fn fits(&mut self, mut change: impl FnMut(usize, &BatchRequest, &mut BatchResponse)) -> bool {
+        self.reply.copy_from_slice(&self.predicted);
+        self.reply
+            .iter_mut()
+            .zip(&self.batches)
+            .enumerate()
+            .for_each(|(at, (reply, requested))| change(at, requested, reply));
         self.buffer.clear();
-        let mut told = &self.told[..];
+        let mut reply = &self.reply[..];
         for part in self.parts {
             match part {
                 Part::Produce(produce) => {
-                    produce.encode(told, &mut self.buffer);
-                    told = &told[produce.batches.len()..];
+                    produce.encode(reply, &mut self.buffer);
+                    reply = &reply[produce.batches.len()..];
                 }
                 Part::Fixed(bytes) => self.buffer.put_slice(bytes),
             }
@@ -356,8 +364,8 @@ mod tests {
     #[test]
     fn a_guess_is_encoded_as_the_protocol_library_encodes_it() {
         let name = topic_name(&"t".repeat(200));
-        let asked = |partition| Asked { place: Place { topic: 0, partition }, entry: 0, tick: 0 };
-        let appended = Told { refusal: None, base: 7, append_time: Some(8), log_start: 3 };
+        let requested = |partition| BatchRequest { place: Place { topic: 0, partition }, entry: 0, tick: 0 };
+        let appended = BatchResponse { refusal: None, base: 7, append_time: Some(8), log_start: 3 };
         let (code, message) = REFUSALS[4];
         let partitions = vec![
             PartitionProduceResponse::default().with_base_offset(7).with_log_append_time_ms(8).with_log_start_offset(3),
@@ -374,10 +382,10 @@ mod tests {
                 version,
                 correlation_id: 5,
                 topics: vec![(name.clone(), 2)],
-                batches: vec![asked(0), asked(1)],
+                batches: vec![requested(0), requested(1)],
             };
             let mut guess = Vec::new();
-            produce.encode(&[appended, Told { refusal: Some(REFUSALS[4]), ..appended }], &mut guess);
+            produce.encode(&[appended, BatchResponse { refusal: Some(REFUSALS[4]), ..appended }], &mut guess);
             let header = Header { api_key: 0, version, correlation_id: 5, client_id: None };
             assert_eq!(guess, encode_response(&header, &response).unwrap().concat(), "version {version}");
         }

@@ -373,21 +373,21 @@ impl Writer {
             PartitionProduceData::default().with_index(cursor.partition.partition).with_records(Some(bytes.into()));
         let topic =
             TopicProduceData::default().with_name(topic_name(&cursor.partition.topic)).with_partition_data(vec![data]);
-        let told = |response: &ProduceResponse| response.responses.first()?.partition_responses.first().cloned();
+        let first = |response: &ProduceResponse| response.responses.first()?.partition_responses.first().cloned();
         let (code, response) = self
             .leader
-            .call(9, &request.with_topic_data(vec![topic]), |response| Some(told(response)?.error_code))
+            .call(9, &request.with_topic_data(vec![topic]), |response| Some(first(response)?.error_code))
             .await?;
-        let told = told(&response).unwrap_or_default();
-        let reason = || format!("error {code}: {}", told.error_message.as_deref().unwrap_or_default());
+        let result = first(&response).unwrap_or_default();
+        let reason = || format!("error {code}: {}", result.error_message.as_deref().unwrap_or_default());
         if INVALID_BATCH.iter().any(|error| error.code() == code) {
             return Ok(Err(reason()));
         }
-        if told.base_offset != cursor.end {
+        if result.base_offset != cursor.end {
             return Err(format!(
                 "the batch for offset {} got offset {} and {}",
                 cursor.end,
-                told.base_offset,
+                result.base_offset,
                 reason()
             ));
         }
@@ -447,9 +447,9 @@ impl Writer {
         let request = ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic]);
         let end = cursor.end;
         let code = move |response: &ListOffsetsResponse| {
-            let told = response.topics.first()?.partitions.first()?;
-            let is_early = told.error_code == NO_ERROR && told.offset < end;
-            Some(if is_early { ErrorCode::OffsetNotAvailable.code() } else { told.error_code })
+            let result = response.topics.first()?.partitions.first()?;
+            let is_early = result.error_code == NO_ERROR && result.offset < end;
+            Some(if is_early { ErrorCode::OffsetNotAvailable.code() } else { result.error_code })
         };
         self.leader.demand(6, &request, code).await.map(drop)
     }

@@ -106,7 +106,8 @@ fn response(version: i16, request: &Request, code: i16) -> Option<Response> {
             use alter_partition_reassignments_response::*;
             let topics = each(&request.topics, |topic| {
                 let result = || ReassignablePartitionResponse::default().with_error_message(None);
-                let partitions = each(&topic.partitions, |asked| result().with_partition_index(asked.partition_index));
+                let partitions =
+                    each(&topic.partitions, |requested| result().with_partition_index(requested.partition_index));
                 ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions)
             });
             let response =
@@ -116,10 +117,10 @@ fn response(version: i16, request: &Request, code: i16) -> Option<Response> {
         Request::DeleteRecords(request) => {
             use delete_records_response::*;
             let topics = each(&request.topics, |topic| {
-                let partitions = each(&topic.partitions, |asked| {
+                let partitions = each(&topic.partitions, |requested| {
                     DeleteRecordsPartitionResult::default()
-                        .with_partition_index(asked.partition_index)
-                        .with_low_watermark(if code == NO_ERROR { asked.offset } else { -1 })
+                        .with_partition_index(requested.partition_index)
+                        .with_low_watermark(if code == NO_ERROR { requested.offset } else { -1 })
                         .with_error_code(code)
                 });
                 DeleteRecordsTopicResult::default().with_name(topic.name.clone()).with_partitions(partitions)
@@ -133,8 +134,8 @@ fn response(version: i16, request: &Request, code: i16) -> Option<Response> {
                 OffsetCommitResponseTopic::default()
                     .with_name(topic.name.clone())
                     .with_topic_id(topic.topic_id)
-                    .with_partitions(each(&topic.partitions, |asked| {
-                        result().with_partition_index(asked.partition_index)
+                    .with_partitions(each(&topic.partitions, |requested| {
+                        result().with_partition_index(requested.partition_index)
                     }))
             });
             Response::OffsetCommit(OffsetCommitResponse::default().with_topics(topics))
@@ -143,7 +144,8 @@ fn response(version: i16, request: &Request, code: i16) -> Option<Response> {
             use txn_offset_commit_response::*;
             let topics = each(&request.topics, |topic| {
                 let result = || TxnOffsetCommitResponsePartition::default().with_error_code(code);
-                let partitions = each(&topic.partitions, |asked| result().with_partition_index(asked.partition_index));
+                let partitions =
+                    each(&topic.partitions, |requested| result().with_partition_index(requested.partition_index));
                 TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
             });
             Response::TxnOffsetCommit(TxnOffsetCommitResponse::default().with_topics(topics))
@@ -155,7 +157,8 @@ fn response(version: i16, request: &Request, code: i16) -> Option<Response> {
             use offset_delete_response::*;
             let topics = each(&request.topics, |topic| {
                 let result = OffsetDeleteResponsePartition::default;
-                let partitions = each(&topic.partitions, |asked| result().with_partition_index(asked.partition_index));
+                let partitions =
+                    each(&topic.partitions, |requested| result().with_partition_index(requested.partition_index));
                 OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
             });
             Response::OffsetDelete(OffsetDeleteResponse::default().with_topics(topics))
