@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use model::Planted;
 
-/// What becomes of old records (`cleanup.policy`).
+/// Whether old records are deleted or compacted (`cleanup.policy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleanupPolicy {
     /// Whole segments are deleted by age and size.

@@ -11,7 +11,9 @@ use thiserror::Error;
 use crate::index_file::{self, BLOCK_BYTES};
 use crate::old_index_files::{self, MOMENT_BYTES, PLACE_BYTES};
 use crate::walk::{HEADER_CHUNK, WHOLE_CHUNK, Walk, WalkError};
-use crate::{anew, compaction, epoch_checkpoint, log_snapshot, log_start, producer_snapshot, recovery, recovery_point};
+use crate::{
+    compaction, epoch_checkpoint, log_snapshot, log_start, producer_snapshot, recovery, recovery_point, reset,
+};
 
 /// Largest batch whose records are read: many times what any broker takes.
 pub const BATCH_BYTES_MAX: usize = 256 << 20;
@@ -72,7 +74,7 @@ impl LogFile {
         match name {
             epoch_checkpoint::FILE_NAME => return Some(LogFile::LeaderEpochs),
             recovery_point::FILE_NAME => return Some(LogFile::RecoveryPoint),
-            log_start::FILE_NAME | anew::FILE_NAME => return Some(LogFile::LogStart),
+            log_start::FILE_NAME | reset::FILE_NAME => return Some(LogFile::LogStart),
             compaction::CHECKPOINT => return Some(LogFile::Compacted),
             _ => {}
         }

@@ -10,7 +10,7 @@
 //!             leader-epoch-checkpoint      which epoch wrote which stretch
 //!             recovery-point-checkpoint    how far the files are known to be synced: what recovery need not check
 //!             log-start-offset-checkpoint  records below are gone
-//!             ….anew                       where it will begin, while all that it had is given up
+//!             ….anew                       the new start offset, while the log is being reset
 //!             …184213-0000000007.checkpoint what stands for those records, of the metadata log
 //!             cleaner-offset-checkpoint    records below were compacted
 //! ```
@@ -39,7 +39,6 @@
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
-mod anew;
 mod audit;
 pub mod checkpoint;
 pub mod clean_shutdown;
@@ -67,6 +66,7 @@ mod recovery_point;
 mod removal;
 pub mod repair;
 mod resent;
+mod reset;
 mod retention;
 mod salvage;
 mod scan;
@@ -80,7 +80,6 @@ mod timestamps;
 mod walk;
 mod withheld;
 
-pub use anew::{AnewKept, PendingAnew, PendingSettling, Settled, give_up, kept_start};
 pub use compaction::{Compaction, Due, KeptCompaction, PendingSwap, RewrittenBatch, Step, Swap, fit_to_end};
 pub use config::{CleanupPolicy, LogConfig};
 pub use error::StorageError;
@@ -89,6 +88,7 @@ pub use log::Log;
 pub use recent::RecentBatches;
 pub use recovery::Recovery;
 pub use removal::PendingRemoval;
+pub use reset::{AnewKept, PendingAnew, PendingSettling, Settled, give_up, kept_start};
 pub use sent::{ReadLimits, Records};
 pub use start::{PendingStart, StartKept};
 pub use sync::{PendingSync, SyncedTo};

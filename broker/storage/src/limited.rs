@@ -141,7 +141,7 @@ fn within(
     })
 }
 
-/// A read allocates for all that it may return, and keeps only whole batches with records.
+/// Copies `bytes` if over half of its buffer is unused. A read allocates its maximum size, but may return far less.
 fn without_excess_capacity(bytes: Bytes) -> Bytes {
     match bytes.try_into_mut() {
         Ok(own) if own.len() < own.capacity() / 2 => Bytes::copy_from_slice(&own),

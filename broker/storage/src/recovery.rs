@@ -17,7 +17,7 @@ use crate::scan::{Damage, Known, Scan};
 use crate::segment::Segment;
 use crate::sync_marker::SyncMarker;
 use crate::{
-    LogConfig, StorageError, anew, checkpoint, compaction, epoch_checkpoint, files, index_file, journal, log_start,
+    LogConfig, StorageError, checkpoint, compaction, epoch_checkpoint, files, index_file, journal, log_start, reset,
     withheld,
 };
 
@@ -107,8 +107,8 @@ async fn recover_from<D: Disk>(
         model::reached!("a half-written file was left by a crash");
         disk.remove(&format!("{directory}/{leftover}")).map_err(failed)?;
     }
-    let anew = anew::recover(disk, directory)?;
-    let (start, names) = match anew {
+    let reset_to = reset::recover(disk, directory)?;
+    let (start, names) = match reset_to {
         Some(to) => (to, &[][..]),
         None => (log_start::read_file(disk, directory, log_start::FILE_NAME)?.unwrap_or(Offset::ZERO), names),
     };
@@ -159,7 +159,7 @@ async fn recover_from<D: Disk>(
         None => scan.run(&bases, None),
     };
     let mut recovered = gathered.map_err(Damage::into_error)?;
-    recovered.recovery.begun_anew = anew;
+    recovered.recovery.begun_anew = reset_to;
     recovered.withheld = names.iter().filter_map(|name| withheld::offsets_of(name)).collect();
     recovered.kept_epochs = kept_epochs;
     // Before truncating, so that the log stays unchanged if this finds damage.

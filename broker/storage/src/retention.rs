@@ -42,8 +42,8 @@ impl<D: Disk> Log<D> {
 
     /// The segment's largest timestamp if it is plausible, or else the file's modification time.
     pub(crate) fn latest_time(&self, segment: &Segment<D::File>, now: Timestamp) -> Option<Timestamp> {
-        let told = segment.index.latest();
-        if self.may_be_true(told, now) { Some(told) } else { segment.file.modified() }
+        let timestamp_max = segment.index.latest();
+        if self.may_be_true(timestamp_max, now) { Some(timestamp_max) } else { segment.file.modified() }
     }
 
     fn may_be_true(&self, time: Timestamp, now: Timestamp) -> bool {

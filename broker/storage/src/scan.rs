@@ -95,11 +95,11 @@ impl<D: Disk> Scan<'_, D> {
                 recovered.epochs = known.epochs.clone();
             }
             let mut segment = Segment::new(base, path, file, self.config);
-            let is_told = match known {
+            let is_indexed = match known {
                 Some(known) if base <= known.point.segment => self.begin_from_index(&mut segment, &bounds)?,
                 _ => false,
             };
-            if !is_told {
+            if !is_indexed {
                 // The index may refer to batches that no longer exist.
                 let removed = index_file::remove(self.disk, self.directory, base);
                 removed.map_err(|error| StorageError::of(&segment.path, &error))?;
@@ -109,9 +109,9 @@ impl<D: Disk> Scan<'_, D> {
             }
             let is_torn = next_base != Some(segment.end) && {
                 if recovered.producers_rebuilt_to != Some(segment.end) {
-                    let told = self.producers_at(segment.end, bases);
-                    recovered.producers_rebuilt_to = told.as_ref().map(|_| segment.end);
-                    recovered.producers = told.unwrap_or_default();
+                    let rebuilt = self.producers_at(segment.end, bases);
+                    recovered.producers_rebuilt_to = rebuilt.as_ref().map(|_| segment.end);
+                    recovered.producers = rebuilt.unwrap_or_default();
                 }
                 self.walk(&mut segment, &bounds, &mut recovered)?
             };
@@ -134,8 +134,8 @@ impl<D: Disk> Scan<'_, D> {
             place.position <= safe_bytes && bounds.next_base.is_none_or(|next_base| place.offset <= next_base)
         };
         let Segment { base, file, .. } = segment;
-        let told = Index::open(self.disk, self.directory, *base, file, self.config, is_within);
-        let Some(index) = told else { return Ok(false) };
+        let opened = Index::open(self.disk, self.directory, *base, file, self.config, is_within);
+        let Some(index) = opened else { return Ok(false) };
         segment.begin_with(index);
         if bounds.synced_bytes != u64::MAX {
             model::reached!("a start walked on from what an index of the last segment told");

@@ -70,7 +70,7 @@ impl<D: Disk> Log<D> {
             self.snapshot_kept(kept.to);
         }
         let removal = if self.end() < kept.to {
-            self.begin_anew(kept.to)?
+            self.reset_beyond_end(kept.to)?
         } else {
             self.start = kept.to;
             self.producers.begin_at(kept.to);
@@ -112,7 +112,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// Replaces all segments with an empty one at `start`, which is beyond the log's end.
-    fn begin_anew(&mut self, start: Offset) -> Result<PendingRemoval<D>, StorageError> {
+    fn reset_beyond_end(&mut self, start: Offset) -> Result<PendingRemoval<D>, StorageError> {
         let path = segment_path(&self.directory, start);
         let file =
             self.disk.create(&path).map_err(|error| self.failure.fail_unless_resource_shortage(&path, &error))?;

@@ -3,10 +3,10 @@
 //!
 //! A derived file may lag behind the batches (see its fault model), but must never contradict them:
 //! ```text
-//! segments          batches in order, each whole and with its checksum, up to where the next file begins
-//! indexes           at each place a batch begins, and what lies before is as late as it says; none is of a segment that is gone
-//! leader epochs     below the recovery point, each batch has the epoch that the checkpoint says
-//! producers         what the batches before it tell, on top of the snapshot before; unless compaction took some of them
+//! segments          complete batches in order, with valid checksums, up to the base offset of the next segment
+//! indexes           each entry points at a batch and has the largest timestamp before it; no index lacks its segment
+//! leader epochs     below the recovery point, each batch has the epoch that the checkpoint gives
+//! producers         each snapshot equals the previous one plus the batches between them, unless those were compacted
 //! recovery point, log start, compacted    within what the segments hold
 //! ```
 
@@ -21,7 +21,7 @@ use crate::index::Place;
 use crate::inspect::{Content, InspectError, LogFile, content};
 use crate::recovery_point::RecoveryPoint;
 use crate::walk::{WHOLE_CHUNK, Walk, WalkError};
-use crate::{anew, checkpoint, epoch_checkpoint, index_file, log_start, producer_snapshot, recovery, recovery_point};
+use crate::{checkpoint, epoch_checkpoint, index_file, log_start, producer_snapshot, recovery, recovery_point, reset};
 
 /// What the files of one log hold.
 #[derive(Clone, Debug, Default)]
@@ -55,7 +55,7 @@ pub struct Flaw {
 /// Disk errors.
 pub fn take_stock<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<Stock>> {
     let names = crate::files::list(disk, directory)?;
-    if names.iter().any(|name| name == anew::FILE_NAME) {
+    if names.iter().any(|name| name == reset::FILE_NAME) {
         return Ok(None);
     }
     let mut taking = Taking::new(directory);
@@ -302,21 +302,21 @@ impl<'a> Taking<'a> {
     fn compare_producers_before(&mut self, end: Offset) {
         while let Some(entry) = self.snapshots.first_entry().filter(|entry| *entry.key() < end) {
             let (offset, kept) = entry.remove_entry();
-            let Some(told) = &self.producers else {
+            let Some(rebuilt) = &self.producers else {
                 self.producers = Some(kept);
                 continue;
             };
             let of = |producers: &Producers| -> BTreeMap<_, _> {
                 producers.iter().map(|(id, known)| (id, (known.epoch, known.batches.clone()))).collect()
             };
-            let (told, kept) = (of(told), of(&kept));
-            let ids: BTreeSet<ProducerId> = told.keys().chain(kept.keys()).copied().collect();
-            for id in ids.into_iter().filter(|id| told.get(id) != kept.get(id)) {
+            let (rebuilt, kept) = (of(rebuilt), of(&kept));
+            let ids: BTreeSet<ProducerId> = rebuilt.keys().chain(kept.keys()).copied().collect();
+            for id in ids.into_iter().filter(|id| rebuilt.get(id) != kept.get(id)) {
                 let file = producer_snapshot::path(self.directory, offset);
                 let reason = format!(
                     "the state of producer {id} differs from the log: the snapshot has {:?}, the log has {:?}",
                     kept.get(&id),
-                    told.get(&id)
+                    rebuilt.get(&id)
                 );
                 self.stock.flaws.push(Flaw { file, position: 0, reason, producer: Some(id) });
             }

@@ -403,7 +403,7 @@ impl<D: Disk> PendingSync<D> {
         for (path, file) in &self.files {
             file.sync().await.map_err(|error| self.failure.note(path, &error))?;
         }
-        // The journal syncs these files too, and may be the one that was told of an error.
+        // The journal syncs these files too, and the error may have been reported to the journal instead.
         self.failure.check()?;
         if self.is_directory_dirty {
             let synced = self.disk.sync_directory(&self.directory).await;

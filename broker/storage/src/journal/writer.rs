@@ -1,7 +1,7 @@
 //! Writes the waiting entries as one frame, syncs it, and begins again. There is no timer: the slower the disk, the
 //! larger the frames.
 //!
-//! Nobody waits for space. A log whose entry does not fit, because the older file is still needed or the disk is full,
+//! No log waits for space. A log whose entry does not fit, because the older file is still needed or the disk is full,
 //! syncs its own file.
 
 use std::future::poll_fn;

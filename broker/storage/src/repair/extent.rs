@@ -7,7 +7,7 @@ use super::BadSectors;
 use crate::index_file::IndexFile;
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::sync_marker::SyncMarker;
-use crate::{StorageError, anew, checkpoint, epoch_checkpoint, files, log_start, producer_snapshot, recovery};
+use crate::{StorageError, checkpoint, epoch_checkpoint, files, log_start, producer_snapshot, recovery, reset};
 
 #[derive(Default)]
 pub(super) struct Extent {
@@ -29,7 +29,7 @@ pub(super) struct Extent {
 impl Extent {
     pub(super) fn read<D: Disk>(disk: &D, directory: &str, bad_sectors: BadSectors) -> Result<Extent, StorageError> {
         let names = files::list(disk, directory).map_err(|error| StorageError::of_read(directory, &error))?;
-        if names.iter().any(|name| name == anew::FILE_NAME) {
+        if names.iter().any(|name| name == reset::FILE_NAME) {
             return Ok(Extent::default());
         }
         let text = |name: &str| {

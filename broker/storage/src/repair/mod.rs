@@ -102,7 +102,7 @@ impl<D: Disk> TornTail<D> {
         let point = survey.extent.durable.unwrap_or(RecoveryPoint { segment: Offset::ZERO, position: 0 });
         let (position, offset) =
             survey.extent.durable_offset.map_or((0, point.segment), |offset| (point.position, offset));
-        // Recovery goes by positions alone.
+        // Recovery uses only positions.
         survey.extent.end_min = Offset::ZERO;
         survey.read_from(point.segment, position, offset)?;
         Ok((!survey.tail.is_empty()).then_some(TornTail(survey)))

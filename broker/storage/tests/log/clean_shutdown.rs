@@ -53,7 +53,7 @@ fn lose_power(disk: &MemoryDisk, seed: u64) {
 }
 
 #[test]
-fn who_stopped_in_order_is_told_once() {
+fn a_clean_shutdown_is_reported_once() {
     let disk = MemoryDisk::default();
     assert_eq!(begin(&disk, Planted::NONE).unwrap(), None);
     live(&disk, Planted::NONE, 3).1.unwrap();
@@ -105,7 +105,11 @@ fn a_closed_log_can_be_read_and_takes_nothing() {
 }
 
 /// Three lives, of which the first two may die anywhere, with or without the power; what the third finds stays.
-fn tell(planted: Planted, lives: [(usize, Option<usize>, Option<u64>); 2], last: u64) -> Result<(), TestCaseError> {
+fn check_lives(
+    planted: Planted,
+    lives: [(usize, Option<usize>, Option<u64>); 2],
+    last: u64,
+) -> Result<(), TestCaseError> {
     let disk = MemoryDisk::default();
     let mut safe = Offset::ZERO;
     for (batches, dies_after, power) in lives {
@@ -141,7 +145,7 @@ fn life() -> impl Strategy<Value = (usize, Option<usize>, Option<u64>)> {
 proptest! {
     #[test]
     fn nothing_that_a_start_believes_goes_with_the_power(lives in [life(), life()], last in any::<u64>()) {
-        tell(Planted::NONE, lives, last)?;
+        check_lives(Planted::NONE, lives, last)?;
     }
 }
 
@@ -149,7 +153,8 @@ proptest! {
 fn a_word_that_is_left_where_it_is_loses_records() {
     let planted = Planted::NONE.with(Bug::StaleCleanShutdown);
     // The first stops in order, the second dies anywhere.
-    let mut told = (0..60)
-        .flat_map(|after| (0..20).map(move |seed| tell(planted, [(2, None, None), (9, Some(after), None)], seed)));
-    assert!(told.any(|told| told.is_err()));
+    let mut results = (0..60).flat_map(|after| {
+        (0..20).map(move |seed| check_lives(planted, [(2, None, None), (9, Some(after), None)], seed))
+    });
+    assert!(results.any(|results| results.is_err()));
 }

@@ -191,7 +191,7 @@ fn aborted_transactions_outlive_their_producer_and_a_restart() {
 }
 
 #[test]
-fn a_consumer_is_not_told_of_an_aborted_transaction_whose_marker_is_gone() {
+fn an_aborted_transaction_is_not_listed_once_its_marker_is_removed() {
     let disk = MemoryDisk::default();
     let mut log = three_transactions(&disk);
     // All snapshots are from before the compactions, which each take one more segment.

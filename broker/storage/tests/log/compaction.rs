@@ -339,7 +339,7 @@ proptest! {
                 }
             }
             all.check(&log)?;
-            crate::stocktaking::assert_in_order(&disk, &log);
+            crate::consistency::assert_in_order(&disk, &log);
         }
     }
 }

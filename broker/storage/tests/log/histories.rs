@@ -43,7 +43,7 @@ enum Step {
         to: f64,
         is_finished: bool,
     },
-    BeginAnew {
+    ResetBeyondEnd {
         beyond: i64,
     },
 }
@@ -63,7 +63,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         2 => any::<u64>().prop_map(|seed| Step::LosePower { seed }),
         1 => Just(Step::Close),
         1 => (0.0..1.0f64, any::<bool>()).prop_map(|(to, is_finished)| Step::Advance { to, is_finished }),
-        1 => (1..5i64).prop_map(|beyond| Step::BeginAnew { beyond }),
+        1 => (1..5i64).prop_map(|beyond| Step::ResetBeyondEnd { beyond }),
     ];
     prop::collection::vec(step, 1..60)
 }
@@ -196,7 +196,7 @@ proptest! {
                         }
                     }
                 }
-                Step::BeginAnew { beyond } => {
+                Step::ResetBeyondEnd { beyond } => {
                     kept_start = kept_start.max(end + beyond);
                     let pending = log.begin_start(Offset(kept_start)).unwrap();
                     log.finish_start(pending.run().now_or_never().unwrap().unwrap()).unwrap();
@@ -245,7 +245,7 @@ proptest! {
             prop_assert!(log.indexes_equal_a_scan().unwrap());
             // A start moves within what is committed, so no broker cuts below one that is on its way.
             if !has_cut_committed {
-                crate::stocktaking::assert_in_order(&disk, &log);
+                crate::consistency::assert_in_order(&disk, &log);
             }
             let middle = start + (log.end().0 - start) / 2;
             let expected = (start < log.end().0).then_some((Offset(middle), Timestamp(1_000 + middle)));

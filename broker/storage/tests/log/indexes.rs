@@ -307,5 +307,5 @@ fn an_index_that_a_start_did_not_go_by_goes_with_its_segment() {
     (31..45).for_each(|offset| log.append(&batch(offset, 9, 1, 30)).unwrap());
     let kept = log.begin_start(Offset(44)).unwrap().run().now_or_never().unwrap().unwrap();
     log.finish_start(kept).unwrap();
-    crate::stocktaking::assert_in_order(&disk, &log);
+    crate::consistency::assert_in_order(&disk, &log);
 }

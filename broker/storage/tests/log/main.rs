@@ -5,6 +5,7 @@ mod batch;
 mod clean_shutdown;
 mod compacted_transactions;
 mod compaction;
+mod consistency;
 mod disk;
 mod full_disk;
 mod histories;
@@ -17,7 +18,6 @@ mod recovery;
 mod sending;
 mod sentences;
 mod start;
-mod stocktaking;
 mod times;
 
 use futures_util::FutureExt;

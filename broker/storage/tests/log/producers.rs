@@ -273,7 +273,7 @@ fn damaged_batches_go_though_nobody_can_tell_any_more_who_wrote_them() {
 }
 
 #[test]
-fn a_log_that_begins_anew_knows_nobody_and_takes_any_sequence() {
+fn a_log_that_is_reset_has_no_producers_and_accepts_any_sequence() {
     let (disk, mut log) = twenty();
     advance(&mut log, 50);
     assert_eq!((log.producers(), snapshots(&disk)), (&Producers::default(), vec![]));

@@ -77,7 +77,7 @@ fn damage_below_the_recovery_point_is_named_and_not_cut() {
     let mut bytes = all.clone();
     bytes[ends[1] + 8] ^= 0x40;
     disk.overwrite(FIRST_SEGMENT, bytes.clone());
-    // A start reads what the index does not tell; the rest is seen by whoever reads it.
+    // Recovery scans only what the index does not cover. Other damage is found when it is read.
     let (log, recovery) = try_open(&disk, large()).unwrap();
     assert_eq!((recovery.cut_bytes, log.end()), (0, Offset(10)));
     let error = log.read(Offset(2), log.end(), 1).err().unwrap();
@@ -187,12 +187,12 @@ fn no_bit_of_a_time_that_rotted_outlives_the_rot_in_an_index() {
             if let Ok((log, _)) = try_open(&disk, config) {
                 drop(log);
                 close(&disk);
-                // What it cut is gone for good; the rest is mended.
+                // The truncation is permanent, and the rest is repaired.
                 let length = disk.content(FIRST_SEGMENT).len();
                 disk.overwrite(FIRST_SEGMENT, whole[..length].to_vec());
                 let (log, _) = try_open(&disk, config).unwrap();
                 assert!(log.indexes_equal_a_scan().unwrap(), "bit {bit} of the batch at {batch}");
-                crate::stocktaking::assert_in_order(&disk, &log);
+                crate::consistency::assert_in_order(&disk, &log);
             }
             for name in host::Disk::list(&disk, DIRECTORY).unwrap() {
                 host::Disk::remove(&disk, &format!("{DIRECTORY}/{name}")).unwrap();

@@ -110,7 +110,7 @@ fn a_log_whose_every_record_is_gone_goes_on_where_it_ended() {
 }
 
 #[test]
-fn a_log_may_begin_anew_beyond_its_end() {
+fn a_log_may_be_reset_beyond_its_end() {
     let (disk, mut log) = twenty(small());
     advance(&mut log, 50);
     assert_eq!((log.start(), log.end(), log.synced(), segments(&disk)), (Offset(50), Offset(50), Offset(50), vec![50]));
@@ -205,7 +205,7 @@ fn give_up(log: &mut Log<MemoryDisk>, to: i64) {
 }
 
 #[test]
-fn a_log_that_is_given_up_begins_anew_before_its_start_and_takes_records() {
+fn a_log_that_is_reset_below_its_start_accepts_records() {
     // Also where a file of the old log has the name of the new one.
     for (deleted_below, to) in [(9, 3), (9, 0), (9, 8), (10, 9), (20, 5)] {
         let (disk, mut log) = twenty(small());
@@ -252,15 +252,15 @@ fn whenever_the_power_goes_a_log_that_is_given_up_is_the_old_one_or_the_new_one(
                 draws % count
             });
             let (mut log, recovery) = try_open(&disk, small()).unwrap();
-            let is_begun_anew = recovery.begun_anew == Some(Offset(to));
-            assert_eq!(is_begun_anew, steps == 1 || steps == 2, "step {steps}, {chance}");
+            let is_reset = recovery.begun_anew == Some(Offset(to));
+            assert_eq!(is_reset, steps == 1 || steps == 2, "step {steps}, {chance}");
             let (start, content) = match steps {
                 0 => (deleted_below, old),
                 1 | 2 => (to, Vec::new()),
                 _ => (to, batch(to, 9, 2, 10)),
             };
             assert_eq!((log.start(), everything(&log)), (Offset(start), content), "step {steps}, {chance}");
-            if is_begun_anew {
+            if is_reset {
                 let settled = log.begin_settling().run().now_or_never().unwrap().unwrap();
                 log.settled(settled);
                 log.append(&batch(to, 9, 2, 10)).unwrap();

@@ -39,9 +39,9 @@ fn a_segment_whose_records_tell_no_time_that_can_be_is_as_old_as_its_file() {
         let disk = MemoryDisk::default();
         let config = LogConfig { retention_age: Some(Duration::from_millis(100)), ..small() };
         let (mut log, _) = try_open(&disk, config).unwrap();
-        let mut told = batch(0, 1, 2, 10);
-        patch_max_timestamp(&mut told, Timestamp(latest));
-        log.append(&told).unwrap();
+        let mut stamped = batch(0, 1, 2, 10);
+        patch_max_timestamp(&mut stamped, Timestamp(latest));
+        log.append(&stamped).unwrap();
         let later = |ms| Timestamp(NOW.0 + ms);
         assert_eq!(log.retention_due(later(101), log.end()), None, "nobody says when it was written");
         disk.write_at_time(NOW);
@@ -56,9 +56,9 @@ fn a_segment_that_begins_with_a_false_time_is_as_old_as_the_next_record_says() {
     let config = LogConfig { segment_age: Duration::from_millis(100), ..LogConfig::default() };
     let (mut log, _) = try_open(&MemoryDisk::default(), config).unwrap();
     let append = |log: &mut storage::Log<MemoryDisk>, time: i64| {
-        let mut told = batch(log.end().0, 1, 1, 10);
-        patch_max_timestamp(&mut told, Timestamp(time));
-        log.append(&told).unwrap();
+        let mut stamped = batch(log.end().0, 1, 1, 10);
+        patch_max_timestamp(&mut stamped, Timestamp(time));
+        log.append(&stamped).unwrap();
         log.segment_count()
     };
     assert_eq!(append(&mut log, NOW.0 * 1_000), 1);

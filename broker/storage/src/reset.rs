@@ -1,8 +1,8 @@
 //! Resets a log to an empty one that starts below its old start offset (Kafka's `truncateFullyAndStartAt`).
 //!
 //! ```text
-//!  where it will begin is safe, in a file of its own ── all else goes, and an empty segment comes ── that is safe ──
-//!  the file takes the place of the checkpoint of the log's start ── that is safe, and the log takes records again
+//!  write the new start offset to the reset file, sync ── remove the other files, create an empty segment, sync ──
+//!  rename the reset file to the log start offset checkpoint, sync ── the log accepts records again
 //! ```
 //! While the reset file exists, recovery removes the log's other files. A power loss therefore leaves either the
 //! unchanged old log or an empty one at the new start offset.

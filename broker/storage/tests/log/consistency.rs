@@ -1,4 +1,4 @@
-//! Taking stock of a log's files: nothing is found in one that is in order, and each harm where it was done.
+//! `take_stock` finds no flaw in a consistent log, and finds each kind of damage where it was done.
 
 use model::{Epochs, LeaderEpoch, Offset, ProducerId, batches};
 use storage::Log;
@@ -80,7 +80,7 @@ fn a_file_that_is_cut_or_gone_is_found() {
     assert_eq!(found(&segment, |bytes| bytes.truncate(size as usize)), (segment.clone(), size));
     let last = "00000000000000000016.log";
     assert_eq!(found(last, |bytes| bytes.truncate(bytes.len() - 1)).0, "recovery-point-checkpoint");
-    // The log itself does not tell that it had more; whoever knows its end does.
+    // The files do not show that the log was longer. Only a caller that knows its end offset can detect that.
     let disk = twenty();
     let all = disk.content(&path(last));
     disk.overwrite(&path(last), all[..size as usize].to_vec());
