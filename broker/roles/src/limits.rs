@@ -49,7 +49,7 @@ pub const HANDOVER_SILENCE_MAX: Duration = Duration::from_secs(2);
 /// A leader epoch is raised this far above that of a log which is newer than the metadata, since other replicas may have later ones still.
 pub const LEADER_EPOCH_RAISE_MARGIN: i32 = 1_000;
 
-/// A higher leader epoch in a log is damage, and no reason to raise the partition's: elections do not come this far.
+/// The highest leader epoch in a log that raises the partition's epoch. Elections never reach it, so more is damage.
 pub const LEADER_EPOCH_RAISED_MAX: LeaderEpoch = LeaderEpoch(1 << 30);
 
 /// As in Kafka: the topic name and partition index must fit in a directory name.

@@ -133,8 +133,8 @@ fn check<'a>(
     if !members.contains(&broker) {
         return Err(Refusal::InvalidRequest("the in-sync set must include the leader".into()));
     }
-    if let Some(stranger) = members.iter().find(|member| !partition.replicas.contains(member)) {
-        return Err(Refusal::InvalidRequest(format!("broker {stranger} is not a replica of the partition")));
+    if let Some(non_replica) = members.iter().find(|member| !partition.replicas.contains(member)) {
+        return Err(Refusal::InvalidRequest(format!("broker {non_replica} is not a replica of the partition")));
     }
     members.sort_unstable();
     if members.windows(2).any(|pair| pair[0] == pair[1]) {

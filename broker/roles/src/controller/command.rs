@@ -148,9 +148,9 @@ pub enum ConfigOperation {
     Set(String),
     /// Back to the default.
     Delete,
-    /// Adds to a list.
+    /// Adds values to a list config.
     Append(String),
-    /// Takes out of a list.
+    /// Removes values from a list config.
     Subtract(String),
 }
 

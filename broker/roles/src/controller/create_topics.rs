@@ -182,9 +182,9 @@ pub(super) fn check_replicas(draft: &Draft, index: i32, replicas: &[BrokerId], f
     if replicas.iter().collect::<BTreeSet<_>>().len() != replicas.len() {
         return invalid(format!("the assignment of partition {index} includes a broker more than once"));
     }
-    if let Some(stranger) = replicas.iter().find(|replica| !draft.image.brokers.contains_key(replica)) {
+    if let Some(unregistered) = replicas.iter().find(|replica| !draft.image.brokers.contains_key(replica)) {
         return invalid(format!(
-            "the assignment of partition {index} includes broker {stranger}, which is not registered"
+            "the assignment of partition {index} includes broker {unregistered}, which is not registered"
         ));
     }
     if !replicas.iter().any(|&replica| draft.image.is_active(replica)) {

@@ -64,8 +64,8 @@ fn check(draft: &Draft, target: &[BrokerId]) -> Result<(), Refusal> {
     if let Some(twice) = repeated(target).first() {
         return invalid(format!("the assignment includes broker {twice} more than once"));
     }
-    if let Some(stranger) = target.iter().find(|id| !draft.image.brokers.contains_key(id)) {
-        return invalid(format!("broker {stranger} is not registered"));
+    if let Some(unregistered) = target.iter().find(|id| !draft.image.brokers.contains_key(id)) {
+        return invalid(format!("broker {unregistered} is not registered"));
     }
     Ok(())
 }

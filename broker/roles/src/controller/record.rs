@@ -219,7 +219,7 @@ pub struct RemoveTopic {
     pub topic: TopicId,
 }
 
-/// A broker is gone for good. If it comes back, it registers as if it were new.
+/// Unregisters a broker. If it returns, it registers as a new broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct UnregisterBroker {
@@ -400,9 +400,9 @@ mod tests {
     fn a_program_of_an_older_level_stops_at_what_it_does_not_know_and_skips_its_fields() {
         let of_before = |record: &Record| Record::decode(&record.encode(), MetadataVersion(1));
         let raised = Record::FeatureLevel(FeatureLevel::of(MetadataVersion(2)));
-        let told = of_before(&raised).unwrap_err().to_string();
+        let message = of_before(&raised).unwrap_err().to_string();
         assert_eq!(
-            told,
+            message,
             "the cluster's metadata.version is 2, but this release supports 1 to 1: run a newer release here"
         );
         let stays = Record::FeatureLevel(FeatureLevel::of(MetadataVersion(1)));

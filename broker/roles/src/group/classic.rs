@@ -379,13 +379,13 @@ impl Classic {
         self.since = step.moment.clock;
         self.unsynced = self.members.keys().cloned().collect();
         self.sync_by = Some(now + self.longest_rebalance_timeout());
-        let mut told = Vec::new();
+        let mut joiners = Vec::new();
         for (id, member) in &mut self.members {
             member.is_new = false;
             member.lives_on(now);
-            told.extend(member.joining.take().map(|ticket| (ticket, id.clone())));
+            joiners.extend(member.joining.take().map(|ticket| (ticket, id.clone())));
         }
-        for (ticket, id) in told {
+        for (ticket, id) in joiners {
             let joined = self.joined(&id);
             step.reply(ticket, Ok(Answer::Joined(joined)));
         }

@@ -118,14 +118,17 @@ impl Consumers {
         member.current = current;
     }
 
-    /// True if the state matches `told`, which was rebuilt from the log.
-    pub(super) fn is_as_told(&self, told: &Consumers) -> bool {
+    /// True if the state matches `replayed`, which was rebuilt from the log.
+    pub(super) fn matches(&self, replayed: &Consumers) -> bool {
         let epochs = |of: &Consumers| (of.epoch, of.topics_hash, of.target_epoch);
         let kept = |member: &Member| (member.said.clone(), member.target.clone(), member.current.clone());
-        epochs(self) == epochs(told)
-            && self.owners == told.owners
-            && self.members.len() == told.members.len()
-            && self.members.iter().all(|(id, here)| told.members.get(id).is_some_and(|there| kept(here) == kept(there)))
+        epochs(self) == epochs(replayed)
+            && self.owners == replayed.owners
+            && self.members.len() == replayed.members.len()
+            && self
+                .members
+                .iter()
+                .all(|(id, here)| replayed.members.get(id).is_some_and(|there| kept(here) == kept(there)))
     }
 
     pub(super) fn fields(&self, add: &mut impl FnMut(String, String)) {
@@ -280,8 +283,12 @@ impl Consumers {
         let Current { epoch, assigned, .. } = &self.members.get(id).ok_or(Refusal::UnknownMemberId)?.current;
         // After a lost response a client sends all fields again. This project's client only sends what it owns.
         let may_have_missed = owned.as_ref().is_some_and(|owned| heartbeat.has_all_fields() || owned != assigned);
-        let is_told = heartbeat.epoch == 0 || has_changed || may_have_missed;
-        Ok(Answer::Guided(Guided { member: id.clone(), epoch: *epoch, assigned: is_told.then(|| assigned.clone()) }))
+        let sends_assignment = heartbeat.epoch == 0 || has_changed || may_have_missed;
+        Ok(Answer::Guided(Guided {
+            member: id.clone(),
+            epoch: *epoch,
+            assigned: sends_assignment.then(|| assigned.clone()),
+        }))
     }
 
     /// Advances the reconciliation of a member that reports `owned`. True if its assignment changed.

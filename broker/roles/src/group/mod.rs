@@ -319,17 +319,17 @@ impl Groups {
         self.shares.begin(moment, out);
     }
 
-    /// True if the state matches `told`, which was rebuilt from the log. A classic group's members are skipped during a
-    /// rebalance, because they are logged only when it completes.
-    pub fn is_as_told(&self, told: &Groups) -> bool {
+    /// True if the state matches `replayed`, which was rebuilt from the log. A classic group's members are skipped
+    /// during a rebalance, because they are logged only when it completes.
+    pub fn is_as_told(&self, replayed: &Groups) -> bool {
         let nothing = Group::default();
-        let names: BTreeSet<&Name> = self.groups.keys().chain(told.groups.keys()).collect();
-        self.shares.matches(&told.shares)
+        let names: BTreeSet<&Name> = self.groups.keys().chain(replayed.groups.keys()).collect();
+        self.shares.matches(&replayed.shares)
             && names.into_iter().all(|name| {
-                let [here, there] = [self, told].map(|groups| groups.groups.get(name).unwrap_or(&nothing));
+                let [here, there] = [self, replayed].map(|groups| groups.groups.get(name).unwrap_or(&nothing));
                 here.offsets == there.offsets
                     && here.staged == there.staged
-                    && here.consumers.is_as_told(&there.consumers)
+                    && here.consumers.matches(&there.consumers)
                     && (here.classic.meets() || here.classic.saved() == there.classic.saved())
             })
     }

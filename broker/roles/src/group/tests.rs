@@ -118,13 +118,13 @@ impl World {
         ticket
     }
 
-    fn told(&mut self, ticket: Ticket) -> Option<Result<Answer, Refusal>> {
+    fn take_response(&mut self, ticket: Ticket) -> Option<Result<Answer, Refusal>> {
         self.replies.remove(&ticket)
     }
 
     fn answer(&mut self, ask: Ask) -> Result<Answer, Refusal> {
         let ticket = self.ask(ask);
-        self.told(ticket).expect("an answer at once")
+        self.take_response(ticket).expect("an answer at once")
     }
 
     fn pass(&mut self, duration: Duration) {
@@ -252,8 +252,8 @@ fn beat(joined: &Joined) -> Ask {
     Ask::Heartbeat(Heartbeat { group: name("billing"), member, instance: None, generation })
 }
 
-fn joined(told: Option<Result<Answer, Refusal>>) -> Joined {
-    match told {
+fn joined(result: Option<Result<Answer, Refusal>>) -> Joined {
+    match result {
         Some(Ok(Answer::Joined(joined))) => joined,
         other => panic!("not joined: {other:?}"),
     }
@@ -264,14 +264,14 @@ fn settled(world: &mut World) -> (Joined, Joined) {
     let tickets = [join_as("", &["range"]), join_as("", &["range"])].map(|join| world.ask(Ask::Join(join)));
     assert!(world.replies.is_empty(), "the first members wait for others");
     world.pass(Duration::from_secs(7));
-    let (one, other) = (joined(world.told(tickets[0])), joined(world.told(tickets[1])));
+    let (one, other) = (joined(world.take_response(tickets[0])), joined(world.take_response(tickets[1])));
     let (leader, follower) = if one.leader == one.member { (one, other) } else { (other, one) };
     assert_eq!((leader.members.len(), follower.members.len()), (2, 0));
     let waits = world.ask(Ask::Sync(sync_as(&follower)));
-    assert!(world.told(waits).is_none(), "nobody gets anything before the leader has said what");
+    assert!(world.take_response(waits).is_none(), "nobody gets anything before the leader has said what");
     let leads = world.ask(Ask::Sync(sync_as(&leader)));
     for (ticket, member) in [(waits, &follower), (leads, &leader)] {
-        let Some(Ok(Answer::Synced(synced))) = world.told(ticket) else { panic!("not synced") };
+        let Some(Ok(Answer::Synced(synced))) = world.take_response(ticket) else { panic!("not synced") };
         assert_eq!(synced.assignment, member.member.as_bytes());
     }
     (leader, follower)
@@ -288,7 +288,7 @@ fn members_meet_and_get_what_their_leader_says() {
 }
 
 #[test]
-fn whoever_falls_silent_is_out_and_the_others_meet_anew() {
+fn a_silent_member_is_removed_and_the_others_rebalance() {
     let mut world = World::new();
     let (leader, follower) = settled(&mut world);
     world.pass(Duration::from_secs(6));
@@ -296,7 +296,7 @@ fn whoever_falls_silent_is_out_and_the_others_meet_anew() {
     world.pass(Duration::from_secs(6));
     assert_eq!(world.answer(beat(&follower)), Err(Refusal::RebalanceInProgress));
     let again = world.ask(Ask::Join(join_as(&follower.member, &["range"])));
-    let next = joined(world.told(again));
+    let next = joined(world.take_response(again));
     assert_eq!((next.generation, next.members.len()), (leader.generation + 1, 1));
     assert_eq!(world.answer(beat(&leader)), Err(Refusal::UnknownMemberId));
 }
@@ -319,12 +319,12 @@ fn the_next_process_of_a_member_takes_its_place_without_a_meeting() {
     let fixed = |member: &str| JoinGroup { instance: Some(name("desk 1")), ..join_as(member, &["range"]) };
     let ticket = world.ask(Ask::Join(fixed("")));
     world.pass(Duration::from_secs(4));
-    let first = joined(world.told(ticket));
+    let first = joined(world.take_response(ticket));
     let sync = SyncGroup { instance: Some(name("desk 1")), ..sync_as(&first) };
     let ticket = world.ask(Ask::Sync(sync));
-    assert!(matches!(world.told(ticket), Some(Ok(Answer::Synced(_)))));
+    assert!(matches!(world.take_response(ticket), Some(Ok(Answer::Synced(_)))));
     let ticket = world.ask(Ask::Join(fixed("")));
-    let next = joined(world.told(ticket));
+    let next = joined(world.take_response(ticket));
     assert_eq!((next.generation, next.skips_assignment), (first.generation, true));
     let late = Ask::Heartbeat(Heartbeat {
         group: name("billing"),
@@ -345,7 +345,7 @@ fn the_next_process_of_a_member_calls_a_meeting_only_for_a_partition_that_nobody
         let join = || Ask::Join(JoinGroup { instance: Some(name("desk 1")), ..join_as("", &["range"]) });
         let ticket = world.ask(join());
         world.pass(Duration::from_secs(4));
-        let first = joined(world.told(ticket));
+        let first = joined(world.take_response(ticket));
         let assignments = vec![(first.member.clone(), assignment.into())];
         world.answer(Ask::Sync(SyncGroup { assignments, ..sync_as(&first) })).unwrap();
         assert_eq!(joined(Some(world.answer(join()))).generation, first.generation + meetings, "{assignment}");
@@ -357,7 +357,7 @@ fn a_member_that_lives_and_never_asks_for_its_part_is_out() {
     let mut world = World::new();
     let ticket = world.ask(Ask::Join(join_as("", &["range"])));
     world.pass(Duration::from_secs(4));
-    let member = joined(world.told(ticket));
+    let member = joined(world.take_response(ticket));
     for _ in 0..6 {
         assert_eq!(world.answer(beat(&member)), Ok(Answer::Done));
         world.pass(REBALANCE / 6);
@@ -371,7 +371,7 @@ fn what_does_not_fit_changes_nothing() {
     let (leader, _) = settled(&mut world);
     let before = world.log.len();
     let other = world.ask(Ask::Join(join_as("", &["sticky"])));
-    assert_eq!(world.told(other), Some(Err(Refusal::InconsistentGroupProtocol)));
+    assert_eq!(world.take_response(other), Some(Err(Refusal::InconsistentGroupProtocol)));
     let hasty = JoinGroup { session_timeout: Duration::from_secs(1), ..join_as("", &["range"]) };
     assert_eq!(world.answer(Ask::Join(hasty)), Err(Refusal::InvalidSessionTimeout));
     assert_eq!(world.answer(Ask::Join(join_as("nobody", &["range"]))), Err(Refusal::UnknownMemberId));
@@ -496,8 +496,8 @@ fn consumer(member: &str, epoch: i32, owned: Option<Partitions>) -> ConsumerHear
     }
 }
 
-fn guided(told: Result<Answer, Refusal>) -> Guided {
-    match told {
+fn guided(result: Result<Answer, Refusal>) -> Guided {
+    match result {
         Ok(Answer::Guided(guided)) => guided,
         other => panic!("not guided: {other:?}"),
     }
@@ -535,7 +535,7 @@ fn partitions(of: &Partitions) -> BTreeSet<(TopicId, i32)> {
 }
 
 proptest! {
-    /// Whatever members do, hear or miss, and whoever coordinates: no two have one partition, and once all is quiet all is read.
+    /// Under any member behaviour and coordinator change, no partition has two owners, and finally each has one.
     #[test]
     fn consumers_never_share_a_partition_and_settle(
         acts in proptest::collection::vec((0_usize..4, 0_u8..10), 0..80),
@@ -555,8 +555,8 @@ proptest! {
                 9 => world.cluster = clusters[1].clone(),
                 _ => {
                     let follower = members[number].get_or_insert_default();
-                    let told = world.answer(Ask::Guide(consumer(&id, follower.epoch, Some(follower.has.clone()))));
-                    match told {
+                    let result = world.answer(Ask::Guide(consumer(&id, follower.epoch, Some(follower.has.clone()))));
+                    match result {
                         // The answer is lost.
                         Ok(_) if act == 6 && follower.epoch != 0 => {}
                         Ok(Answer::Guided(Guided { epoch, assigned, .. })) => {
@@ -626,7 +626,7 @@ fn offsets_of_a_transaction_count_once_it_is_committed() {
 }
 
 #[test]
-fn whoever_names_itself_in_a_transaction_must_be_a_member_and_others_need_not() {
+fn a_transactional_commit_needs_membership_only_if_it_has_a_member_id() {
     let mut world = World::new();
     let (member, _) = settled(&mut world);
     assert!(world.answer(stage(1, 5)).is_ok());

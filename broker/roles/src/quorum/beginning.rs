@@ -130,7 +130,7 @@ impl Quorum {
         self.reply(ticket, body);
     }
 
-    /// What the leader tells a node with an empty log that asks whether the cluster is new.
+    /// The leader's response to a node with an empty log that asks whether the cluster is new.
     pub(super) fn refusal_for_empty(&self, vote: VoteRequest) -> Option<Refusal> {
         let Role::Leader(leader) = &self.role else { return None };
         if !vote.pre_vote || vote.last_epoch != LeaderEpoch::NONE {

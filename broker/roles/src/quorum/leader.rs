@@ -34,7 +34,7 @@ pub(super) struct Progress {
     /// When to resend BeginQuorumEpoch.
     announce_at: Time,
     /// The last high watermark sent to the replica in this epoch. A newer one is sent at once.
-    told: Offset,
+    high_watermark_sent: Offset,
     waiting: Option<Waiting>,
 }
 
@@ -53,7 +53,7 @@ impl Progress {
             last_fetch: now,
             last_caught_up: None,
             announce_at: now,
-            told: Offset::ZERO,
+            high_watermark_sent: Offset::ZERO,
             waiting: None,
         }
     }
@@ -64,8 +64,8 @@ impl Leader {
         let announce =
             quorum.other_voters().into_iter().filter_map(|voter| Some(self.progress.get(&voter)?.announce_at));
         let waits = self.progress.values().filter_map(|progress| Some(progress.waiting.as_ref()?.until));
-        let strangers = quorum.has_removed().then_some(self.announce_at);
-        announce.chain(waits).chain(strangers).chain([self.resign_at(quorum)]).min().unwrap_or(Time(u64::MAX))
+        let announce_to_removed = quorum.has_removed().then_some(self.announce_at);
+        announce.chain(waits).chain(announce_to_removed).chain([self.resign_at(quorum)]).min().unwrap_or(Time(u64::MAX))
     }
 
     /// When a majority will have been silent for one and a half fetch timeouts (KAFKA-15489).
@@ -248,9 +248,9 @@ impl Quorum {
         let mut answered = Vec::new();
         for progress in leader.progress.values_mut() {
             if progress.waiting.as_ref().is_some_and(|waiting| {
-                waiting.offset < log_end || progress.told < high_watermark || waiting.until <= self.now
+                waiting.offset < log_end || progress.high_watermark_sent < high_watermark || waiting.until <= self.now
             }) {
-                progress.told = high_watermark;
+                progress.high_watermark_sent = high_watermark;
                 answered.extend(progress.waiting.take());
             }
         }

@@ -205,7 +205,7 @@ pub enum Output {
     InstallSnapshot {
         snapshot: SnapshotId,
     },
-    /// Everything below is committed for good.
+    /// All records below this offset are committed.
     HighWatermark {
         to: Offset,
     },

@@ -148,14 +148,14 @@ mod tests {
     }
 
     #[test]
-    fn who_lacks_what_is_gone_is_told_the_newest_snapshot() {
+    fn a_follower_below_the_log_start_is_offered_the_newest_snapshot() {
         for (offset, last_epoch) in [(0, -1), (49, 3), (49, 6), (60, 2), (90, 1)] {
             assert_eq!(compare(offset, last_epoch), Comparison::BelowStart(snapshot(80, 6)), "{offset} {last_epoch}");
         }
     }
 
     #[test]
-    fn whoever_has_what_the_log_begins_with_goes_on_by_epochs() {
+    fn a_follower_that_reaches_the_log_start_continues_by_epoch() {
         for (offset, last_epoch) in [(50, 3), (70, 3), (71, 6), (100, 6)] {
             assert_eq!(compare(offset, last_epoch), Comparison::Prefix, "{offset} {last_epoch}");
         }

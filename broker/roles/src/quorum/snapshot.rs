@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  follower                                leader
-//!  Fetch (offset, last epoch) ───────────▶ its log begins later, or nobody knows that epoch any more
+//!  Fetch (offset, last epoch) ───────────▶ its log begins later, or it no longer has that epoch
 //!           ◀─────────────────── snapshot  end, epoch
 //!  FetchSnapshot (snapshot, position) ───▶
 //!           ◀─────────────────────── piece size, bytes           … until all are there

@@ -83,7 +83,8 @@ impl Replica {
         if is_wanted && leader.change == Change::None && !leader.may_release_eligible() {
             return self.leave_to_successor(out);
         }
-        // The unchanged set would release the eligible replicas for nothing. A doubt can wait, since nothing commits.
+        // Proposing the unchanged set would release the eligible replicas needlessly. A proposal with an unknown
+        // outcome can be retried later, since nothing commits meanwhile.
         if is_wanted && !leader.eligible.is_empty() && !leader.may_release_eligible() && leader.successor.is_none() {
             return;
         }

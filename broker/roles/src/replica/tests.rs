@@ -251,7 +251,7 @@ fn a_fetch_of_another_epoch_is_refused_and_counts_for_nothing() {
 }
 
 #[test]
-fn a_follower_that_parted_is_told_where_and_cuts_by_epoch_not_by_high_watermark() {
+fn a_diverged_follower_learns_where_and_truncates_by_epoch_not_by_high_watermark() {
     let mut leader = Bench::new(LEADER);
     leader.records = vec![1, 1, 1, 3];
     leader.safe = 4;
@@ -381,7 +381,7 @@ fn a_forgotten_answer_is_never_given() {
 }
 
 #[test]
-fn a_gap_is_told_once_every_in_sync_replica_was_heard_after_it() {
+fn a_gap_is_reported_once_every_in_sync_replica_has_fetched_after_it() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER, OTHER]);
     leader.now = Time(5);
@@ -395,7 +395,7 @@ fn a_gap_is_told_once_every_in_sync_replica_was_heard_after_it() {
 }
 
 #[test]
-fn whoever_must_be_certain_of_a_leader_waits_for_every_in_sync_replica() {
+fn confirming_leadership_waits_for_every_in_sync_replica() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
     leader.now = Time(5);

@@ -66,8 +66,8 @@ impl Replica {
     }
 
     pub(super) fn question(&mut self, now: Time, ticket: Ticket, why: Option<SequenceError>, out: &mut Vec<Output>) {
-        let told_by_zombie = if why.is_some() { Bug::GapToldByZombie } else { Bug::OffsetsToldByZombie };
-        let (local, is_hasty) = (self.local, self.planted.has(told_by_zombie));
+        let zombie_bug = if why.is_some() { Bug::GapToldByZombie } else { Bug::OffsetsToldByZombie };
+        let (local, is_hasty) = (self.local, self.planted.has(zombie_bug));
         let Some(leader) = self.leader_state() else {
             out.push(Output::Reply { ticket, result: Err(Refusal::NotLeaderOrFollower) });
             return;

@@ -170,12 +170,12 @@ impl Transactions {
         }
     }
 
-    /// True if the state matches `told`, which was rebuilt from the log.
-    pub fn is_as_told(&self, told: &Transactions) -> bool {
+    /// True if the state matches `replayed`, which was rebuilt from the log.
+    pub fn is_as_told(&self, replayed: &Transactions) -> bool {
         fn states(of: &Transactions) -> impl Iterator<Item = (&Name, &State)> {
             of.by_id.iter().map(|(id, transaction)| (id, &transaction.state))
         }
-        states(self).eq(states(told))
+        states(self).eq(states(replayed))
     }
 
     /// When a `Tick` is due.

@@ -108,7 +108,7 @@ impl World {
 }
 
 #[test]
-fn a_transaction_is_decided_before_it_is_told_and_over_once_all_know() {
+fn a_transaction_is_decided_before_its_markers_and_complete_after_all_of_them() {
     let mut world = World::new();
     let writer = world.producer();
     assert_eq!(world.add(&writer), Some(Ok(Answer::Done)));
@@ -182,7 +182,7 @@ fn producers_of_the_second_generation_get_an_epoch_with_each_transaction() {
 }
 
 #[test]
-fn whoever_was_fenced_cannot_end_the_transaction_of_its_successor() {
+fn a_fenced_producer_cannot_end_the_transaction_of_its_successor() {
     let mut world = World::new();
     let first = world.producer();
     world.add(&first);
@@ -223,7 +223,7 @@ fn a_timeout_above_the_limit_is_refused_with_the_limit() {
 }
 
 #[test]
-fn a_leader_is_told_whether_its_partition_belongs_to_the_transaction() {
+fn a_leader_learns_whether_its_partition_belongs_to_the_transaction() {
     let mut world = World::new();
     let writer = world.producer();
     world.add(&writer);
@@ -236,7 +236,7 @@ fn a_leader_is_told_whether_its_partition_belongs_to_the_transaction() {
 }
 
 proptest! {
-    /// Whatever is asked, and whoever dies: the log tells all, and nobody hears two decisions about one transaction.
+    /// Under any requests and crashes, the log rebuilds the state, and no transaction is seen with two decisions.
     #[test]
     fn the_log_tells_all_and_each_transaction_has_one_decision(
         acts in proptest::collection::vec((0_u8..8, any::<bool>()), 1..60),
@@ -290,7 +290,7 @@ impl World {
 }
 
 #[test]
-fn a_producer_whose_last_records_are_lost_is_never_told_of_a_commit() {
+fn a_commit_is_never_confirmed_to_a_producer_whose_last_records_are_lost() {
     for (bumps_epoch, lost) in [false, true].into_iter().flat_map(|bumps| (1..=5).map(move |lost| (bumps, lost))) {
         let mut world = World::new();
         let mut writer = world.producer();

@@ -78,7 +78,7 @@ fn a_controller_that_does_not_know_the_level_or_does_not_follow_the_order_is_in_
 }
 
 #[test]
-fn who_led_last_is_told_from_the_second_level_on_and_is_the_first_that_an_unclean_election_takes() {
+fn the_last_leader_is_recorded_from_level_two_and_an_unclean_election_prefers_it() {
     for (is_raised, expected) in [(false, 2), (true, 3)] {
         let mut cluster = Cluster::of(3);
         if is_raised {
@@ -89,9 +89,9 @@ fn who_led_last_is_told_from_the_second_level_on_and_is_the_first_that_an_unclea
         cluster.fence(3);
         let last = cluster.partition(orders).last_leader;
         assert_eq!((cluster.partition(orders).leader, last), (None, is_raised.then_some(id(3))));
-        let told = cluster.records.iter().map(Record::level).max().unwrap();
-        assert_eq!(told, if is_raised { TWO } else { ONE });
-        // Both were unregistered as members: an operator takes whoever is there.
+        let highest_level = cluster.records.iter().map(Record::level).max().unwrap();
+        assert_eq!(highest_level, if is_raised { TWO } else { ONE });
+        // Both were unregistered while in sync. An unclean election takes any live replica.
         cluster.controller.image.brokers.get_mut(&id(2)).unwrap().fenced = false;
         cluster.controller.image.brokers.get_mut(&id(3)).unwrap().fenced = false;
         let request = ElectLeaders { election: Election::Unclean, partitions: Some(vec![("orders".into(), 0)]) };

@@ -77,15 +77,15 @@ fn a_follower_that_restarted_since_the_leader_saw_it_does_not_come_into_the_set(
 }
 
 #[test]
-fn a_set_with_nobody_somebody_twice_or_strangers_makes_no_sense() {
+fn an_in_sync_set_that_is_empty_or_has_duplicates_or_non_replicas_is_invalid() {
     let (mut cluster, orders) = cluster();
     for members in [&[1, 1][..], &[]] {
         let change = cluster.change(orders, members);
         assert!(matches!(cluster.alter(1, change), Err(Refusal::InvalidRequest(_))), "{members:?}");
     }
-    let mut stranger = cluster.change(orders, &[1]);
-    stranger.in_sync.push((id(8), None));
-    assert!(matches!(cluster.alter(1, stranger), Err(Refusal::InvalidRequest(_))));
+    let mut with_non_replica = cluster.change(orders, &[1]);
+    with_non_replica.in_sync.push((id(8), None));
+    assert!(matches!(cluster.alter(1, with_non_replica), Err(Refusal::InvalidRequest(_))));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn what_a_replica_fetched_before_it_left_does_not_bring_it_back() {
     let state = cluster.alter(2, cluster.change(orders, &[1])).unwrap();
     assert_eq!((state.leader, state.leader_epoch, state.in_sync), (Some(id(1)), LeaderEpoch(1), ids(&[1])));
     assert_eq!(cluster.alter(1, seen_before), Err(Refusal::FencedLeaderEpoch));
-    // Whoever is out of it already makes sure of it in the same way.
+    // A replica that is already out of the set confirms that in the same way.
     let state = cluster.alter(2, cluster.change(orders, &[1])).unwrap();
     assert_eq!((state.leader_epoch, state.in_sync), (LeaderEpoch(2), ids(&[1])));
 }

@@ -137,7 +137,7 @@ fn a_cancelled_move_leaves_who_was_there_before() {
 }
 
 #[test]
-fn a_move_to_nobody_to_strangers_or_to_more_than_there_were_is_refused() {
+fn a_move_to_no_brokers_to_unregistered_ones_or_to_more_than_there_were_is_refused() {
     let mut cluster = Cluster::of(4);
     cluster.orders(&[1, 2]);
     for senseless in [&[][..], &[1, 1], &[1, 9]] {

@@ -133,7 +133,7 @@ fn promises_hold(before: &Image, after: &Image) {
             let is_same = Partition { last_leader: partition.last_leader, ..earlier.clone() } == *partition;
             assert_eq!(is_same, earlier.partition_epoch == partition.partition_epoch);
             assert!(earlier.partition_epoch <= partition.partition_epoch);
-            // Whoever came into the set by the change that ended a move may lead by the same change.
+            // A replica that joins the in-sync set in the change that ends a move may become leader in that change.
             // That may be a replica that stays, if it started out of sync: only the old leader's proposal adds it to the set.
             let left = earlier.leader.filter(|leader| earlier.removing.contains(leader));
             let ended_move = left.is_some_and(|leader| after.is_online(earlier, leader)) && !partition.is_moving();
@@ -162,11 +162,11 @@ proptest! {
             replica.apply(&Record::decode(&record.encode(), MetadataVersion::NEWEST).unwrap());
         }
         prop_assert_eq!(&replica, cluster.controller.image());
-        let told = replica.records(Planted::NONE);
-        let read: Vec<Record> = told.iter().map(|record| Record::decode(&record.encode(), MetadataVersion::NEWEST).unwrap()).collect();
+        let written = replica.records(Planted::NONE);
+        let read: Vec<Record> = written.iter().map(|record| Record::decode(&record.encode(), MetadataVersion::NEWEST).unwrap()).collect();
         let rebuilt = Image::from_records(&read, replica.end);
         prop_assert_eq!(&rebuilt, &replica, "a snapshot stands for all that made it");
-        prop_assert_eq!(rebuilt.records(Planted::NONE), told, "the same image makes the same snapshot");
+        prop_assert_eq!(rebuilt.records(Planted::NONE), written, "the same image makes the same snapshot");
         for broker in 1..=BROKERS {
             cluster.directories.insert(broker, (0..4).map(DirectoryId).collect());
             cluster.start(broker);

@@ -25,7 +25,7 @@ fn a_member_id_fits_its_record_however_long_the_client_id_is() {
     let mut world = World::new();
     let ticket = world.ask(Ask::Join(JoinGroup { client_id: name(&"€".repeat(10_922)), ..join_as("", &["range"]) }));
     world.pass(Duration::from_secs(7));
-    assert_eq!(joined(world.told(ticket)).member.len(), NAME_BYTES_MAX);
+    assert_eq!(joined(world.take_response(ticket)).member.len(), NAME_BYTES_MAX);
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn members_that_leave_together_start_no_generation() {
     let (leader, follower) = settled(&mut world);
     let rejoin = world.ask(Ask::Join(join_as(&leader.member, &["range"])));
     world.answer(leave(&[&follower.member, &leader.member])).unwrap();
-    assert_eq!(world.told(rejoin), Some(Err(Refusal::UnknownMemberId)));
+    assert_eq!(world.take_response(rejoin), Some(Err(Refusal::UnknownMemberId)));
     assert_eq!(described(&world.groups).state, State::Empty);
 }
 
@@ -114,7 +114,7 @@ fn a_static_member_can_restart_with_the_consumer_protocol() {
     let mut world = world();
     let ticket = world.ask(Ask::Join(JoinGroup { instance: Some(name("desk")), ..join_as("", &["range"]) }));
     world.pass(Duration::from_secs(4));
-    let old = joined(world.told(ticket));
+    let old = joined(world.take_response(ticket));
     let assignments = vec![(old.member.clone(), "orders 0 1".into())];
     world.answer(Ask::Sync(SyncGroup { assignments, ..sync_as(&old) })).unwrap();
     let new = send(&mut world, with_instance(joins("a")));
@@ -140,7 +140,7 @@ fn a_refused_member_does_not_upgrade_the_group() {
     let mut world = world();
     let ticket = world.ask(Ask::Join(join_as("", &["range"])));
     world.pass(Duration::from_secs(4));
-    let member = joined(world.told(ticket));
+    let member = joined(world.take_response(ticket));
     let refused = world.answer(Ask::Guide(ConsumerHeartbeat { pattern: Some(name("a)(b")), ..joins("a") }));
     assert!(matches!(refused, Err(Refusal::InvalidRegularExpression(_))));
     assert_eq!(world.answer(beat(&member)), Ok(Answer::Done));

@@ -35,9 +35,9 @@ impl Eager {
                 }
             };
         };
-        let Some(told) = world.told(ticket) else { return };
+        let Some(response) = world.take_response(ticket) else { return };
         self.asked = None;
-        match told {
+        match response {
             Ok(Answer::Joined(joined)) => {
                 (self.id, self.generation) = (joined.member.to_string(), joined.generation);
                 let count = world.cluster.topics[&TopicId(1)].partitions.len();
@@ -107,7 +107,7 @@ fn a_policy_keeps_a_group_as_it_is() {
 }
 
 proptest! {
-    /// Whoever speaks which protocol, and whoever coordinates: no two have one partition, and once all is quiet all is read.
+    /// Under any mix of protocols and coordinator changes, no partition has two owners, and finally each has one.
     #[test]
     fn members_of_both_protocols_never_share_a_partition_and_settle(
         acts in proptest::collection::vec((0_usize..4, 0_u8..12), 0..80),
@@ -121,7 +121,7 @@ proptest! {
             match (act, number) {
                 (11, _) => {
                     world.groups = world.next_coordinator();
-                    // Nobody answers what the last one was asked: they begin anew.
+                    // Requests to the previous coordinator get no response, so those members start again.
                     for one in eager.iter_mut().filter(|one| one.asked.is_some()) {
                         (one.asked, one.generation) = (None, -1);
                     }

@@ -43,7 +43,7 @@ impl Pair {
                     out,
                 );
             });
-            let response = guided(self.world.told(Ticket(0)).unwrap());
+            let response = guided(self.world.take_response(Ticket(0)).unwrap());
             (*epoch, *owned) = (response.epoch, response.assigned.unwrap());
         }
         self.members.each_ref().map(|(_, _, owned)| partitions(owned).len())

@@ -61,9 +61,9 @@ fn a_group_is_deleted_after_its_state_and_the_next_of_its_name_has_a_higher_stat
     assert_eq!(world.answer(delete()), Err(Refusal::NonEmptyGroup));
     heartbeat(&mut world, "a", -1).unwrap();
     let ticket = world.ask(delete());
-    assert_eq!((world.told(ticket), heartbeat(&mut world, "b", 0)), (None, Err(Refusal::ShareStateChanging)));
+    assert_eq!((world.take_response(ticket), heartbeat(&mut world, "b", 0)), (None, Err(Refusal::ShareStateChanging)));
     let deletion = complete_change(&mut world);
-    assert_eq!(world.told(ticket), Some(Ok(Answer::Done)));
+    assert_eq!(world.take_response(ticket), Some(Ok(Answer::Done)));
 
     world.groups = world.next_coordinator();
     heartbeat(&mut world, "b", 0).unwrap();

@@ -48,7 +48,7 @@ fn a_member_that_has_joined_may_stage_offsets_before_it_has_its_assignment() {
     let mut world = World::new();
     let ticket = world.ask(Ask::Join(JoinGroup { takes_identity_first: false, ..join_as("", &["range"]) }));
     world.pass(settings().initial_rebalance_delay);
-    let Some(Ok(Answer::Joined(joined))) = world.told(ticket) else { panic!("it has not joined") };
+    let Some(Ok(Answer::Joined(joined))) = world.take_response(ticket) else { panic!("it has not joined") };
     let Ask::Stage { commit, producer, epoch } = stage(1, 6) else { panic!("another request") };
     let commit = OffsetCommit { member: joined.member, generation: joined.generation, ..commit };
     assert_eq!(world.answer(Ask::Commit(commit.clone())), Err(Refusal::RebalanceInProgress));

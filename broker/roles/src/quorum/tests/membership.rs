@@ -133,7 +133,7 @@ fn two_leaders_that_change_the_voters_before_they_commit_lose_what_was_committed
 }
 
 #[test]
-fn a_voter_that_moves_stays_the_voter_that_it_is_and_a_stranger_moves_nobody() {
+fn a_voter_that_moves_keeps_its_identity_and_a_non_voter_changes_no_address() {
     let (mut world, leader) = quiet(3, 1);
     world.change_voters(leader, BrokerId(4));
     world.settle(Duration::from_secs(1));
@@ -141,8 +141,8 @@ fn a_voter_that_moves_stays_the_voter_that_it_is_and_a_stranger_moves_nobody() {
     let elsewhere = Endpoint::new("elsewhere", 9093);
     let moved = Voter { endpoint: elsewhere.clone(), ..known.clone() };
     let other_disk = Voter { directory: Some(DirectoryId(99)), ..moved.clone() };
-    for stranger in [other_disk, Voter { id: BrokerId(5), ..moved.clone() }] {
-        world.update_voter(leader, stranger);
+    for non_voter in [other_disk, Voter { id: BrokerId(5), ..moved.clone() }] {
+        world.update_voter(leader, non_voter);
         assert_eq!(world.node(leader.0).quorum.voters().get(BrokerId(4)), Some(&known));
     }
     world.update_voter(leader, moved.clone());

@@ -353,7 +353,7 @@ fn a_node_gives_no_vote_for_a_disk_that_it_does_not_have() {
 }
 
 #[test]
-fn a_fetch_from_another_history_is_told_where_the_logs_part() {
+fn a_fetch_from_another_history_learns_where_the_logs_diverge() {
     let mut quorum = leader();
     let out = step(&mut quorum, 3010, fetch(TWO, 4, 12, 1));
     assert_eq!(body(&out), Some(&Body::Diverging { epoch: LeaderEpoch(1), end: Offset(4) }));
@@ -593,7 +593,7 @@ fn a_snapshot_that_ends_below_what_is_committed_here_is_not_taken() {
 }
 
 #[test]
-fn a_leader_offers_its_newest_snapshot_for_what_is_gone_and_hears_whoever_fetches_it() {
+fn a_leader_offers_its_newest_snapshot_for_deleted_records_and_counts_fetches_of_it_as_contact() {
     let mut quorum = leader();
     let first = SnapshotId { end: Offset(8), epoch: LeaderEpoch(2) };
     step(&mut quorum, 3010, Input::SnapshotTaken { snapshot: first });

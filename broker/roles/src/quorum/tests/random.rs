@@ -159,7 +159,7 @@ fn a_voter_that_votes_at_once_with_an_empty_disk_breaks_a_promise() {
     assert!(
         ["committed", "one vote an epoch", "must not change its vote", "one leader an epoch", "a majority of disks"]
             .iter()
-            .any(|told| grief.contains(told)),
+            .any(|expected| grief.contains(expected)),
         "{grief}"
     );
 }
@@ -167,9 +167,9 @@ fn a_voter_that_votes_at_once_with_an_empty_disk_breaks_a_promise() {
 #[test]
 fn a_voter_that_forgets_its_vote_breaks_a_promise() {
     let grief = grief(Bug::UnsyncedVote).unwrap();
-    let told =
+    let expected =
         ["one leader an epoch", "epochs never fall", "epoch must not decrease", "the votes of a majority of disks"];
-    assert!(told.iter().any(|told| grief.contains(told)), "{grief}");
+    assert!(expected.iter().any(|expected| grief.contains(expected)), "{grief}");
 }
 
 #[test]

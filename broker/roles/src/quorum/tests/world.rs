@@ -267,7 +267,9 @@ impl World {
                 node.log.push((epoch, self.next_value));
                 self.sets.insert(self.next_value, changed);
             }
-            Output::VotersChanged { voters: told } => assert_eq!(told, voters, "a node knows what its log says"),
+            Output::VotersChanged { voters: reported } => {
+                assert_eq!(reported, voters, "a node knows what its log says")
+            }
             Output::VotersChangeEnded { ticket, result } => {
                 assert!(node.changing.remove(&ticket), "every change is answered once");
                 self.changed += usize::from(result.is_ok());

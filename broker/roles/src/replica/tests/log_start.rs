@@ -58,7 +58,7 @@ fn who_went_on_in_an_epoch_of_which_nothing_is_left_cuts_back_to_the_first_recor
 }
 
 #[test]
-fn a_follower_begins_anew_only_if_all_that_it_has_lies_below_the_leaders_start() {
+fn a_follower_resets_its_log_only_if_all_of_it_is_below_the_leaders_start() {
     let mut follower = Bench::new(FOLLOWER);
     follower.records = vec![1; 5];
     follower.safe = 5;
@@ -167,14 +167,14 @@ fn a_follower_whose_log_begins_past_where_it_parts_from_its_leaders_gives_it_up(
         (Some(2), 8),
         "until that is on the disk it has what it had"
     );
-    let told = Event::LogGivenUp {
+    let event = Event::LogGivenUp {
         partition: PARTITION,
         leader_epoch: LeaderEpoch(4),
         start: Offset(6),
         end: Offset(8),
         to: Offset(2),
     };
-    assert!(outputs.contains(&Output::Witness(told)));
+    assert!(outputs.contains(&Output::Witness(event)));
     follower.records.truncate(2);
     (follower.start, follower.safe) = (2, 2);
     follower.step(Input::BegunAnew);

@@ -53,7 +53,7 @@ fn a_follower_fences_readers_of_another_epoch() {
 }
 
 #[test]
-fn a_reader_is_told_where_its_leaders_log_parts_from_what_it_has_read() {
+fn a_consumer_learns_where_the_leaders_log_diverges_from_what_it_has_read() {
     let mut bench = Bench::new(LEADER);
     bench.records = vec![1, 1, 1, 3, 3];
     bench.safe = 5;

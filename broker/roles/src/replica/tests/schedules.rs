@@ -13,7 +13,7 @@ enum Turn {
     Sync(usize),
     /// A whole fetch of one follower from whom it believes to lead, and what it does with the answer.
     Fetch(usize),
-    /// A follower asks, is not heard, and connects anew.
+    /// A follower's fetch is held back, and the follower reconnects.
     Hold(usize),
     /// The oldest such fetch is heard after all.
     Deliver,
@@ -238,8 +238,8 @@ impl Three {
         self.check();
     }
 
-    /// Whoever may be elected has everything that is committed (StrongIsr of the specifications of KIP-320), and nobody shows a reader
-    /// anything else.
+    /// Every electable replica has all committed records (StrongIsr in the specifications of KIP-320), and no replica
+    /// serves any other record to a consumer.
     fn check(&self) {
         for bench in &self.brokers {
             let read = |replica: &Replica, log: LogView<'_>| {
