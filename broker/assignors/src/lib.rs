@@ -79,7 +79,7 @@ impl<'a, M: Ord, T: Ord + Clone> Loads<'a, M, T> {
         self.change(id, -1);
     }
 
-    /// Whoever reads the topic and has least.
+    /// The subscriber of the topic with the fewest partitions.
     fn least(&self, topic: &T) -> Option<(usize, &'a M)> {
         self.by_count.iter().copied().find(|(_, id)| self.members[*id].topics.contains(topic))
     }

@@ -3,8 +3,8 @@
 //! ```text
 //!  tasks ──▶ a queue of bounded length ──▶ one thread ──▶ standard error
 //! ```
-//! Whoever reads the log may stand still: a paused terminal, a stuck journal. That stops the thread and nobody else. Lines that find no room
-//! are lost and counted, and the log says how many, as soon as it goes on.
+//! Standard error may block, as with a paused terminal or a stuck journal. That stalls only the logging thread. Lines
+//! that do not fit in the queue are dropped and counted, and the count is logged once writing resumes.
 
 use std::io::{IsTerminal, Stderr, Write, stderr};
 use std::sync::mpsc::channel;
@@ -21,7 +21,7 @@ use crate::config_file;
 
 /// Lines that wait for their reader: some megabytes of them.
 const LINES_MAX: usize = 10_000;
-/// How long a process that ends waits for whoever reads its last words.
+/// How long an exiting process waits for its last log lines to be written.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Ends with the node's log: what waits is written then, if anybody reads it.
@@ -35,7 +35,7 @@ static SET_FILTER: OnceLock<SetFilter> = OnceLock::new();
 pub(crate) fn start(config: &Config) {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(config.log_level.name()));
     let lost = Arc::new(OnceLock::new());
-    let output = Output { stderr: stderr(), lost: lost.clone(), told: 0 };
+    let output = Output { stderr: stderr(), lost: lost.clone(), reported: 0 };
     let (queue, guard) = NonBlockingBuilder::default().lossy(true).buffered_lines_limit(LINES_MAX).finish(output);
     let _first = lost.set(queue.error_counter());
     *QUEUE.lock().unwrap_or_else(PoisonError::into_inner) = Some(guard);
@@ -100,8 +100,8 @@ pub(crate) fn say_last(say: impl FnOnce() + Send + 'static) {
 struct Output {
     stderr: Stderr,
     lost: Arc<OnceLock<ErrorCounter>>,
-    /// How many lost lines the log has told of.
-    told: usize,
+    /// How many dropped lines have been reported.
+    reported: usize,
 }
 
 impl Write for Output {
@@ -112,9 +112,9 @@ impl Write for Output {
     /// Called when nothing waits any more: there is room to say what is missing.
     fn flush(&mut self) -> std::io::Result<()> {
         let lost = self.lost.get().map_or(0, ErrorCounter::dropped_lines);
-        if self.told < lost {
-            tracing::warn!(lines = lost - self.told, "standard error was blocked; log lines were dropped");
-            self.told = lost;
+        if self.reported < lost {
+            tracing::warn!(lines = lost - self.reported, "standard error was blocked; log lines were dropped");
+            self.reported = lost;
         }
         self.stderr.flush()
     }

@@ -53,8 +53,8 @@ fn a_cluster_of_three_survives_the_kill_of_any_one() {
     };
     produce(&lines(0, 500));
     signal("KILL", first);
-    let told = cluster.says("broker 1 ended");
-    assert!(told.contains("broker serve --config"), "{told}");
+    let message = cluster.says("broker 1 ended");
+    assert!(message.contains("broker serve --config"), "{message}");
     produce(&lines(500, 1_000));
 
     let restarted = Running::start(&["serve", "--config", &format!("{data}/broker-1/broker.toml")]);

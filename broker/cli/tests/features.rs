@@ -91,27 +91,30 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
     assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 5\n");
-    let told = refused(call(&["quorum", "add", "1"]), 1);
-    assert!(told.contains("metadata.version is below 2") && told.contains("broker features upgrade"), "{told}");
+    let message = refused(call(&["quorum", "add", "1"]), 1);
+    assert!(
+        message.contains("metadata.version is below 2") && message.contains("broker features upgrade"),
+        "{message}"
+    );
 
-    let told = refused(call(&["features", "upgrade", "--to", "9"]), 1);
-    assert!(told.contains("the controller supports metadata.version 1 to 5, not 9"), "{told}");
-    let told = refused(call(&["features", "downgrade", "--to", "2"]), 1);
-    assert!(told.contains("request an upgrade"), "{told}");
+    let message = refused(call(&["features", "upgrade", "--to", "9"]), 1);
+    assert!(message.contains("the controller supports metadata.version 1 to 5, not 9"), "{message}");
+    let message = refused(call(&["features", "downgrade", "--to", "2"]), 1);
+    assert!(message.contains("request an upgrade"), "{message}");
     refused(call(&["features", "upgrade", "--to", "0"]), 2);
     assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 5\n");
     assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 5\n");
-    let told = printed(call(&["features", "describe", "--json"]));
-    let told: serde_json::Value = serde_json::from_str(&told).unwrap();
-    assert_eq!((&told["finalized"], &told["brokers"][0]["newest"]), (&5.into(), &5.into()));
+    let described = printed(call(&["features", "describe", "--json"]));
+    let described: serde_json::Value = serde_json::from_str(&described).unwrap();
+    assert_eq!((&described["finalized"], &described["brokers"][0]["newest"]), (&5.into(), &5.into()));
     node.stop();
     let meta = std::fs::read_to_string(format!("{data}/meta.properties")).unwrap();
     assert!(meta.contains("\ndirectory.id="), "a directory that had no identity is given one: {meta}");
 
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
-    let told = refused(call(&["features", "upgrade", "--to", "1"]), 1);
-    assert!(told.contains("metadata.version is 5: to lower it to 1, request a downgrade"), "{told}");
+    let message = refused(call(&["features", "upgrade", "--to", "1"]), 1);
+    assert!(message.contains("metadata.version is 5: to lower it to 1, request a downgrade"), "{message}");
     assert_eq!(printed(call(&["features", "downgrade", "--to", "1"])), "metadata.version is 1\n");
     node.stop();
 
@@ -132,12 +135,12 @@ fn users_need_level_4_and_prevent_a_downgrade() {
     copy(Path::new(&format!("{FIXTURES}/killed-5")), data.path());
     let (_node, address) = single(data.path().to_str().unwrap());
     let call = |arguments: &[&str], input| run_with(&[arguments, &["--bootstrap", &address]].concat(), input);
-    let told = refused(call(&["user", "set", "alice"], "secret"), 1);
-    assert!(told.contains("broker features upgrade"), "{told}");
+    let message = refused(call(&["user", "set", "alice"], "secret"), 1);
+    assert!(message.contains("broker features upgrade"), "{message}");
     printed(call(&["features", "upgrade"], ""));
     printed(call(&["user", "set", "alice"], "secret"));
-    let told = refused(call(&["features", "downgrade", "--to", "3"], ""), 1);
-    assert!(told.contains("users"), "{told}");
+    let message = refused(call(&["features", "downgrade", "--to", "3"], ""), 1);
+    assert!(message.contains("users"), "{message}");
     printed(call(&["user", "delete", "alice"], ""));
     assert_eq!(printed(call(&["features", "downgrade", "--to", "3"], "")), "metadata.version is 3\n");
 }

@@ -5,12 +5,12 @@ use std::net::TcpListener;
 use crate::support::{Running, printed, run, run_with};
 
 #[test]
-fn who_comes_by_one_listener_is_told_of_no_other() {
+fn a_client_learns_only_the_addresses_of_its_own_listener() {
     let [internal, host] = [0, 0].map(|port| TcpListener::bind(("127.0.0.1", port)).unwrap());
     let [internal, host] = [internal, host].map(|listener| listener.local_addr().unwrap().port());
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("broker.toml");
-    // Nobody listens at the first port of all, so whoever is told of it gets no further.
+    // Nothing listens on port 1, so a client that is given that address cannot connect.
     let text = format!(
         "listeners = \"INTERNAL://127.0.0.1:{internal},HOST://127.0.0.1:{host}\"\n\
          advertised.listeners = \"INTERNAL://127.0.0.1:1,HOST://127.0.0.1:{host}\"\n\

@@ -91,7 +91,7 @@ fn what_was_written_read_and_synced_is_counted() {
 }
 
 #[test]
-fn how_far_groups_lag_is_told() {
+fn group_lag_is_exported() {
     let watched = watched();
     write_records(&watched.address, 10);
     // Only a partition with a committed offset has a lag, and the member may leave before it has one for an empty partition.
@@ -202,13 +202,13 @@ fn the_dashboard_shows_nothing_that_a_node_does_not_tell() {
     read_in_group(&watched.address, 10);
     let (_, page) = get(&watched.metrics, "/metrics");
     let series = page.lines().filter(|line| !line.starts_with('#'));
-    let told: BTreeSet<&str> = series.filter_map(|line| line.split(['{', ' ']).next()).collect();
+    let exported: BTreeSet<&str> = series.filter_map(|line| line.split(['{', ' ']).next()).collect();
     let dashboard =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/dashboards/cluster.json")).unwrap();
     let words = dashboard.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     let shown: BTreeSet<&str> =
         words.filter(|word| word.starts_with("kafka_") || word.starts_with("process_")).collect();
     assert!(15 < shown.len(), "{shown:?}");
-    let missing: Vec<_> = shown.difference(&told).collect();
-    assert!(missing.is_empty(), "{missing:?} of {told:#?}");
+    let missing: Vec<_> = shown.difference(&exported).collect();
+    assert!(missing.is_empty(), "{missing:?} of {exported:#?}");
 }

@@ -1,4 +1,4 @@
-//! A node that came up and does not know its cluster yet: whoever asks it is told nothing for good.
+//! A node that has started but has no metadata yet gives clients no final response.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -314,7 +314,7 @@ fn wrong_usage_and_wrong_input_exit_with_2() {
 }
 
 #[test]
-fn a_topic_that_is_not_there_and_a_cluster_that_is_not_there_are_told_apart() {
+fn an_unknown_topic_and_an_unreachable_cluster_are_distinguished() {
     let (_directory, data) = directory();
     let (node, address) = single(&data);
     let said = refused(run(&["consume", "absent", "--bootstrap", &address]), 1);

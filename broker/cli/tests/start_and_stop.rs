@@ -52,12 +52,12 @@ impl Logged {
     /// Tells it to stop, and says how long that took.
     #[track_caller]
     fn stop(&mut self, by: &str) -> Duration {
-        let told = Instant::now();
+        let signalled_at = Instant::now();
         signal(by, self.child.id());
-        while told.elapsed() < PATIENCE {
+        while signalled_at.elapsed() < PATIENCE {
             if let Some(status) = self.child.try_wait().unwrap() {
                 assert!(status.success(), "an orderly stop is no failure: {status}");
-                return told.elapsed();
+                return signalled_at.elapsed();
             }
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -78,7 +78,7 @@ fn free_port() -> u16 {
 }
 
 #[test]
-fn a_node_without_a_controller_says_what_it_waits_for_and_stops_when_told() {
+fn a_node_without_a_controller_logs_what_it_waits_for_and_stops_on_a_signal() {
     for by in ["TERM", "INT"] {
         let (own, other) = (free_port(), free_port());
         let (_directory, mut node) = Logged::start(&format!(
@@ -132,7 +132,7 @@ fn partitions_not_led(address: &str, count: i32) -> usize {
 }
 
 #[test]
-fn a_reader_of_the_log_that_stands_still_stops_nobody_and_is_told_what_it_missed() {
+fn blocked_standard_error_does_not_stall_the_node_and_dropped_lines_are_reported() {
     let (_directory, mut node) = Logged::start("listeners = \"127.0.0.1:0\"\n\"log.level\" = \"debug\"\n");
     let address = node.address();
     printed(run(&["topic", "create", "orders", "--bootstrap", &address]));

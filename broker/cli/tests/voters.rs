@@ -64,22 +64,22 @@ fn a_quorum_is_handed_over_from_one_node_to_another() {
     let quorum =
         |arguments: &[&str], at: usize| run(&[&["quorum"], arguments, &["--bootstrap", &addresses[at]]].concat());
 
-    let told = refused(quorum(&["add", "2"], 0), 1);
-    assert!(told.contains("node 2 is not a broker of this cluster") && told.contains("--at"), "{told}");
-    let told = refused(quorum(&["remove", "1"], 0), 1);
-    assert!(told.contains("cannot remove the last voter"), "{told}");
-    let told = refused(quorum(&["remove", "2"], 0), 1);
-    assert!(told.contains("the node is not a voter"), "{told}");
+    let message = refused(quorum(&["add", "2"], 0), 1);
+    assert!(message.contains("node 2 is not a broker of this cluster") && message.contains("--at"), "{message}");
+    let message = refused(quorum(&["remove", "1"], 0), 1);
+    assert!(message.contains("cannot remove the last voter"), "{message}");
+    let message = refused(quorum(&["remove", "2"], 0), 1);
+    assert!(message.contains("the node is not a voter"), "{message}");
 
     let mere_broker = serve(&configure(directory.path(), 2, "broker", ports));
-    let told = refused(quorum(&["add", "2", "--at", &addresses[1]], 0), 1);
-    assert!(told.contains("process.roles"), "{told}");
+    let message = refused(quorum(&["add", "2", "--at", &addresses[1]], 0), 1);
+    assert!(message.contains("process.roles"), "{message}");
     mere_broker.stop();
     let second = serve(&configure(directory.path(), 2, "broker,controller", ports));
     assert_eq!(printed(quorum(&["add", "2", "--at", &addresses[1]], 1)), "node 2 is now a voter\n");
     until_described(&addresses[0], &[("1", "leader"), ("2", "voter")]);
-    let told = refused(quorum(&["add", "2", "--at", &addresses[1]], 0), 1);
-    assert!(told.contains("is already a voter"), "{told}");
+    let message = refused(quorum(&["add", "2", "--at", &addresses[1]], 0), 1);
+    assert!(message.contains("is already a voter"), "{message}");
 
     assert_eq!(printed(quorum(&["remove", "1"], 0)), "node 1 is no longer a voter\n");
     until_described(&addresses[1], &[("1", "observer"), ("2", "leader")]);
@@ -103,8 +103,8 @@ fn a_voter_that_comes_back_elsewhere_is_looked_for_there() {
     let second = serve(&configure(directory.path(), 2, "broker,controller", ports));
     let at_first = address(ports[0]);
     let nowhere = address(free_port());
-    let told = refused(run(&["quorum", "add", "2", "--at", &nowhere, "--bootstrap", &at_first]), 1);
-    assert!(told.contains(&format!("at {nowhere} (")), "{told}");
+    let message = refused(run(&["quorum", "add", "2", "--at", &nowhere, "--bootstrap", &at_first]), 1);
+    assert!(message.contains(&format!("at {nowhere} (")), "{message}");
     // Somebody else answers there; the new voter says itself where it is.
     printed(run(&["quorum", "add", "2", "--at", &at_first, "--bootstrap", &at_first]));
     second.stop();

@@ -137,10 +137,10 @@ impl<H: Host> Admin<H> {
         let request = MetadataRequest::default().with_topics(Some(vec![asked])).with_allow_auto_topic_creation(false);
         let attempt = || async {
             let answer = self.cluster.ask_any(|_version| request.clone()).await?;
-            let told = answer.topics.first().ok_or(ClientError::Missing)?;
-            match ErrorCode::try_from_code(told.error_code) {
+            let topic_metadata = answer.topics.first().ok_or(ClientError::Missing)?;
+            match ErrorCode::try_from_code(topic_metadata.error_code) {
                 // Older brokers know no ids.
-                None => Ok(Some(topic_id(told.topic_id)).filter(|id| id.0 != 0)),
+                None => Ok(Some(topic_id(topic_metadata.topic_id)).filter(|id| id.0 != 0)),
                 // The broker has no cluster metadata yet.
                 Some(code @ ErrorCode::LeaderNotAvailable) => Err(ClientError::Refused { code, message: None }),
                 Some(_) => Ok(None),

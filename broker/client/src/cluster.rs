@@ -364,23 +364,23 @@ impl<H: Host> Cluster<H> {
 }
 
 /// Merges a topic's metadata, keeping cached partitions with a later leader epoch, since brokers can lag (KIP-320).
-fn newer(known: Option<&TopicInfo>, told: &MetadataResponseTopic) -> TopicInfo {
-    let id = topic_id(told.topic_id);
+fn newer(known: Option<&TopicInfo>, reported: &MetadataResponseTopic) -> TopicInfo {
+    let id = topic_id(reported.topic_id);
     let known = known.filter(|known| known.id == id);
-    let mut partitions: Vec<_> = told.partitions.iter().collect();
+    let mut partitions: Vec<_> = reported.partitions.iter().collect();
     partitions.sort_by_key(|partition| partition.partition_index);
-    let partitions = partitions.into_iter().enumerate().map(|(index, told)| {
-        let told = PartitionInfo {
-            leader: (told.leader_id.0 >= 0).then_some(BrokerId(told.leader_id.0)),
-            leader_epoch: LeaderEpoch(told.leader_epoch),
-            replicas: told.replica_nodes.iter().map(|id| BrokerId(id.0)).collect(),
-            in_sync: told.isr_nodes.iter().map(|id| BrokerId(id.0)).collect(),
+    let partitions = partitions.into_iter().enumerate().map(|(index, reported)| {
+        let reported = PartitionInfo {
+            leader: (reported.leader_id.0 >= 0).then_some(BrokerId(reported.leader_id.0)),
+            leader_epoch: LeaderEpoch(reported.leader_epoch),
+            replicas: reported.replica_nodes.iter().map(|id| BrokerId(id.0)).collect(),
+            in_sync: reported.isr_nodes.iter().map(|id| BrokerId(id.0)).collect(),
         };
         match known.and_then(|known| known.partitions.get(index)) {
-            Some(known) if told.leader_epoch < known.leader_epoch && told.leader_epoch != LeaderEpoch::NONE => {
+            Some(known) if reported.leader_epoch < known.leader_epoch && reported.leader_epoch != LeaderEpoch::NONE => {
                 known.clone()
             }
-            _ => told,
+            _ => reported,
         }
     });
     TopicInfo { id, partitions: partitions.collect() }
@@ -398,8 +398,8 @@ mod tests {
 
     use super::*;
 
-    /// What a broker tells of one partition, if it has heard of the leaders up to `epoch`.
-    fn told(leader: i32, epoch: i32) -> MetadataResponse {
+    /// The Metadata response for one partition from a broker that knows the leaders up to `epoch`.
+    fn metadata_response(leader: i32, epoch: i32) -> MetadataResponse {
         let broker = |id| MetadataResponseBroker::default().with_node_id(NodeId(id)).with_host(string("localhost"));
         let partition = MetadataResponsePartition::default().with_leader_id(NodeId(leader)).with_leader_epoch(epoch);
         let topic = MetadataResponseTopic::default().with_name(Some(topic_name("orders")));
@@ -420,25 +420,25 @@ mod tests {
     #[tokio::test]
     async fn a_deposed_leader_is_not_asked_once_somebody_has_read_from_the_next() {
         let (cluster, orders) = (cluster(Duration::from_secs(3600)), TopicPartition::new("orders", 0));
-        cluster.learn(true, told(1, 4));
+        cluster.learn(true, metadata_response(1, 4));
         cluster.expect_epoch(&orders, LeaderEpoch(4));
         assert_eq!(leader(&cluster), Some(BrokerId(1)), "that is the leader they read from, too");
         cluster.expect_epoch(&orders, LeaderEpoch(5));
         assert_eq!(leader(&cluster), None);
-        cluster.learn(true, told(1, 4));
+        cluster.learn(true, metadata_response(1, 4));
         assert_eq!(
             leader(&cluster),
             None,
             "a broker that has not heard of the next leader does not bring the old one back"
         );
-        cluster.learn(true, told(2, 5));
+        cluster.learn(true, metadata_response(2, 5));
         assert_eq!(leader(&cluster), Some(BrokerId(2)));
     }
 
     #[tokio::test]
     async fn what_was_read_of_a_deleted_topic_does_not_hide_the_next_one_for_ever() {
         let cluster = cluster(Duration::ZERO);
-        cluster.learn(true, told(1, 0));
+        cluster.learn(true, metadata_response(1, 0));
         cluster.expect_epoch(&TopicPartition::new("orders", 0), LeaderEpoch(7));
         assert_eq!(leader(&cluster), Some(BrokerId(1)));
     }

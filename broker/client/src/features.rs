@@ -73,7 +73,7 @@ impl<H: Host> Admin<H> {
         let mut info = FeaturesInfo { finalized: MetadataVersion::OLDEST, brokers: BTreeMap::new() };
         let mut newest = -1;
         for (broker, endpoint) in brokers {
-            let told = match self.features_of(&endpoint).await {
+            let versions = match self.features_of(&endpoint).await {
                 Ok(answer) => {
                     if let Some(level) = finalized(&answer)
                         && newest < answer.finalized_features_epoch
@@ -84,7 +84,7 @@ impl<H: Host> Admin<H> {
                 }
                 Err(_gone) => None,
             };
-            info.brokers.insert(broker, told);
+            info.brokers.insert(broker, versions);
         }
         Ok(info)
     }
@@ -131,8 +131,8 @@ fn is_metadata(name: &str) -> bool {
     name == MetadataVersion::FEATURE
 }
 
-fn level(told: i16) -> Option<MetadataVersion> {
-    u16::try_from(told).ok().map(MetadataVersion)
+fn level(number: i16) -> Option<MetadataVersion> {
+    u16::try_from(number).ok().map(MetadataVersion)
 }
 
 /// The cluster's level, if the node knows it.
@@ -143,7 +143,10 @@ pub(crate) fn finalized(answer: &ApiVersionsResponse) -> Option<MetadataVersion>
 
 /// The levels that a broker supports. One that reports no features predates them.
 pub(crate) fn known(answer: &ApiVersionsResponse) -> MetadataVersions {
-    let told = answer.supported_features.iter().find(|feature| is_metadata(&feature.name));
-    told.and_then(|told| Some(MetadataVersions { oldest: level(told.min_version)?, newest: level(told.max_version)? }))
+    let supported = answer.supported_features.iter().find(|feature| is_metadata(&feature.name));
+    supported
+        .and_then(|supported| {
+            Some(MetadataVersions { oldest: level(supported.min_version)?, newest: level(supported.max_version)? })
+        })
         .unwrap_or_default()
 }

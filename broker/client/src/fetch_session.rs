@@ -24,7 +24,7 @@ pub struct FetchSession<K, V> {
     epoch: i32,
     /// Epoch of the request in flight.
     asked: i32,
-    told: BTreeMap<K, V>,
+    sent: BTreeMap<K, V>,
     /// How many requests the leader served without a session.
     declined: usize,
 }
@@ -42,7 +42,7 @@ pub struct Ask<K, V> {
 
 impl<K, V> Default for FetchSession<K, V> {
     fn default() -> Self {
-        FetchSession { id: NO_SESSION, epoch: FIRST_EPOCH, asked: FIRST_EPOCH, told: BTreeMap::new(), declined: 0 }
+        FetchSession { id: NO_SESSION, epoch: FIRST_EPOCH, asked: FIRST_EPOCH, sent: BTreeMap::new(), declined: 0 }
     }
 }
 
@@ -53,17 +53,17 @@ impl<K: Ord + Clone, V: PartialEq + Clone> FetchSession<K, V> {
     pub fn ask(&mut self, wanted: &BTreeMap<K, V>) -> Ask<K, V> {
         self.asked = std::mem::replace(&mut self.epoch, FIRST_EPOCH);
         if self.asked == FIRST_EPOCH {
-            self.told.clone_from(wanted);
+            self.sent.clone_from(wanted);
             let mut named: Vec<_> = wanted.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
             // Without a session the leader reads in the request's order, so a busy first partition could fill every response.
             named.rotate_left(self.declined % wanted.len().max(1));
             return Ask { id: self.id, epoch: FIRST_EPOCH, named, forgotten: Vec::new() };
         }
-        let forgotten: Vec<K> = self.told.keys().filter(|key| !wanted.contains_key(key)).cloned().collect();
-        forgotten.iter().for_each(|key| drop(self.told.remove(key)));
-        let changed = wanted.iter().filter(|(key, value)| self.told.get(key) != Some(value));
+        let forgotten: Vec<K> = self.sent.keys().filter(|key| !wanted.contains_key(key)).cloned().collect();
+        forgotten.iter().for_each(|key| drop(self.sent.remove(key)));
+        let changed = wanted.iter().filter(|(key, value)| self.sent.get(key) != Some(value));
         let named: Vec<(K, V)> = changed.map(|(key, value)| (key.clone(), value.clone())).collect();
-        self.told.extend(named.iter().cloned());
+        self.sent.extend(named.iter().cloned());
         Ask { id: self.id, epoch: self.asked, named, forgotten }
     }
 
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_keeps_no_session_is_told_everything_each_time() {
+    fn a_leader_that_keeps_no_session_gets_a_full_fetch_each_time() {
         let mut session = begun();
         session.ask(&wanted([('a', 5)]));
         session.answered(None, NO_SESSION);
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_is_refused_begins_anew_and_one_that_is_not_known_is_not_ended_again() {
+    fn a_refused_session_is_reset_and_an_unknown_one_is_not_closed_again() {
         for (code, id) in [(ErrorCode::FetchSessionIdNotFound, 0), (ErrorCode::InvalidFetchSessionEpoch, 77)] {
             let mut session = begun();
             session.ask(&wanted([('a', 1)]));

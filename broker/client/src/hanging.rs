@@ -68,8 +68,8 @@ impl<H: Host> Admin<H> {
                 let mut node = self.cluster.connect(&leader.endpoint).await?;
                 let answer = node.ask(|_version| request.clone(), wait_max).await?;
                 let topics = answer.markers.into_iter().flat_map(|marker| marker.topics);
-                let told = topics.flat_map(|topic| topic.partitions).next().ok_or(ClientError::Missing)?;
-                ClientError::from_code(told.error_code, None).map_or(Ok(()), Err)
+                let result = topics.flat_map(|topic| topic.partitions).next().ok_or(ClientError::Missing)?;
+                ClientError::from_code(result.error_code, None).map_or(Ok(()), Err)
             })
             .await
     }

@@ -80,9 +80,9 @@ impl<H: Host> Admin<H> {
         let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id(id)]);
         loop {
             let answer = coordinator.ask(|_version| request.clone(), wait_max).await;
-            let told =
+            let described =
                 answer.and_then(|answer| answer.transaction_states.into_iter().next().ok_or(ClientError::Missing));
-            let error = match told {
+            let error = match described {
                 Ok(state) if state.error_code == ErrorCode::TransactionalIdNotFound.code() => return Ok(None),
                 Ok(state) => match coordinator.check(state.error_code) {
                     Ok(()) => return Ok(Some(info(state))),

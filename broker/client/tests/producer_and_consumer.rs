@@ -326,13 +326,13 @@ async fn a_position_that_one_leader_lacks_and_the_next_one_has_is_kept() {
     let mut beyond = consumer(&peers, |_| ());
     beyond.assign([(partition.clone(), Position::Offset(Offset(9)))]);
     assert_eq!(read(&mut beyond, 1).await[&0][0].0, 0);
-    // Who wants to begin anew does.
+    // An explicit seek restarts from the beginning.
     assert!(beyond.seek(&partition, Position::Earliest));
     assert_eq!(read(&mut beyond, 1).await[&0][0].0, 0);
 }
 
 #[tokio::test]
-async fn a_reader_whose_records_were_given_up_is_told_and_goes_on_where_logs_agree() {
+async fn a_consumer_reports_truncation_and_continues_where_the_logs_agree() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| (config.linger, config.idempotent) = (Duration::ZERO, false));
     for number in 0..6 {
@@ -348,14 +348,14 @@ async fn a_reader_whose_records_were_given_up_is_told_and_goes_on_where_logs_agr
     for number in ["four", "five", "six", "seven"] {
         producer.send(&orders(), Some(0), message(number)).await.unwrap();
     }
-    let mut told = Ok(Vec::new());
+    let mut polled = Ok(Vec::new());
     for _ in 0..500 {
-        told = consumer.poll(Duration::from_millis(20)).await;
-        if told != Ok(Vec::new()) {
+        polled = consumer.poll(Duration::from_millis(20)).await;
+        if polled != Ok(Vec::new()) {
             break;
         }
     }
-    assert_eq!(told, Err(ConsumeError::Truncated { partition, position: Offset(6), agreed: Offset(4) }));
+    assert_eq!(polled, Err(ConsumeError::Truncated { partition, position: Offset(6), agreed: Offset(4) }));
     let values: Vec<_> = read(&mut consumer, 4).await.remove(&0).unwrap();
     assert_eq!(values, [(4, "four"), (5, "five"), (6, "six"), (7, "seven")].map(|(at, text)| (at, text.to_string())));
 }
@@ -399,7 +399,7 @@ async fn an_order_to_delete_all_records_that_is_sent_again_spares_what_came_sinc
 }
 
 #[tokio::test]
-async fn nobody_there_is_told_in_time() {
+async fn an_unreachable_cluster_is_reported_in_time() {
     let peers = Peers::start().await;
     // Bound and dropped: nobody listens there.
     let nobody = host::Listener::endpoint(&peers.host.listen(&Endpoint::new("127.0.0.1", 0)).await.unwrap());

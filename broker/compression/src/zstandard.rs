@@ -114,9 +114,9 @@ mod tests {
                 let plain_text = text(seed, length);
                 let mut out = b"before".to_vec();
                 compress(level, &plain_text, &mut out).unwrap();
-                let anew = zstd::stream::encode_all(&plain_text[..], level).unwrap();
+                let expected = zstd::stream::encode_all(&plain_text[..], level).unwrap();
                 assert_eq!(&out[..6], b"before");
-                assert!(out[6..] == anew, "{length} bytes at level {level}");
+                assert!(out[6..] == expected, "{length} bytes at level {level}");
                 let mut back = Vec::new();
                 plain(&out[6..]).read_to_end(&mut back).unwrap();
                 assert!(back == plain_text, "{length} bytes at level {level}");
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_stops_in_the_middle_leaves_nothing_to_the_next() {
+    fn an_unfinished_stream_does_not_affect_the_next() {
         let mut packed = Vec::new();
         compress(0, &text(1, 300_000), &mut packed).unwrap();
         let mut some = [0; 1000];

@@ -116,15 +116,16 @@ impl ListenerKeys {
         let names = listeners.iter().map(|listener| listener.name.as_str()).collect::<Vec<_>>().join(", ");
         let is_only_one = listeners.len() == 1;
         for Address { name: named, endpoint, .. } in &self.advertised {
-            let told = named.as_deref().unwrap_or(UNNAMED);
+            let advertised_name = named.as_deref().unwrap_or(UNNAMED);
             // An address without a name belongs to the only listener, whatever its name.
-            let is_meant = |listener: &&mut Listener| listener.name == told || is_only_one && named.is_none();
+            let is_meant =
+                |listener: &&mut Listener| listener.name == advertised_name || is_only_one && named.is_none();
             let Some(listener) = listeners.iter_mut().find(is_meant) else {
-                let message = format!("advertised.listeners names {told}, and no listener has that name");
+                let message = format!("advertised.listeners names {advertised_name}, and no listener has that name");
                 return Err(problem("advertised.listeners", message, format!("use the names of listeners: {names}")));
             };
             if listener.advertised.replace(endpoint.clone()).is_some() {
-                let message = format!("advertised.listeners names {told} twice");
+                let message = format!("advertised.listeners names {advertised_name} twice");
                 return Err(problem("advertised.listeners", message, "name each listener once"));
             }
         }

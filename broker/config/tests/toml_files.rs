@@ -66,9 +66,10 @@ fn the_listeners_of_a_compose_file_are_read() {
     )
     .unwrap();
     assert_eq!(config.listener, Endpoint::new("0.0.0.0", 9092));
-    let told: Vec<_> = config.listeners_of_clients().map(|one| (one.name.clone(), one.advertised().clone())).collect();
+    let advertised: Vec<_> =
+        config.listeners_of_clients().map(|one| (one.name.clone(), one.advertised().clone())).collect();
     let place = |name: &str, host, port| (name.to_owned(), Endpoint::new(host, port));
-    assert_eq!(told, [place("INTERNAL", "localhost", 9092), place("HOST", "127.0.0.1", 29092)]);
+    assert_eq!(advertised, [place("INTERNAL", "localhost", 9092), place("HOST", "127.0.0.1", 29092)]);
     assert_eq!(read(&render(&config)).unwrap(), config, "a rendered configuration is read back the same");
 }
 

@@ -59,7 +59,7 @@ pub enum LogStartReason {
     Snapshot,
 }
 
-/// The key of one record, for whoever compares what compaction left: hashed, since only equality matters.
+/// The key of one record, for checking compaction. It is hashed, since only equality matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeySent {
     pub key: u64,

@@ -5,7 +5,7 @@
 //!   sequences of one producer in one partition:   0..4  5..5  6..19 │ 20.. fits │ 6..19 comes again │ 25.. leaves a gap
 //!                                                 └──── in the log ─┘
 //! ```
-//! A function of the batches in the log, in their order: every replica comes to the same, and so does whoever reads the log again.
+//! The state depends only on the log's batches and their order, so every replica and every replay computes the same.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_below_the_start_of_a_log_is_not_told_by_it() {
+    fn state_below_the_log_start_cannot_be_rebuilt_from_the_log() {
         let batches = [(stamp(0, 0, 1), 0, 1), (stamp(0, 1, 2), 1, 3), (stamp(0, 3, 1), 3, 4)];
         let producers = after(&batches);
         assert_eq!(producers.since(Offset(0)), producers);

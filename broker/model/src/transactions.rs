@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_are_told_of_the_aborted_transactions_that_they_may_meet() {
+    fn a_read_lists_the_aborted_transactions_that_overlap_it() {
         let all = three();
         let aborted =
             |from, below| all.aborted_in(Offset(from), Offset(below)).map(|one| one.first.0).collect::<Vec<_>>();

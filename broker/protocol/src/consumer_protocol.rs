@@ -15,7 +15,7 @@ use crate::messages::{string, topic_name};
 /// Partitions by topic.
 pub type Partitions = BTreeMap<String, Vec<i32>>;
 
-/// Whoever writes a later version counts on it that this one can be read of it.
+/// Later versions only append fields, so they can be parsed as this one.
 const SUBSCRIPTION_VERSION: i16 = 3;
 const ASSIGNMENT_VERSION: i16 = 3;
 

@@ -13,7 +13,7 @@ use crate::messages::{FetchRequest, FetchResponse, StrBytes, Uuid};
 /// Versions with topic ids, and the follower's state in a tagged field.
 const VERSIONS: std::ops::RangeInclusive<i16> = 15..=18;
 
-/// Entries that all arrays of a plain message have together: whoever asks for more does not ask often.
+/// The limit on entries in all arrays of a plain message together. Larger requests are rare.
 const ENTRIES_MAX: usize = 4096;
 
 /// `high_watermark` of a request that does not say it.

@@ -126,7 +126,7 @@ pub(crate) fn end_frame(mut out: Vec<u8>) -> Result<Bytes, EncodeError> {
 }
 
 fn put_length(out: &mut [u8], length: usize) -> Result<(), EncodeError> {
-    let told = i32::try_from(length).map_err(|_| EncodeError::TooLarge(length))?;
-    out[..4].copy_from_slice(&told.to_be_bytes());
+    let length_prefix = i32::try_from(length).map_err(|_| EncodeError::TooLarge(length))?;
+    out[..4].copy_from_slice(&length_prefix.to_be_bytes());
     Ok(())
 }

@@ -112,7 +112,7 @@ fn an_array_of_two_billion_entries_is_malformed() {
 }
 
 #[test]
-fn unknown_apis_and_versions_are_told_apart_and_keep_their_correlation_id() {
+fn unknown_apis_and_versions_are_distinguished_and_keep_their_correlation_id() {
     let unknown = Bytes::from_static(&[0x7f, 0, 0, 1, 0, 0, 0, 5]);
     assert!(matches!(decode_request(unknown), Err(RequestError::UnknownApi { header }) if header.correlation_id == 5));
     for (key, version) in [(0, 2), (0, 14), (18, 5), (1, 3), (3, -1)] {

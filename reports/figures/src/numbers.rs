@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn ratios_near_one_are_told_in_percent() {
+    fn ratios_near_one_are_shown_in_percent() {
         let cases = [
             (5.2, "5.2 times as much"),
             (1.12, "12 % more"),

@@ -308,11 +308,11 @@ impl Running {
 }
 
 /// Hands on each line of a broker's output.
-async fn relay(output: Option<impl AsyncRead + Unpin>, mut tell: impl FnMut(&str)) {
+async fn relay(output: Option<impl AsyncRead + Unpin>, mut on_line: impl FnMut(&str)) {
     let Some(output) = output else { return };
     let mut lines = BufReader::new(output).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
-        tell(String::from_utf8_lossy(&line).trim_end());
+        on_line(String::from_utf8_lossy(&line).trim_end());
     }
 }
 

@@ -211,7 +211,7 @@ async fn in_group(
         for batch in polled {
             for stored in &batch.records {
                 if left == 0 {
-                    // A poll may bring more than was wanted: that is for whoever comes next.
+                    // A poll may return more records than requested. Leave the rest for the next consumer.
                     consumer.seek(&batch.partition, Position::Offset(stored.offset));
                     break;
                 }
@@ -270,8 +270,8 @@ impl Reading {
         let mut heard = self.host.now();
         while 0 < self.left && !self.is_at_end() {
             let polled = match self.consumer.poll(POLL).await {
-                Err(ref told @ ConsumeError::Truncated { ref partition, agreed, .. }) => {
-                    eprintln!("{told}");
+                Err(ref truncation @ ConsumeError::Truncated { ref partition, agreed, .. }) => {
+                    eprintln!("{truncation}");
                     self.end_at_most(partition, agreed);
                     continue;
                 }

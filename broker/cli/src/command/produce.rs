@@ -24,8 +24,8 @@ const WAITING_MAX: usize = 20_000;
 const WAITING_BYTES_MAX: usize = 8 << 20;
 /// What a record costs beside its key and value, at most.
 const RECORD_OVERHEAD: usize = 64;
-/// Failed records that are told one by one; the rest are only counted.
-const TOLD_MAX: usize = 5;
+/// Failed records that are reported one by one; the rest are only counted.
+const REPORTED_MAX: usize = 5;
 
 /// Write each line of standard input, or of a file, as a record.
 ///
@@ -159,7 +159,7 @@ impl Tally {
         while let Some(answer) = first(&mut self.waiting).await {
             self.note(answer);
         }
-        self.tell();
+        self.print_summary();
         stopped?;
         match self.failed {
             0 => Ok(()),
@@ -173,14 +173,14 @@ impl Tally {
             Ok(sent) => *self.written.entry(sent.partition).or_default() += 1,
             Err(error) => {
                 self.failed += 1;
-                if self.failed <= TOLD_MAX {
+                if self.failed <= REPORTED_MAX {
                     eprintln!("line {line}: {error}");
                 }
             }
         }
     }
 
-    fn tell(&self) {
+    fn print_summary(&self) {
         let total: u64 = self.written.values().sum();
         let seconds = self.host.now().since(self.started).as_secs_f64();
         let places: Vec<_> =

@@ -230,10 +230,10 @@ async fn list(admin: &Admin<RealHost>) -> Result<(), Failure> {
         return super::print("no partition is being moved\n");
     }
     let sizes = admin.sizes(&moves).await.map_err(refused)?;
-    moves.iter().try_for_each(|moving| super::print(&told(moving, &sizes)))
+    moves.iter().try_for_each(|moving| super::print(&describe_move(moving, &sizes)))
 }
 
-fn told(moving: &Move, sizes: &Sizes) -> String {
+fn describe_move(moving: &Move, sizes: &Sizes) -> String {
     let Move { partition, replicas, adding, removing } = moving;
     let copied = moving.percent(sizes).map_or(String::new(), |percent| format!("  {percent} % copied"));
     format!(
@@ -246,7 +246,7 @@ fn told(moving: &Move, sizes: &Sizes) -> String {
 
 /// Says how many are left, and how far they are, whenever that changes, until none is.
 async fn watch(host: &RealHost, admin: &Admin<RealHost>, topic: Option<&str>) -> Result<(), Failure> {
-    let mut told = None;
+    let mut printed = None;
     loop {
         let mut moves = admin.reassignments().await.map_err(refused)?;
         moves.retain(|moving| topic.is_none_or(|topic| *moving.partition.topic == *topic));
@@ -260,9 +260,9 @@ async fn watch(host: &RealHost, admin: &Admin<RealHost>, topic: Option<&str>) ->
             count => format!(", {} % copied", known.iter().sum::<u64>() / count as u64),
         };
         let now = format!("{} partition(s) still moving{copied}\n", moves.len());
-        if told.as_ref() != Some(&now) {
+        if printed.as_ref() != Some(&now) {
             super::print(&now)?;
-            told = Some(now);
+            printed = Some(now);
         }
         host.sleep(LOOK_INTERVAL).await;
     }

@@ -106,15 +106,15 @@ pub(crate) fn runtime(workers: usize) -> Result<Runtime, Failure> {
 /// A broken invariant must not leave half a node that still answers: it ends, and others take over.
 #[allow(clippy::disallowed_methods, reason = "the process ends, and the node with it")]
 fn stop_the_node_on_panic() {
-    let tell = std::panic::take_hook();
+    let previous_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        // Whoever reads the log may stand still.
+        // Standard error may be blocked.
         std::thread::spawn(|| {
             std::thread::sleep(LAST_WORDS_MAX);
             std::process::abort();
         });
         logging::end();
-        tell(panic);
+        previous_hook(panic);
         std::process::abort();
     }));
 }

@@ -116,7 +116,7 @@ async fn hanging(host: RealHost, config: ClientConfig) -> Result<(), Failure> {
         return super::print("no hanging transactions\n");
     }
     let mut text = String::new();
-    found.iter().for_each(|one| _ = writeln!(text, "{}", told(one)));
+    found.iter().for_each(|one| _ = writeln!(text, "{}", describe_hanging(one)));
     let _ = writeln!(
         text,
         "these transactions block consumers with isolation.level=read_committed: abort them with --abort"
@@ -132,12 +132,12 @@ async fn abort_hanging(host: RealHost, config: ClientConfig) -> Result<(), Failu
     }
     for one in &found {
         admin.abort_hanging_transaction(one).await.map_err(refused)?;
-        super::print(&format!("aborted: {}\n", told(one)))?;
+        super::print(&format!("aborted: {}\n", describe_hanging(one)))?;
     }
     Ok(())
 }
 
-fn told(one: &HangingTransaction) -> String {
+fn describe_hanging(one: &HangingTransaction) -> String {
     format!("{} from offset {}, producer {}, epoch {}", one.partition, one.first, one.producer, one.epoch)
 }
 

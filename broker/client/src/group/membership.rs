@@ -186,7 +186,7 @@ impl<H: Host> Membership<H> {
         match host::timeout(&self.host, patience, waiting).await {
             Ok(Ok(true)) => Err(Fate::Leaves),
             Ok(Ok(false)) => Ok(()),
-            // The consumer is gone, and this task with it.
+            // The consumer was dropped, so this task ends.
             Ok(Err(_)) => std::future::pending().await,
             Err(_) => Err(Fate::Sleeps),
         }

@@ -193,7 +193,7 @@ impl<H: Host> GroupConsumer<H> {
             if !self.changes.is_empty() {
                 return Ok(Vec::new());
             }
-            self.begin_topics_anew();
+            self.reset_recreated_topics();
             if let Some(interval) = self.config.auto_commit
                 && self.commit_at <= self.host.now()
             {
@@ -348,7 +348,7 @@ impl<H: Host> GroupConsumer<H> {
     }
 
     /// Resets the positions in topics that were deleted and recreated.
-    fn begin_topics_anew(&mut self) {
+    fn reset_recreated_topics(&mut self) {
         let cluster = self.consumer.cluster();
         let has_changed = |(name, id): (&Arc<str>, &TopicId)| {
             let now = cluster.topic_id(name).filter(|now| now != id)?;

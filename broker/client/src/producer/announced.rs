@@ -68,22 +68,22 @@ impl<H: Host> Announced<H> {
         let requester = Requester { cluster: self.cluster.clone(), fatal: self.fatal.clone(), fenced: writer.fenced() };
         let answers = self.answers.0.clone();
         self.asking = Some(host::spawn(self.cluster.host(), async move {
-            let told = requester.ask(&mut coordinator, &request, code).await.map(|_| ());
+            let result = requester.ask(&mut coordinator, &request, code).await.map(|_| ());
             // The producer may have been dropped.
-            let _ = answers.send((coordinator, partitions, told));
+            let _ = answers.send((coordinator, partitions, result));
         }));
     }
 
     /// Waits for the result of the request in flight.
     pub(super) async fn hear(&mut self) -> Result<(), TransactionError> {
-        let Some((coordinator, partitions, told)) = self.answers.1.recv().await else {
+        let Some((coordinator, partitions, result)) = self.answers.1.recv().await else {
             return std::future::pending().await;
         };
         (self.coordinator, self.asking) = (Some(coordinator), None);
-        if told.is_ok() {
+        if result.is_ok() {
             self.known.extend(partitions);
         }
-        told
+        result
     }
 }
 

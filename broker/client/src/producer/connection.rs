@@ -163,16 +163,16 @@ impl<H: Host> ProduceConnection<H> {
     }
 
     fn answer(&self, batches: Vec<Batch>, answer: ProduceResponse) {
-        let mut told: Vec<(&str, &PartitionProduceResponse)> = Vec::with_capacity(batches.len());
+        let mut results: Vec<(&str, &PartitionProduceResponse)> = Vec::with_capacity(batches.len());
         for TopicProduceResponse { name, partition_responses, .. } in &answer.responses {
-            told.extend(partition_responses.iter().map(|partition| (name.as_str(), partition)));
+            results.extend(partition_responses.iter().map(|partition| (name.as_str(), partition)));
         }
         let outcome = |(number, batch): (usize, Batch)| {
             let is_of_batch = |(topic, answer): &&(&str, &PartitionProduceResponse)| {
                 (*topic, answer.index) == (&*batch.partition.topic, batch.partition.partition)
             };
             // Fast path: all known brokers respond in request order.
-            let found = told.get(number).filter(is_of_batch).or_else(|| told.iter().find(is_of_batch));
+            let found = results.get(number).filter(is_of_batch).or_else(|| results.iter().find(is_of_batch));
             let outcome = match found.map(|(_, answer)| (answer, ErrorCode::try_from_code(answer.error_code))) {
                 Some((answer, None)) => Outcome::Written(Some(Offset(answer.base_offset))),
                 Some((_, Some(code))) => Outcome::Failed(Reason::Refused(code)),

@@ -235,7 +235,7 @@ impl<H: Host> Producer<H> {
 
     /// Switches to this producer id and epoch, and restarts sequences at zero.
     fn go_on_as(&self, identity: Identity) {
-        // An error means that the sender is gone, and then nothing is written any more.
+        // An error means that the sender task has ended, so nothing more is written.
         let _ = self.commands.send(Command::GoOnAs(identity));
     }
 
@@ -271,7 +271,7 @@ impl<H: Host> Producer<H> {
     pub async fn flush(&self) {
         let (reply, done) = oneshot::channel();
         if self.commands.send(Command::Flush(reply)).is_ok() {
-            // An error means that the sender is gone, and then nothing waits any more.
+            // An error means that the sender task has ended, so no record is pending.
             let _ = done.await;
         }
     }

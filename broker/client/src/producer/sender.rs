@@ -139,8 +139,8 @@ impl<H: Host> Sender<H> {
                 Some(done) = self.done.1.recv() => Input::Done(done),
                 Some(refreshed) = self.refreshed.1.recv(), if self.refreshing.is_some() => Input::Refreshed(refreshed),
                 Some(identified) = self.identified.1.recv(), if self.identifying.is_some() => Input::Identified(identified),
-                told = hear(&mut self.announced),
-                    if self.announced.as_ref().is_some_and(Announced::is_asking) => Input::Announced(told),
+                result = hear(&mut self.announced),
+                    if self.announced.as_ref().is_some_and(Announced::is_asking) => Input::Announced(result),
                 command = commands.recv() => match command {
                     Some(command) => Input::Command(command),
                     None => return,
@@ -151,8 +151,8 @@ impl<H: Host> Sender<H> {
                 Input::Done(done) => self.finish(done),
                 Input::Refreshed(refreshed) => self.learn(refreshed),
                 Input::Identified(identified) => self.identify(identified),
-                Input::Announced(told) => {
-                    if told.is_err() {
+                Input::Announced(result) => {
+                    if result.is_err() {
                         self.buffer.note_failure();
                     }
                 }

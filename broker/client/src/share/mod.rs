@@ -194,7 +194,7 @@ impl<H: Host> ShareConsumer<H> {
         self.refresh_at.get_or_insert(self.member.cluster.host().now() + self.member.config.client.retry_backoff);
     }
 
-    /// Notes what became of a record. The next poll or commit sends it.
+    /// Records the acknowledgement of a record. The next poll or commit sends it.
     pub fn acknowledge(&mut self, delivery: &Delivery, kind: AcknowledgeType) {
         if let Some(session) = self.sessions.get_mut(&delivery.leader) {
             session.note(delivery, kind);

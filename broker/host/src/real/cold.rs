@@ -39,7 +39,7 @@ fn is_in_memory(file: &File, position: u64) -> bool {
     !matches!(read, Err(Errno::AGAIN) | Ok(0))
 }
 
-/// Has the system keep what is there. An error is not told: whoever sends the bytes meets it.
+/// Reads the range into the page cache. Errors are ignored here, because sending the bytes reports them.
 fn read_through(file: &File, mut from: u64, to: u64) {
     let mut buffer = vec![0; 64 << 10];
     while from < to {

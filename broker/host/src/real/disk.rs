@@ -106,7 +106,7 @@ impl RealDisk {
     /// Several directories: paths begin with the name of one of them, as it is given here.
     ///
     /// # Errors
-    /// None can be used. One that cannot is left out: whoever asks for it learns that it is not there.
+    /// No directory is usable. An unusable one is left out, and later calls report it as missing.
     pub(super) fn with_directories(directories: &[String]) -> io::Result<RealDisk> {
         let mut roots = Vec::new();
         let mut first_error = None;
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_system_without_locks_is_told_from_a_lock_that_is_held() {
+    fn a_file_system_without_locks_is_distinguished_from_a_lock_that_is_held() {
         assert_eq!(explain_lock(Errno::WOULDBLOCK).kind(), io::ErrorKind::WouldBlock);
         assert!(explain_lock(Errno::NOLCK).to_string().contains("enable locking for this mount"));
     }

@@ -74,7 +74,7 @@ impl DiskThreads {
         }
     }
 
-    /// Whoever syncs what the calling thread asks for.
+    /// The syncer for the calling thread.
     pub(super) fn syncer(&self) -> &Syncer {
         if IS_ASIDE.get() { &self.0.aside } else { &self.0.serving }
     }
@@ -89,7 +89,7 @@ impl DiskThreads {
 
 impl Drop for Threads {
     fn drop(&mut self) {
-        // Its tasks end at their next wait; whoever drops this must not wait for them.
+        // The runtime's tasks end at their next await. Dropping must not block on them.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }

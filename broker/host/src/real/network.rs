@@ -31,8 +31,8 @@ const READ_BYTES: usize = 16 << 10;
 const READ_BYTES_MIN: usize = 4 << 10;
 /// How long a listener waits when the machine has no room for another connection: others must close first.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// The operator hears of every so many of these pauses: once in ten seconds.
-const PAUSES_TOLD_OF: u32 = 200;
+/// One warning is logged per this many pauses: once in ten seconds.
+const PAUSES_PER_WARNING: u32 = 200;
 
 /// A peer that says nothing for so long is asked by the kernel whether it is still there, …
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -116,7 +116,7 @@ impl network::Listener for RealListener {
                 },
                 Err(error) if is_gone(&error) => tracing::debug!(%error, "connection closed before it was accepted"),
                 Err(error) if is_short_of_room(&error) => {
-                    if self.pauses.fetch_add(1, Ordering::Relaxed).is_multiple_of(PAUSES_TOLD_OF) {
+                    if self.pauses.fetch_add(1, Ordering::Relaxed).is_multiple_of(PAUSES_PER_WARNING) {
                         tracing::warn!(%error, "out of file descriptors or memory for new connections; retrying");
                     }
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_unknown_name_and_a_closed_port_are_told_apart() {
+    async fn an_unknown_name_and_a_closed_port_are_distinguished() {
         let unknown = RealConnection::open(Endpoint::new("no-such-host.invalid", 1)).await.err().unwrap();
         assert_eq!(unknown.kind(), io::ErrorKind::NotFound);
         let closed = RealListener::bind(Endpoint::new("127.0.0.1", 0)).await.unwrap().endpoint();
@@ -477,8 +477,8 @@ mod tests {
     fn an_address_of_a_disabled_family_hides_no_refusal() {
         for unusable in [Errno::AFNOSUPPORT, Errno::ADDRNOTAVAIL, Errno::NETUNREACH] {
             for codes in [[Errno::CONNREFUSED, unusable], [unusable, Errno::CONNREFUSED]] {
-                let told = most_telling(codes.map(io::Error::from).into()).unwrap();
-                assert_eq!(told.kind(), io::ErrorKind::ConnectionRefused, "{codes:?}");
+                let chosen = most_telling(codes.map(io::Error::from).into()).unwrap();
+                assert_eq!(chosen.kind(), io::ErrorKind::ConnectionRefused, "{codes:?}");
             }
         }
     }

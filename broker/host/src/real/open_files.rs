@@ -62,10 +62,10 @@ mod tests {
 
     #[test]
     fn an_error_for_want_of_open_files_names_the_limit_and_the_remedy() {
-        let told = explain(Errno::MFILE.into());
-        assert_eq!(TooManyFiles::of(&told), Some(TooManyFiles { limit: limit() }));
-        assert!(told.to_string().contains(&format!("the limit of {} open files", limit())), "{told}");
-        assert!(told.to_string().contains("LimitNOFILE="), "{told}");
+        let error = explain(Errno::MFILE.into());
+        assert_eq!(TooManyFiles::of(&error), Some(TooManyFiles { limit: limit() }));
+        assert!(error.to_string().contains(&format!("the limit of {} open files", limit())), "{error}");
+        assert!(error.to_string().contains("LimitNOFILE="), "{error}");
         let other = explain(Errno::IO.into());
         assert_eq!((Errno::from_io_error(&other), TooManyFiles::of(&other)), (Some(Errno::IO), None));
     }

@@ -92,7 +92,7 @@ impl Active {
 
 pub(super) fn respond(submitter: Submitter, result: Result<Reply, SubmitError>) {
     if let Some(submitter) = submitter {
-        // Whoever asked may be gone.
+        // The caller may have stopped waiting.
         let _ = submitter.send(result);
     }
 }

@@ -39,7 +39,7 @@ pub(super) enum Outcome {
     Failed,
     /// The peer refused the connection.
     Refused,
-    /// A record that this program does not know, where it must: whoever has it goes by it, committed or not.
+    /// A required record that this release cannot read. It takes effect once appended, committed or not.
     TooNew(RecordError),
 }
 
@@ -140,7 +140,7 @@ impl<H: Host> Peers<H> {
         self.handles.insert(id, PeerHandle { endpoint: endpoint.clone(), responds_at, queue: sender, _task: task });
     }
 
-    /// Forgets whoever is not to be kept.
+    /// Forgets the peers for which `keeps` returns false.
     pub(super) fn retain(&mut self, keeps: impl Fn(BrokerId) -> bool) {
         self.handles.retain(|id, _| keeps(*id));
     }

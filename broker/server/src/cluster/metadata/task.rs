@@ -203,7 +203,7 @@ impl<H: Host> MetadataTask<H> {
             self.history.write().await;
         }
         if let Some(done) = self.closing.take() {
-            // Whoever asked may be gone.
+            // The caller may have stopped waiting.
             let _ = done.send(());
         }
         Ok(())
@@ -321,13 +321,13 @@ impl<H: Host> MetadataTask<H> {
             }
             Call::Describe { respond_to } => {
                 let now = self.host.now();
-                // Whoever asked may be gone.
+                // The caller may have stopped waiting.
                 let _ = respond_to.send(self.quorum.describe(now).map(|description| (description, now)));
                 Ok(())
             }
             Call::Submit { command, submitter } => self.submit(&command, submitter),
             Call::ChangeVoters { respond_to, .. } if !self.may_change_voters() => {
-                // Whoever asked may be gone.
+                // The caller may have stopped waiting.
                 let _ = respond_to.send(Err(ChangeRefusal::BelowLevel));
                 Ok(())
             }
@@ -539,7 +539,7 @@ impl<H: Host> MetadataTask<H> {
             Output::VotersChanged { voters } => self.change_voters(voters),
             Output::VotersChangeEnded { ticket, result } => {
                 if let Some(respond_to) = self.changing.remove(&ticket) {
-                    // Whoever asked may be gone.
+                    // The caller may have stopped waiting.
                     let _ = respond_to.send(result);
                 }
             }
@@ -585,7 +585,7 @@ impl<H: Host> MetadataTask<H> {
     fn reply(&mut self, ticket: Ticket, response: Response) {
         if let Some(respond_to) = self.replies.remove(&ticket) {
             let leader_at = self.where_to_find(response.leader);
-            // Whoever asked may be gone.
+            // The caller may have stopped waiting.
             let _ = respond_to.send(QuorumResponse { response, leader_at });
         }
     }

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_waits_is_told_once() {
+    async fn a_watcher_is_notified_once() {
         let (mut watchers, waiting) = (Vec::new(), Arc::<Notify>::default());
         watch(&mut watchers, &waiting);
         wake(&mut watchers);

@@ -91,7 +91,7 @@ fn a_healthy_cluster_has_no_findings() {
 }
 
 #[test]
-fn faults_of_the_quorum_are_told_apart() {
+fn faults_of_the_quorum_are_distinguished() {
     assert_eq!(found(|facts| facts.quorum = None)[0], "no-controller");
     assert_eq!(found(|facts| facts.quorum().voters[2] = replica(3, 6_000)), ["silent-voter", "broker quorum remove 3"]);
     let behind = QuorumReplica { log_end: Some(Offset(2)), last_caught_up: None, ..replica(3, 100) };
