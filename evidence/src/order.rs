@@ -1,4 +1,4 @@
-//! Orders: what whoever runs a cluster wants of it. They say so themselves, and no broker's word is in it.
+//! Orders: an operator's admin requests, as the operator reports them. Nothing here comes from a broker.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub enum Order {
     Vote { node: BrokerId, votes: bool },
     /// This broker is registered no more, until it comes back.
     Unregister { broker: BrokerId },
-    /// These partitions are led by whoever is left, whatever that one lacks.
+    /// An unclean election of these partitions: any remaining replica may lead, even if it lacks records.
     Rescue { topic: String, partitions: Vec<i32> },
     /// These partitions are led by the first of their replicas.
     GiveBack { topic: String, partitions: Vec<i32> },

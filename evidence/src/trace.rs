@@ -103,7 +103,7 @@ pub enum What {
         /// Of which producer a snapshot tells something else than the batches do.
         producer: Option<ProducerId>,
     },
-    /// The run is over: a log that this node's disk has, whoever wants it. `clock` is what the node takes for the time.
+    /// A log on this node's disk at the end of the run, assigned or not. `clock` is the node's wall clock.
     LogKept {
         directory: String,
         /// Which topic its directory says that it belongs to.
@@ -173,7 +173,7 @@ pub enum Harm {
     Lost,
     /// The device put a sector where another one belongs.
     Misdirected,
-    /// An operator took out a damaged log, to have it made anew: all in this directory.
+    /// An operator moved a damaged log's directory away, so that the log is recreated.
     MovedAway,
     /// The disk came back empty.
     Wiped,

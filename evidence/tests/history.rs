@@ -79,7 +79,7 @@ fn the_contract_s_own_lines_are_read() {
 
 #[test]
 fn fields_come_in_any_order_and_offsets_may_be_unknown() {
-    let told = |what: &str| {
+    let offset_of = |what: &str| {
         let table = read(&format!(
             "{HEADER}{{\"value\":[[\"send\",\"a/0\",{{\"a\":1}}]],\"f\":\"send\",\"type\":\"invoke\",\"process\":1,\"index\":0}}\n\
              {{\"value\":[[\"send\",\"a/0\",{what}]],\"f\":\"send\",\"type\":\"ok\",\"process\":1,\"index\":1,\"error\":{{}}}}\n"
@@ -88,8 +88,11 @@ fn fields_come_in_any_order_and_offsets_may_be_unknown() {
         assert_eq!(table.records.told(sent.record), Value::Json("{\"a\":1}".into()));
         sent.offset()
     };
-    assert_eq!(told("[7,{\"a\" : 1}]"), Some(7));
-    assert_eq!([told("[-1,{\"a\":1}]"), told("[null,{\"a\":1}]"), told("{\"a\":1}")], [None, None, None]);
+    assert_eq!(offset_of("[7,{\"a\" : 1}]"), Some(7));
+    assert_eq!(
+        [offset_of("[-1,{\"a\":1}]"), offset_of("[null,{\"a\":1}]"), offset_of("{\"a\":1}")],
+        [None, None, None]
+    );
 }
 
 #[test]
@@ -276,7 +279,7 @@ fn history() -> impl Strategy<Value = History> {
         let mut index = 0;
         let mut values = 0;
         // Each step is a process of its own that asks one thing and is answered. No value is sent twice.
-        for (process, (mut asked, told, gap, error, outcome)) in steps.into_iter().enumerate() {
+        for (process, (mut asked, completion, gap, error, outcome)) in steps.into_iter().enumerate() {
             if let Action::Send(list) | Action::Txn(list) = &mut asked {
                 for micro in list {
                     if let MicroOperation::Send { value, .. } = micro {
@@ -286,11 +289,11 @@ fn history() -> impl Strategy<Value = History> {
                 }
             }
             let is_sent = matches!(asked, Action::Send(_) | Action::Txn(_));
-            let told = if asked.name() == told.name() && !is_sent { told } else { asked.clone() };
+            let completion = if asked.name() == completion.name() && !is_sent { completion } else { asked.clone() };
             let process =
                 if gap == 1 { Process::Number(process as u64) } else { Process::Name(format!("p{process}").into()) };
             let outcome = [Outcome::Ok, Outcome::Fail, Outcome::Info][outcome];
-            for (outcome, action, error) in [(Outcome::Invoke, asked, None), (outcome, told, error)] {
+            for (outcome, action, error) in [(Outcome::Invoke, asked, None), (outcome, completion, error)] {
                 index += gap;
                 history.operations.push(Operation {
                     index,

@@ -53,23 +53,23 @@ pub(crate) fn write(sink: impl Write, operations: u64) -> io::Result<()> {
     let mut done = READERS as u64;
     while done < operations {
         // Producers ask together and are answered in another order.
-        let mut told: Vec<(usize, &str, String)> = Vec::new();
+        let mut completions: Vec<(usize, &str, String)> = Vec::new();
         for turn in 0..6 {
             let producer = (done as usize + turn) % PRODUCERS;
             let f = if turn == 0 { "txn" } else { "send" };
-            let (mut ask, mut tell) = (Vec::new(), Vec::new());
+            let (mut ask, mut completed) = (Vec::new(), Vec::new());
             for _ in 0..if turn == 0 { 2 } else { 1 } {
                 let key = draw(KEYS);
                 let value = producer as u64 * 1_000_000_000 + next;
                 next += 1;
                 ask.push(format!(r#"["send","orders/{key}",{value}]"#));
-                tell.push(format!(r#"["send","orders/{key}",[{},{value}]]"#, logs[key].len()));
+                completed.push(format!(r#"["send","orders/{key}",[{},{value}]]"#, logs[key].len()));
                 logs[key].push(value);
             }
             lines.line(producer, "invoke", f, &format!("[{}]", ask.join(",")))?;
-            told.push((producer, f, format!("[{}]", tell.join(","))));
+            completions.push((producer, f, format!("[{}]", completed.join(","))));
         }
-        for (producer, f, value) in told.into_iter().rev() {
+        for (producer, f, value) in completions.into_iter().rev() {
             lines.line(producer, "ok", f, &value)?;
         }
         for turn in 0..4 {

@@ -47,10 +47,10 @@ pub fn check(table: &Table) -> Report {
 
 pub(crate) fn judge(mut case: Case<'_>) -> Case<'_> {
     values::judge(&mut case);
-    let told = sessions::judge(&mut case);
-    loss::judge(&mut case, &told.rests);
-    results::judge(&mut case, &told.rests);
-    real_time::judge(&mut case, &told);
+    let session_results = sessions::judge(&mut case);
+    loss::judge(&mut case, &session_results.rests);
+    results::judge(&mut case, &session_results.rests);
+    real_time::judge(&mut case, &session_results);
     cycles::judge(&mut case);
     commits::judge(&mut case);
     deletions::judge(&mut case);

@@ -59,7 +59,7 @@ fn a_fenced_broker_leads_nothing_and_is_in_sync_only_if_nobody_leads() {
     };
     let last = two().says(1, fenced(2)).state(1, 1, 1, 1, &[1]).applied(1, 7, 7);
     last.says(1, fenced(1)).says(1, alone).applied(1, 9, 9).keeps();
-    // All fell silent together: whoever is back first leads, and until then nobody does.
+    // All replicas failed together. There is no leader until the first one returns.
     let nobody = Event::PartitionChanged {
         partition: P,
         leader: None,
@@ -170,7 +170,7 @@ fn offsets_follow_each_other_and_no_mark_lies_beyond_the_log() {
     TraceBuilder::begin().says(1, recovered(4, 2)).breaks(INVARIANT);
     TraceBuilder::begin().says(1, recovered(4, 9)).crashes(1).says(1, recovered(3, 9)).breaks(INVARIANT);
     TraceBuilder::begin().says(1, recovered(4, 9)).crashes(1).says(1, recovered(6, 9)).appends(1, 1, 9, 12).keeps();
-    // What was taken away begins anew; what was left where it is does not.
+    // A log that was moved away starts empty; one that was left in place does not.
     let hurt =
         |directory| TraceBuilder::begin().says(1, recovered(4, 9)).hurts(1, Harm::MovedAway, directory).crashes(1);
     hurt("orders-0").says(1, recovered(0, 0)).keeps();
@@ -271,11 +271,11 @@ fn metadata_is_committed_by_a_majority_of_disks_and_through_the_leaders_own_epoc
 /// Tells a trace at given milliseconds; answers the invariant that broke first.
 fn first_broken(entries: &[(u64, i32, What)]) -> Option<&'static str> {
     let mut watch = Watch::new(expectations());
-    let told = (1..).zip(entries).find_map(|(index, (ms, node, what))| {
+    let first_violation = (1..).zip(entries).find_map(|(index, (ms, node, what))| {
         let node = NodeName(format!("broker-{node}").into());
         watch.observe(&Entry { index, time: Time(ms * 1_000_000), node, what: what.clone() })
     });
-    told.map(|violation| violation.promise)
+    first_violation.map(|violation| violation.promise)
 }
 
 #[test]

@@ -280,21 +280,21 @@ fn a_stall_names_who_holds_it_up() {
     let third = |builder: TraceBuilder| {
         builder.says(3, Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 })
     };
-    let is_told = |builder: TraceBuilder, cause: &str| {
+    let assert_cause = |builder: TraceBuilder, cause: &str| {
         let verdict = builder.verdict();
         assert!(verdict.detail.contains(cause), "{verdict:?}");
     };
     let there = || third(begin()).quiet(&[1, 2, 3]);
-    is_told(there(), "broker 3 does not follow broker 1");
+    assert_cause(there(), "broker 3 does not follow broker 1");
     let follows = |builder: TraceBuilder| {
         let (epoch, leader) = (LeaderEpoch(1), BrokerId(1));
         builder.says(3, Event::BecameFollower { partition: P, epoch, leader, log_end: Offset(0) })
     };
-    is_told(
+    assert_cause(
         follows(there()).appends(1, 0, 5),
         "broker 3 has been a follower since 0.0 s, but stopped at offset 0 of 2",
     );
-    is_told(follows(there()), "broker 1 never proposed to add it to the in-sync set");
+    assert_cause(follows(there()), "broker 1 never proposed to add it to the in-sync set");
 }
 
 #[test]

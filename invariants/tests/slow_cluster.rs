@@ -153,7 +153,7 @@ struct Teller {
 impl Teller {
     fn what(&mut self, node: i32, what: What) {
         self.now = self.now + Duration::from_micros(10);
-        self.trace.told.push((node, what));
+        self.trace.events.push((node, what));
         self.trace.times.push(self.now);
     }
 
@@ -162,7 +162,7 @@ impl Teller {
     }
 
     fn most<T: Ord>(&self, of: impl Fn(&Event) -> Option<T>) -> Option<T> {
-        let events = self.trace.told.iter().filter_map(|(_, what)| match what {
+        let events = self.trace.events.iter().filter_map(|(_, what)| match what {
             What::Witnessed(event) => of(event),
             _ => None,
         });
@@ -219,7 +219,7 @@ impl Teller {
                 self.says(*node, Event::Burden { answers: *answers, fetches: *fetches });
             }
             Step::Writes(node, syncs) => {
-                let (base, epoch) = (end(&self.trace.told, *node, P).unwrap_or(Offset(0)), LeaderEpoch(self.epoch()));
+                let (base, epoch) = (end(&self.trace.events, *node, P).unwrap_or(Offset(0)), LeaderEpoch(self.epoch()));
                 let end = base.plus(1);
                 self.says(*node, Event::Appended { partition: P, epoch, base, end, crc: 8 });
                 if *syncs {
@@ -241,7 +241,7 @@ impl Teller {
 
     /// What there is to tell when all members agree on a new state.
     fn settled(&self, leader: i32, members: &[i32]) -> Vec<(i32, Event)> {
-        let told = &self.trace.told;
+        let events = &self.trace.events;
         let (state, epoch) = (PartitionEpoch(self.state() + 1), LeaderEpoch(self.epoch() + 1));
         let in_sync = brokers(members);
         let mut facts = Vec::new();
@@ -261,19 +261,19 @@ impl Teller {
             };
             facts.push((node, changed));
         }
-        let log_end = end(told, leader, P).unwrap_or(Offset(0));
+        let log_end = end(events, leader, P).unwrap_or(Offset(0));
         facts.push((leader, Event::BecameLeader { partition: P, epoch, log_end, high_watermark: Offset(0) }));
         let at_most = in_sync.clone();
         facts.push((leader, Event::InSyncKnown { partition: P, epoch, partition_epoch: state, in_sync, at_most }));
         let added = Batch { base: log_end, end: log_end.plus(1), epoch, crc: 7 };
-        let mut theirs = log(told, leader, P);
+        let mut theirs = log(events, leader, P);
         theirs.push(added);
         for &node in members {
             if node != leader {
                 let leader = BrokerId(leader);
                 facts.push((node, Event::BecameFollower { partition: P, epoch, leader, log_end: Offset(0) }));
             }
-            let has = end(told, node, P).unwrap_or(Offset(0));
+            let has = end(events, node, P).unwrap_or(Offset(0));
             for Batch { base, end, epoch, crc } in theirs.iter().copied().filter(|batch| has <= batch.base) {
                 facts.push((node, Event::Appended { partition: P, epoch, base, end, crc }));
             }
@@ -292,7 +292,7 @@ impl Teller {
 
     fn proposed(&self, leader: i32, members: &[i32], epochs: i64) -> Vec<Event> {
         let state = PartitionEpoch(self.state());
-        let epoch = slow::leading(&self.trace.told, leader, P).unwrap_or(LeaderEpoch(0));
+        let epoch = slow::leading(&self.trace.events, leader, P).unwrap_or(LeaderEpoch(0));
         let asked = members.iter().map(|&id| (BrokerId(id), Some(BrokerEpoch(epochs)))).collect();
         let (next, in_sync) = (PartitionEpoch(state.0 + 1), brokers(members));
         let at_most = in_sync.clone();
@@ -329,7 +329,7 @@ fn carried_out(plan: &[Step]) -> Trace {
 /// What the watch says, and what the references say: the invariants that a trace breaks.
 fn judged(trace: &Trace) -> (Vec<&'static str>, Vec<&'static str>) {
     let mut watch = Watch::new(expectations());
-    for (index, ((node, what), time)) in (1..).zip(trace.told.iter().zip(&trace.times)) {
+    for (index, ((node, what), time)) in (1..).zip(trace.events.iter().zip(&trace.times)) {
         let node = if *node == RUN { "trial".to_owned() } else { format!("broker-{node}") };
         watch.observe(&Entry { index, time: *time, node: NodeName(node.into()), what: what.clone() });
     }
@@ -337,7 +337,7 @@ fn judged(trace: &Trace) -> (Vec<&'static str>, Vec<&'static str>) {
     let is_broken = |name: &str| verdicts.iter().any(|one| one.promise == name && one.outcome == Outcome::Broken);
     let broken = REFERENCES.iter().map(|(name, _)| *name).filter(|name| is_broken(name)).collect();
     let breaks = |(name, breaks): &&slow::cluster::Reference| {
-        (0..trace.told.len()).any(|at| breaks(trace, at))
+        (0..trace.events.len()).any(|at| breaks(trace, at))
             || *name == "what waits is answered" && something_is_never_synced(trace)
     };
     (broken, REFERENCES.iter().filter(breaks).map(|(name, _)| *name).collect())
@@ -364,7 +364,7 @@ fn each_invariant_is_broken_by_some_of_these_traces_and_kept_by_more() {
         let trace = carried_out(&plan().new_tree(&mut runner).unwrap().current());
         let (watch, _) = judged(&trace);
         sound += usize::from(watch.is_empty());
-        let is_judged = (0..trace.told.len()).any(|at| slow::cluster::is_judged_at(&trace, at));
+        let is_judged = (0..trace.events.len()).any(|at| slow::cluster::is_judged_at(&trace, at));
         converged += usize::from(is_judged && !watch.contains(&"the cluster converges after healing"));
         watch.into_iter().for_each(|invariant| *broken.entry(invariant).or_default() += 1);
     }

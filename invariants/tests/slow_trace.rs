@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::slow::references::{REFERENCES, Reference, disks_differ, replicas_disagree_in_the_end};
-use crate::slow::{Batch, Told, end, leading, log};
+use crate::slow::{Batch, NodeEvent, end, leading, log};
 use crate::trace_builder::{P, brokers, expectations};
 use evidence::{Entry, History, NodeName, StoredBatch, What};
 use invariants::{Outcome, Watch};
@@ -98,7 +98,7 @@ fn plan() -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// The trace that comes of a plan.
-fn carried_out(plan: &[Step]) -> Vec<Told> {
+fn carried_out(plan: &[Step]) -> Vec<NodeEvent> {
     let joined = Event::QuorumJoined { voters: brokers(&[1, 2, 3]), fetch_timeout_ms: 1000 };
     let placed = Event::ReplicaPlaced { partition: P, replicas: brokers(&[1, 2, 3]), in_sync_min: 2 };
     let mut trace = vec![(1, What::Witnessed(joined))];
@@ -117,7 +117,7 @@ fn carried_out(plan: &[Step]) -> Vec<Told> {
 }
 
 /// What lies on a disk when all is over: mostly what its broker wrote.
-fn stored(trace: &[Told], node: i32, chance: usize) -> What {
+fn stored(trace: &[NodeEvent], node: i32, chance: usize) -> What {
     let start = slow::start(trace, node, P).unwrap_or(Offset(0));
     let batches = log(trace, node, P).into_iter();
     let mut batches: Vec<StoredBatch> =
@@ -135,7 +135,7 @@ fn stored(trace: &[Told], node: i32, chance: usize) -> What {
 }
 
 /// A step that a sound broker might take, if it is in a place to take it.
-fn sound(trace: &mut Vec<Told>, kind: u8, node: i32, a: u8, b: u8) {
+fn sound(trace: &mut Vec<NodeEvent>, kind: u8, node: i32, a: u8, b: u8) {
     let partition = if a.is_multiple_of(4) { METADATA } else { P };
     let at = end(trace, node, partition).unwrap_or(Offset(0));
     let other = (node + i32::from(b % 2)) % 3 + 1;
@@ -261,7 +261,7 @@ fn sound(trace: &mut Vec<Told>, kind: u8, node: i32, a: u8, b: u8) {
 }
 
 /// What the watch says, and what the references say: the invariants that a trace breaks.
-fn judged(trace: &[Told]) -> (Vec<&'static str>, Vec<&'static str>) {
+fn judged(trace: &[NodeEvent]) -> (Vec<&'static str>, Vec<&'static str>) {
     let mut watch = Watch::new(expectations());
     watch.name_topic("orders", P.topic);
     for (index, (node, what)) in (1..).zip(trace) {

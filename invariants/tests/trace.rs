@@ -199,7 +199,7 @@ fn an_elected_leader_has_what_earlier_epochs_committed() {
 }
 
 #[test]
-fn the_high_watermark_waits_for_whoever_may_be_in_sync() {
+fn the_high_watermark_waits_for_every_replica_that_may_be_in_sync() {
     const INVARIANT: &str = "the high watermark waits for every in-sync replica";
     TraceBuilder::replicated().appends(1, 1, 4, 12).commits(1, 1, 6).breaks(INVARIANT);
     // It asked only.
@@ -331,9 +331,9 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
     excused(damaged.what(1, What::DiskMended));
     excused(ground().says(1, Event::StorageFailed { partition: P }));
     excused(ground().says(1, Event::LogDirectoryFailed { directory: "data".into(), replicas: vec![P] }));
-    // Until it is mended, opened or begun again.
-    let mended = ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
-    mended.stores(1, 0, &[10]).breaks(INVARIANT);
+    // Until it is repaired, opened or reset.
+    let repaired = ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
+    repaired.stores(1, 0, &[10]).breaks(INVARIANT);
     // What was noted of producers while it was hurt may be anything.
     ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended).flawed(1).keeps();
     ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(INVARIANT);
@@ -416,8 +416,8 @@ fn recovery_is_not_blamed_for_what_the_world_destroyed_there_and_for_nothing_els
     }
     TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-1").loses_power(1).recovers(1, 2).breaks(INVARIANT);
     TraceBuilder::replicated().hurts(1, Harm::Unreadable, "orders-0").loses_power(1).recovers(1, 2).breaks(INVARIANT);
-    let mended = TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
-    mended.loses_power(1).recovers(1, 2).breaks(INVARIANT);
+    let repaired = TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
+    repaired.loses_power(1).recovers(1, 2).breaks(INVARIANT);
 }
 
 #[test]

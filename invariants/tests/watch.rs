@@ -54,10 +54,10 @@ impl TraceBuilder {
     /// A send that is answered with its number as offset.
     fn sends(mut self, from: u64, to: u64) -> TraceBuilder {
         let (process, key) = (self.recorder.process(), Key::new("orders", 0));
-        let (asked, told) = (Time(from * 1_000_000), Time(to * 1_000_000));
+        let (asked, completed) = (Time(from * 1_000_000), Time(to * 1_000_000));
         self.recorder.invoke(asked, process, Action::Send(vec![MicroOperation::send(&key, self.value)]));
         let sent = MicroOperation::sent(&key, self.value, self.value);
-        self.recorder.ok(told, process, Action::Send(vec![sent]));
+        self.recorder.ok(completed, process, Action::Send(vec![sent]));
         self.value += 1;
         self
     }
@@ -170,7 +170,7 @@ fn more_losses_of_power_than_the_budget_excuse_a_loss_where_disks_are_not_waited
 }
 
 #[test]
-fn a_loss_is_told_with_where_the_record_went() {
+fn a_loss_is_reported_with_where_the_record_went() {
     let epoch = LeaderEpoch(1);
     let appended =
         |base: i64| Event::Appended { partition: P, epoch, base: Offset(base), end: Offset(base + 1), crc: 5 };
@@ -274,7 +274,7 @@ fn a_client_reads_what_is_committed_and_hears_what_a_broker_vouched_for() {
 }
 
 #[test]
-fn what_one_side_saw_and_the_other_missed_is_told() {
+fn what_one_side_saw_and_the_other_missed_is_reported() {
     let verdict = |invariant, outcome| Verdict { promise: invariant, outcome, detail: String::new(), at: None };
     let inside = verdict("one leader an epoch", Outcome::Broken);
     let outside = verdict(SURVIVE, Outcome::Broken);

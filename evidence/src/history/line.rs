@@ -261,8 +261,8 @@ impl<'de> DeserializeSeed<'de> for ValueSeed<'_> {
         if self.outcome == Outcome::Invoke && self.kind.is_open_question() {
             let json = <&RawValue>::deserialize(deserializer)?.get();
             let ValueSeed { kind, draft, table, .. } = self;
-            let told = ValueSeed { kind, outcome: Outcome::Info, draft: &mut *draft, table };
-            if told.deserialize(&mut serde_json::Deserializer::from_str(json)).is_err() {
+            let seed = ValueSeed { kind, outcome: Outcome::Info, draft: &mut *draft, table };
+            if seed.deserialize(&mut serde_json::Deserializer::from_str(json)).is_err() {
                 draft.forget_value();
             }
             return Ok(());
@@ -478,14 +478,14 @@ impl<'de> Visitor<'de> for Micro<'_> {
             (Some(Step::Send), _) => {
                 let key = list.next_element_seed(KeySeed(&mut table.keys))?.ok_or_else(wrong)?;
                 let value: &RawValue = list.next_element()?.ok_or_else(wrong)?;
-                draft.sends.push(told(&mut table.records, key, value).map_err(A::Error::custom)?);
+                draft.sends.push(parse_sent(&mut table.records, key, value).map_err(A::Error::custom)?);
                 draft.steps.push(draft::Step::Send);
             }
             (Some(Step::Poll), _) => {
                 let before = draft.lists.len();
-                let told = list.next_element_seed(Polled { draft: &mut *draft, table })?;
+                let polled = list.next_element_seed(Polled { draft: &mut *draft, table })?;
                 let lists = (draft.lists.len() - before) as u32;
-                draft.steps.push(told.map_or(draft::Step::Poll, |()| draft::Step::Polled(lists)));
+                draft.steps.push(polled.map_or(draft::Step::Poll, |()| draft::Step::Polled(lists)));
             }
             (None, _) => return Err(wrong()),
         }
@@ -497,7 +497,7 @@ impl<'de> Visitor<'de> for Micro<'_> {
 }
 
 /// What is sent: a value, or `[offset,value]`. Offset null or -1 is Kafka's word for one that nobody knows.
-fn told(records: &mut Records, key: u32, what: &RawValue) -> Result<(u32, i64), String> {
+fn parse_sent(records: &mut Records, key: u32, what: &RawValue) -> Result<(u32, i64), String> {
     let json = what.get();
     if json.starts_with('[')
         && let Ok((offset, value)) = serde_json::from_str::<(Option<i64>, &RawValue)>(json)

@@ -116,8 +116,9 @@ impl Sent {
 
 impl Row {
     pub fn operations(&self) -> impl Iterator<Item = u64> + use<> {
-        let told = self.told.map(|told| told.index).filter(|told| *told != self.asked.index);
-        [Some(self.asked.index), told].into_iter().flatten()
+        let completion =
+            self.told.map(|completion| completion.index).filter(|completion| *completion != self.asked.index);
+        [Some(self.asked.index), completion].into_iter().flatten()
     }
 
     /// The line that tells, or else the one that asks.
@@ -284,12 +285,12 @@ impl Table {
             (_, Some(asked)) => {
                 state.pending = None;
                 self.check_completion(asked, outcome, draft)?;
-                self.tell(asked, moment, outcome, draft)?;
+                self.complete(asked, moment, outcome, draft)?;
                 state.is_over = outcome == Outcome::Info;
             }
             (_, None) if kind.is_notice() => {
                 let row = self.ask(process as u32, moment, draft)?;
-                self.tell(row, moment, outcome, draft)?;
+                self.complete(row, moment, outcome, draft)?;
                 state.is_over = outcome == Outcome::Info || kind == Kind::Crash;
             }
             (_, None) => {
@@ -351,7 +352,13 @@ impl Table {
         ))
     }
 
-    fn tell(&mut self, operation: u32, told: Moment, outcome: Outcome, draft: &mut Draft) -> Result<(), String> {
+    fn complete(
+        &mut self,
+        operation: u32,
+        completion: Moment,
+        outcome: Outcome,
+        draft: &mut Draft,
+    ) -> Result<(), String> {
         // A refusal that tells no records speaks of those that were asked.
         let sends = match draft.sends.is_empty() {
             true => self.rows[operation as usize].sends,
@@ -360,13 +367,13 @@ impl Table {
         let (first, reads) = (self.lists.len() as u32, self.reads.len() as u32);
         self.lists.extend(draft.lists.iter().map(|list| List { key: list.key, start: reads + list.start }));
         self.reads.extend(draft.reads.iter().map(|&(offset, record)| Read { offset, record }));
-        let is_told = outcome == Outcome::Ok || draft.group.is_some() || !draft.keys.is_empty();
-        let detail = match is_told || !draft.offsets.is_empty() {
+        let has_detail = outcome == Outcome::Ok || draft.group.is_some() || !draft.keys.is_empty();
+        let detail = match has_detail || !draft.offsets.is_empty() {
             true => self.take_detail(draft),
             false => self.rows[operation as usize].detail,
         };
         let row = &mut self.rows[operation as usize];
-        (row.outcome, row.told, row.sends, row.detail) = (outcome, Some(told), sends, detail);
+        (row.outcome, row.told, row.sends, row.detail) = (outcome, Some(completion), sends, detail);
         row.lists = (first, self.lists.len() as u32);
         self.answered.push(operation);
         if let Some(log) = draft.rebalance_log.take() {

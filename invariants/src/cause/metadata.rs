@@ -50,7 +50,7 @@ impl<'a> Tracer<'a> {
         let restored = self.entries.iter().rfind(|entry| entry.what == What::Operator(OperatorStep::BackupRestored))?;
         let elected = find!(self.after(restored.index).iter(), Event::QuorumLeader { .. })?;
         let decided = |entry: &&Entry| matches!(entry.what, What::Witnessed(Appended { partition: METADATA, .. }));
-        // Its first record only opens its epoch.
+        // Skip the new controller's first record, which only starts its epoch.
         let takeover = on(&elected.node, self.after(elected.index)).filter(decided).nth(1)?;
         self.link(takeover, "the first controller after the restore takes over")
     }

@@ -67,7 +67,7 @@ pub(crate) enum Anomaly {
     Unseen,
     Duplicate,
     /// A record is read at a different offset than was acknowledged. Jepsen also calls this a duplicate.
-    ToldElsewhere,
+    AcknowledgedElsewhere,
     InconsistentOffset,
     AbortedRead {
         in_transaction: bool,
@@ -108,7 +108,7 @@ impl Anomaly {
         match self {
             Anomaly::LostWrite => "lost-write",
             Anomaly::Unseen => "unseen",
-            Anomaly::Duplicate | Anomaly::ToldElsewhere => "duplicate",
+            Anomaly::Duplicate | Anomaly::AcknowledgedElsewhere => "duplicate",
             Anomaly::InconsistentOffset => "inconsistent-offset",
             Anomaly::AbortedRead { .. } => "aborted-read",
             Anomaly::PrecommittedRead => "precommitted-read",
@@ -144,7 +144,7 @@ impl Anomaly {
         match self {
             Anomaly::LostWrite | Anomaly::Unseen => &SURVIVE,
             Anomaly::Duplicate => &DUPLICATE,
-            Anomaly::ToldElsewhere => &OFFSETS,
+            Anomaly::AcknowledgedElsewhere => &OFFSETS,
             Anomaly::AbortedRead { .. } => &REFUSED,
             Anomaly::PrecommittedRead | Anomaly::TornTransaction => &WHOLE,
             Anomaly::ResultTwice | Anomaly::ResultMissing => &RESULTS,
@@ -241,7 +241,7 @@ impl Terms {
             Anomaly::IntSendSkip | Anomaly::CommittedTooFar => return Gravity::Informational,
             Anomaly::G0 => true,
             Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction => self.excuse().is_some(),
-            Anomaly::Duplicate | Anomaly::ToldElsewhere => !self.idempotent || self.may_vanish(),
+            Anomaly::Duplicate | Anomaly::AcknowledgedElsewhere => !self.idempotent || self.may_vanish(),
             Anomaly::NonmonotonicSend | Anomaly::IntNonmonotonicSend => {
                 !self.acks_all || !self.idempotent || self.may_vanish()
             }

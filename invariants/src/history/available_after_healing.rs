@@ -144,7 +144,8 @@ impl Calm {
     }
 
     pub(crate) fn judge(&self, history: &Table, bound: Duration) -> Verdict {
-        let times = history.rows().iter().flat_map(|row| [row.asked.time, row.told.and_then(|told| told.time)]);
+        let times =
+            history.rows().iter().flat_map(|row| [row.asked.time, row.told.and_then(|completion| completion.time)]);
         let windows = self.windows(times.flatten().max().unwrap_or(Time::ZERO).max(self.end));
         let mut longest: Option<(Duration, String)> = None;
         let attempts = attempts(history);
@@ -203,7 +204,7 @@ fn attempts(history: &Table) -> BTreeMap<u32, Vec<Attempt>> {
     let mut attempts: BTreeMap<u32, Vec<Attempt>> = BTreeMap::new();
     for row in history.rows().iter().filter(|row| matches!(row.kind, Kind::Send | Kind::Txn)) {
         let Some(asked) = row.asked.time else { continue };
-        let answered = row.told.and_then(|told| told.time);
+        let answered = row.told.and_then(|completion| completion.time);
         let is_acknowledged = row.outcome == Outcome::Ok;
         for sent in history.sends(row) {
             let list = attempts.entry(history.records.key(sent.record)).or_default();

@@ -15,7 +15,7 @@ use super::logs::Logs;
 use crate::{Outcome, Verdict};
 
 /// Findings listed per anomaly name; the rest are only counted.
-const TOLD_MAX: u64 = 1_000;
+const LISTED_MAX: u64 = 1_000;
 
 /// Findings quoted in a verdict's detail.
 const DETAIL_MAX: usize = 3;
@@ -119,8 +119,8 @@ impl<'a> Case<'a> {
     }
 
     /// Records an anomaly. `tell` returns the lines that show it and its description.
-    pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, tell: impl FnOnce(&Self) -> (Vec<u64>, String)) {
-        self.find_at(anomaly, key, &[], tell);
+    pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, describe: impl FnOnce(&Self) -> (Vec<u64>, String)) {
+        self.find_at(anomaly, key, &[], describe);
     }
 
     /// The same for an anomaly of the records at these offsets, of which the first is the most suspect.
@@ -129,17 +129,17 @@ impl<'a> Case<'a> {
         anomaly: Anomaly,
         key: u32,
         offsets: &[i64],
-        tell: impl FnOnce(&Self) -> (Vec<u64>, String),
+        describe: impl FnOnce(&Self) -> (Vec<u64>, String),
     ) {
         let terms = self.terms_at(anomaly, key, offsets);
         let (name, invariant, verdict) = (anomaly.name(), anomaly.invariant().name, terms.gravity(anomaly));
         *self.tallies.entry(invariant).or_default().found.entry(verdict).or_default() += 1;
         let count = self.counts.entry((name, verdict)).or_default();
         *count += 1;
-        if TOLD_MAX < *count {
+        if LISTED_MAX < *count {
             return;
         }
-        let (mut operations, why) = tell(self);
+        let (mut operations, why) = describe(self);
         operations.sort_unstable();
         operations.dedup();
         if verdict == Gravity::Broken
@@ -222,15 +222,15 @@ impl<'a> Case<'a> {
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
         let mut more = BTreeMap::new();
         for ((name, _), count) in &counts {
-            if TOLD_MAX < *count {
-                *more.entry(*name).or_default() += count - TOLD_MAX;
+            if LISTED_MAX < *count {
+                *more.entry(*name).or_default() += count - LISTED_MAX;
             }
         }
         let nothing = Tally::default();
         let verdicts = INVARIANTS.iter().map(|invariant| {
             let tally = tallies.get(invariant.name).unwrap_or(&nothing);
-            let told = findings.iter().filter(|finding| finding.promise == invariant.name);
-            verdict(invariant, tally, &told.collect::<Vec<_>>())
+            let own_findings = findings.iter().filter(|finding| finding.promise == invariant.name);
+            verdict(invariant, tally, &own_findings.collect::<Vec<_>>())
         });
         Report { verdicts: verdicts.collect(), findings, more }
     }
@@ -245,21 +245,21 @@ fn verdict(invariant: &Invariant, tally: &Tally, findings: &[&Finding]) -> Verdi
         Some((Gravity::Allowed, _)) => Outcome::Allowed,
         Some((Gravity::Informational, _)) | None => Outcome::Kept,
     };
-    let mut told = Vec::new();
+    let mut sentences = Vec::new();
     if let Some((gravity, count)) = gravest.filter(|(gravity, _)| *gravity != Gravity::Informational) {
         let grave = findings.iter().filter(|finding| finding.verdict == gravity).take(DETAIL_MAX);
-        told.extend(grave.map(|finding| finding.why.clone()));
-        let more = count - told.len() as u64;
+        sentences.extend(grave.map(|finding| finding.why.clone()));
+        let more = count - sentences.len() as u64;
         if 0 < more {
-            told.push(format!("And {more} more like these"));
+            sentences.push(format!("And {more} more like these"));
         }
     } else if *judged == 0 && *unjudged == 0 {
-        told.push("no evidence in this history".into());
+        sentences.push("no evidence in this history".into());
     } else {
-        told.push(format!("{judged} {}", invariant.evidence));
+        sentences.push(format!("{judged} {}", invariant.evidence));
         if 0 < *unjudged {
-            told.push(format!("{unjudged} not checked, because no consumer tried to read them afterwards"));
+            sentences.push(format!("{unjudged} not checked, because no consumer tried to read them afterwards"));
         }
     }
-    Verdict { promise: invariant.name, outcome, detail: told.join(". "), at: None }
+    Verdict { promise: invariant.name, outcome, detail: sentences.join(". "), at: None }
 }

@@ -46,10 +46,10 @@ fn registers(case: &Case<'_>) -> BTreeMap<(u32, u32), Register> {
     for (operation, row) in (0..).zip(table.rows()) {
         let Some(Detail::Offsets { group, offsets }) = table.detail(row) else { continue };
         let begins = case.when(row.asked);
-        let told = row.told.map(|told| case.when(told));
+        let completion = row.told.map(|completion| case.when(completion));
         for &(key, offset) in offsets {
             let register = registers.entry((*group, key)).or_default();
-            match (row.kind, row.outcome, told) {
+            match (row.kind, row.outcome, completion) {
                 (Kind::Commit, Outcome::Ok, Some(ends)) => {
                     register.commits.push(Commit { offset, begins, ends, operation })
                 }
@@ -101,8 +101,9 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
         }
         case.find(Anomaly::CommitRegression, key, |case| {
             let (group, key) = (case.table.groups.get(group), case.key(key));
-            let told = if answer.offset < 0 { "none".to_owned() } else { answer.offset.to_string() };
-            let why = format!("group {group} committed offset {offset} of {key}, but a later lookup returned {told}");
+            let returned = if answer.offset < 0 { "none".to_owned() } else { answer.offset.to_string() };
+            let why =
+                format!("group {group} committed offset {offset} of {key}, but a later lookup returned {returned}");
             (case.lines([by, answer.operation]), why)
         });
     }

@@ -38,7 +38,9 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
     let mut consumers: BTreeMap<u32, Consumer> = BTreeMap::new();
     let (mut judged, mut broken) = (0_u64, None);
     for row in table.answered().iter().map(|&row| table.row(row)).filter(|row| row.outcome == Outcome::Ok) {
-        let (Some(began), Some(now)) = (row.asked.time, row.told.and_then(|told| told.time)) else { continue };
+        let (Some(began), Some(now)) = (row.asked.time, row.told.and_then(|completion| completion.time)) else {
+            continue;
+        };
         if let (Kind::Assign | Kind::Assigned, Some(Detail::Keys(keys) | Detail::Membership { keys, .. })) =
             (row.kind, table.detail(row))
         {
@@ -104,7 +106,7 @@ fn commit_times(table: &Table) -> Vec<Option<Time>> {
     let acknowledged = table.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
     for row in acknowledged.filter(|_| table.claims.acks == Acks::All) {
         for sent in table.sends(row).iter().filter(|sent| !transactional.contains(&table.records.key(sent.record))) {
-            times[sent.record as usize] = row.told.and_then(|told| told.time);
+            times[sent.record as usize] = row.told.and_then(|completion| completion.time);
         }
     }
     times

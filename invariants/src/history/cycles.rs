@@ -66,7 +66,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
             if anomaly == (Anomaly::G1c { by_order_of_writes: false }) {
                 known.insert(members);
             }
-            tell(case, &deeds, anomaly, &circle);
+            report_cycle(case, &deeds, anomaly, &circle);
         }
     }
 }
@@ -284,7 +284,7 @@ fn circle(
     Some(circle)
 }
 
-fn tell(case: &mut Case<'_>, deeds: &TransactionAccesses, anomaly: Anomaly, circle: &[u32]) {
+fn report_cycle(case: &mut Case<'_>, deeds: &TransactionAccesses, anomaly: Anomaly, circle: &[u32]) {
     let operations: Vec<u32> = circle.iter().map(|&member| deeds.transactions[member as usize]).collect();
     let sent = operations.first().and_then(|&operation| case.table.sends(case.row(operation)).first());
     let key = sent.map_or(0, |sent| case.table.records.key(sent.record));

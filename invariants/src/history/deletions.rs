@@ -114,12 +114,13 @@ impl Deletions {
         let table = case.table;
         let mut deletions: BTreeMap<u32, Vec<Deletion>> = BTreeMap::new();
         for (operation, row) in (0..).zip(table.rows()) {
-            let (Some(Detail::Deleted(offsets)), Some(told), Outcome::Ok) = (table.detail(row), row.told, row.outcome)
+            let (Some(Detail::Deleted(offsets)), Some(completion), Outcome::Ok) =
+                (table.detail(row), row.told, row.outcome)
             else {
                 continue;
             };
             for &(key, below) in offsets.iter().filter(|(_, below)| 0 < *below) {
-                let answered = case.when(told);
+                let answered = case.when(completion);
                 deletions.entry(key).or_default().push(Deletion { answered, below, operation });
             }
         }

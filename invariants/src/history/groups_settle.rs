@@ -141,7 +141,7 @@ fn last_owner(members: &[(u32, Member)], group: u32, key: u32) -> Option<(u32, T
 
 /// Every member with its process. A process that subscribes again, as after it was fenced, is a new member.
 fn members(table: &Table) -> Vec<(u32, Member)> {
-    let time = |row: &Row| row.told.and_then(|told| told.time).or(row.asked.time).unwrap_or_default();
+    let time = |row: &Row| row.told.and_then(|completion| completion.time).or(row.asked.time).unwrap_or_default();
     let mut members: BTreeMap<u32, Member> = BTreeMap::new();
     let mut ended = Vec::new();
     for row in table.answered().iter().map(|&operation| table.row(operation)) {

@@ -127,7 +127,7 @@ impl Logs {
                     for &(key, below) in offsets {
                         self.start(key, below);
                         if below < 0 {
-                            let since = row.told.map_or(u64::MAX, |told| told.index);
+                            let since = row.told.map_or(u64::MAX, |completion| completion.index);
                             let doubt = doubts.entry(key).or_default();
                             *doubt = since.max(*doubt);
                         }
@@ -152,8 +152,8 @@ impl Logs {
     fn make_room(&mut self, table: &Table) {
         let mut spans = vec![Span { least: i64::MAX, most: -1, count: 0 }; self.logs.len()];
         let sends = |row: &Row| {
-            let told = table.sends(row).iter();
-            told.filter_map(|sent| Some((table.records.key(sent.record), sent.offset()?))).collect::<Vec<_>>()
+            let sent_records = table.sends(row).iter();
+            sent_records.filter_map(|sent| Some((table.records.key(sent.record), sent.offset()?))).collect::<Vec<_>>()
         };
         for row in table.rows() {
             for (key, reads) in table.lists(row) {

@@ -74,11 +74,12 @@ pub(super) fn ends(case: &Case<'_>, rests: &[Rest]) -> Vec<Ends> {
     // By key, in response order: time, the highest end offset so far, and its operation.
     let mut lookups: Vec<Vec<(u64, i64, u32)>> = vec![Vec::new(); table.keys.len()];
     for (operation, row) in (0..).zip(table.rows()) {
-        let (Some(Detail::Ends(list)), Some(told), Outcome::Ok) = (table.detail(row), row.told, row.outcome) else {
+        let (Some(Detail::Ends(list)), Some(completion), Outcome::Ok) = (table.detail(row), row.told, row.outcome)
+        else {
             continue;
         };
         for &(key, _, end) in list {
-            lookups[key as usize].push((case.when(told), end, operation));
+            lookups[key as usize].push((case.when(completion), end, operation));
             ends[key as usize].lowest.push((case.when(row.asked), end, operation));
             let reached = case.logs.of(key).highest.is_some_and(|(highest, _)| end - 1 <= highest);
             let covered = &mut ends[key as usize].covered;
@@ -88,7 +89,7 @@ pub(super) fn ends(case: &Case<'_>, rests: &[Rest]) -> Vec<Ends> {
         }
     }
     for list in &mut lookups {
-        list.sort_by_key(|&(told, ..)| told);
+        list.sort_by_key(|&(completion, ..)| completion);
         let mut highest: Option<(i64, u32)> = None;
         for (_, end, operation) in list {
             if highest.is_none_or(|(most, _)| most < *end) {
@@ -114,7 +115,7 @@ pub(super) fn ends(case: &Case<'_>, rests: &[Rest]) -> Vec<Ends> {
     for rest in rests {
         let begun = case.when(case.row(rest.poll).asked);
         let list = &lookups[rest.key as usize];
-        let before = list.partition_point(|&(told, ..)| told < begun);
+        let before = list.partition_point(|&(completion, ..)| completion < begun);
         if let Some(&(_, end, lookup)) = before.checked_sub(1).and_then(|last| list.get(last))
             && rest.position < end
         {
@@ -171,8 +172,8 @@ pub(super) fn is_gone(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<
 fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     let (mut seen, mut missing) = (None, Vec::new());
     // In an indeterminate send, only records that got an offset count.
-    let is_told = |sent: &&Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
-    for &sent in case.table.sends(row).iter().filter(is_told) {
+    let is_ok_or_has_offset = |sent: &&Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
+    for &sent in case.table.sends(row).iter().filter(is_ok_or_has_offset) {
         if case.logs.place(sent.record).is_some() {
             case.judged(&SURVIVE, 1);
             seen = seen.or(case.logs.reader(sent.record));

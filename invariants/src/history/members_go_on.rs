@@ -125,8 +125,8 @@ fn commits(case: &Case<'_>) -> BTreeMap<(u32, u32), Vec<Commit>> {
     let mut commits: BTreeMap<(u32, u32), Vec<Commit>> = BTreeMap::new();
     for row in case.table.rows().iter().filter(|row| row.kind == Kind::Commit && row.outcome != Outcome::Fail) {
         let Some(Detail::Offsets { group, offsets }) = case.table.detail(row) else { continue };
-        let told = row.told.filter(|_| row.outcome == Outcome::Ok);
-        let (from, to) = (case.when(row.asked), told.map_or(u64::MAX, |told| case.when(told)));
+        let completion = row.told.filter(|_| row.outcome == Outcome::Ok);
+        let (from, to) = (case.when(row.asked), completion.map_or(u64::MAX, |completion| case.when(completion)));
         for &(key, offset) in offsets {
             commits.entry((*group, key)).or_default().push(Commit { offset, from, to });
         }
@@ -139,14 +139,14 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap
     let mut members = vec![Member::default(); table.process_count()];
     let (mut beginnings, mut groups) = (Vec::new(), BTreeMap::<u32, Activity>::new());
     for row in table.answered().iter().map(|&operation| table.row(operation)) {
-        let (Some(told), process) = (row.told, row.process) else { continue };
+        let (Some(completion), process) = (row.told, row.process) else { continue };
         let member = &mut members[process as usize];
         match (row.kind, table.detail(row)) {
             (Kind::Poll, _) => {
                 for (key, reads) in table.lists(row) {
                     let Some(first) = reads.first() else { continue };
                     let Some((group, from)) = member.given.remove(&key) else { continue };
-                    let to = case.when(told);
+                    let to = case.when(completion);
                     beginnings.push(Beginning { process, group, key, offset: first.offset, from, to });
                 }
                 member.polled = case.when(row.asked);
@@ -161,7 +161,7 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap
                 member.given.extend(given);
                 member.has.extend(keys);
                 member.group = *group;
-                groups.entry(*group).or_default().note(case.when(told), retention);
+                groups.entry(*group).or_default().note(case.when(completion), retention);
             }
             (Kind::Revoked | Kind::Lost, Some(Detail::Membership { keys, .. })) => {
                 for key in keys {

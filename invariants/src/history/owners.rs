@@ -42,9 +42,9 @@ pub(super) fn judge(case: &mut Case<'_>) {
     let table = case.table;
     let mut turns: Vec<Turn> = Vec::new();
     for (operation, row) in (0..).zip(table.rows()) {
-        let Some(told) = row.told else { continue };
+        let Some(completion) = row.told else { continue };
         if lets_go(row) || matches!(row.kind, Kind::Assigned | Kind::Commit) {
-            turns.push(Turn { when: case.when(told), line: told.index, operation });
+            turns.push(Turn { when: case.when(completion), line: completion.index, operation });
         }
     }
     if !turns.iter().any(|turn| table.row(turn.operation).kind == Kind::Assigned) {

@@ -14,7 +14,7 @@ use evidence::{Acks, Outcome};
 
 use super::anomaly::{Anomaly, ENDS, REAL_TIME};
 use super::case::Case;
-use super::sessions::{Told, transactional};
+use super::sessions::{SessionResults, transactional};
 
 /// An operation with a place in the log's order.
 #[derive(Clone, Copy)]
@@ -36,14 +36,14 @@ enum What {
     Read,
 }
 
-pub(super) fn judge(case: &mut Case<'_>, told: &Told) {
+pub(super) fn judge(case: &mut Case<'_>, session_results: &SessionResults) {
     let stable = transactional(case);
     for (key, mut items) in (0..).zip(items(case)) {
         if items.iter().all(|item| item.what == What::Read) {
             continue;
         }
         items.sort_unstable_by_key(|item| (item.place, item.begins, item.operation));
-        sweep(case, key, &items, stable[key as usize], told);
+        sweep(case, key, &items, stable[key as usize], session_results);
     }
 }
 
@@ -57,15 +57,16 @@ fn items(case: &Case<'_>) -> Vec<Vec<Item>> {
     let mut is_looked_up = vec![false; table.keys.len()];
     for (operation, row) in (0..).zip(table.rows()) {
         let Some(begins) = row.asked.time else { continue };
-        let told = row.told.and_then(|told| told.time);
-        let ends = told.filter(|_| row.outcome == Outcome::Ok);
+        let completion = row.told.and_then(|completion| completion.time);
+        let ends = completion.filter(|_| row.outcome == Outcome::Ok);
         match (row.kind, table.detail(row), ends) {
             (Kind::Send | Kind::Txn, ..) if row.outcome != Outcome::Fail => {
                 for &sent in table.sends(row) {
                     if let Some(offset) = case.certain_place(sent) {
                         // With acks=0 the client completes the send itself, which says nothing about the log. Without
                         // idempotence, the copy that was read may be later than the acknowledged one.
-                        let ends = if sent.offset().is_some() { told } else { ends.filter(|_| case.terms.idempotent) };
+                        let ends =
+                            if sent.offset().is_some() { completion } else { ends.filter(|_| case.terms.idempotent) };
                         let ends = ends.filter(|_| case.terms.acks != Acks::None).map_or(u64::MAX, |ends| ends.0);
                         let what = What::Append(sent.record);
                         let place = 2 * offset as u64 + 1;
@@ -86,7 +87,7 @@ fn items(case: &Case<'_>) -> Vec<Vec<Item>> {
     }
     if is_looked_up.contains(&true) {
         for (operation, row) in (0..).zip(table.rows()) {
-            let Some(ends) = row.told.and_then(|told| told.time) else { continue };
+            let Some(ends) = row.told.and_then(|completion| completion.time) else { continue };
             for (key, reads) in table.lists(row).filter(|(key, _)| is_looked_up[*key as usize]) {
                 if let Some(last) = reads.iter().map(|read| read.offset).max() {
                     let (place, what) = (2 * last as u64 + 1, What::Read);
@@ -118,7 +119,7 @@ impl Latest {
     }
 }
 
-fn sweep(case: &mut Case<'_>, key: u32, items: &[Item], is_stable: bool, told: &Told) {
+fn sweep(case: &mut Case<'_>, key: u32, items: &[Item], is_stable: bool, session_results: &SessionResults) {
     let mut latest = Latest::default();
     let (mut appends, mut lookups) = (0, 0);
     for group in items.chunk_by(|a, b| a.place == b.place) {
@@ -131,7 +132,8 @@ fn sweep(case: &mut Case<'_>, key: u32, items: &[Item], is_stable: bool, told: &
             if let Some(later) = latest.append.filter(|later| item.ends < later.begins && item.what != What::Read) {
                 out_of_order(case, key, *item, later);
             }
-            let bounds = |later: &Item| item.ends < later.begins && !told.stale.contains(&(later.operation, key));
+            let bounds =
+                |later: &Item| item.ends < later.begins && !session_results.stale.contains(&(later.operation, key));
             let is_append = matches!(item.what, What::Append(_));
             if let Some(later) = latest.lookup.filter(|later| bounds(later) && !(is_append && is_stable)) {
                 stale(case, key, *item, later);

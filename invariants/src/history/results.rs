@@ -99,8 +99,8 @@ fn is_committed(case: &Case<'_>, record: u32) -> bool {
 /// When a result was known to be committed.
 fn was_there(case: &Case<'_>, result: u32) -> Option<Moment> {
     let sender = case.table.records.sender(result).map(|sender| case.row(sender));
-    let told = sender.filter(|row| row.outcome == Outcome::Ok).and_then(|row| row.told);
-    told.or_else(|| case.row(case.logs.reader(result)?).told)
+    let completion = sender.filter(|row| row.outcome == Outcome::Ok).and_then(|row| row.told);
+    completion.or_else(|| case.row(case.logs.reader(result)?).told)
 }
 
 /// When the next result after `input` was known to be committed. All earlier ones were decided by then.

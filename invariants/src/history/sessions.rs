@@ -30,7 +30,7 @@ pub(super) struct Rest {
 }
 
 /// Results that other invariants use.
-pub(super) struct Told {
+pub(super) struct SessionResults {
     pub(super) rests: Vec<Rest>,
     /// Look-ups that their own session already shows to be stale, by operation and key.
     pub(super) stale: std::collections::BTreeSet<(u32, u32)>,
@@ -61,10 +61,11 @@ struct Place {
     /// The highest offset ever read.
     highest: Option<(i64, u32)>,
     /// The start and end offsets from the last lookup.
-    told: Option<(i64, i64, u32)>,
+    looked_up: Option<(i64, i64, u32)>,
 }
 
-const NOWHERE: Place = Place { read: None, perhaps: None, sent: None, acknowledged: None, highest: None, told: None };
+const NOWHERE: Place =
+    Place { read: None, perhaps: None, sent: None, acknowledged: None, highest: None, looked_up: None };
 
 /// A key's last offset within the current operation.
 #[derive(Clone, Copy)]
@@ -73,9 +74,9 @@ struct Here {
     offset: i64,
 }
 
-pub(super) fn judge(case: &mut Case<'_>) -> Told {
+pub(super) fn judge(case: &mut Case<'_>) -> SessionResults {
     let table = case.table;
-    let mut told = Told { rests: Vec::new(), stale: Default::default() };
+    let mut results = SessionResults { rests: Vec::new(), stale: Default::default() };
     let mut sessions = vec![Session::default(); table.process_count()];
     let mut here = vec![Here { operation: NONE, offset: 0 }; table.keys.len()];
     let transactional = transactional(case);
@@ -106,9 +107,9 @@ pub(super) fn judge(case: &mut Case<'_>) -> Told {
                     let place = session.keys.entry(key).or_insert(NOWHERE);
                     let judge = LookUp { operation, key, start, end, is_stable: transactional[key as usize] };
                     if judge.against(case, place) {
-                        told.stale.insert((operation, key));
+                        results.stale.insert((operation, key));
                     }
-                    place.told = Some((start, end, operation));
+                    place.looked_up = Some((start, end, operation));
                 }
             }
             (Kind::Commit, Some(Detail::Offsets { offsets, .. })) if row.outcome == Outcome::Ok => {
@@ -125,9 +126,9 @@ pub(super) fn judge(case: &mut Case<'_>) -> Told {
         };
         let places = session.keys.iter().filter_map(|(key, place)| Some((*key, place.read?.0)));
         let rests = places.map(|(key, last)| Rest { key, position: last.saturating_add(1), poll });
-        told.rests.extend(rests);
+        results.rests.extend(rests);
     }
-    told
+    results
 }
 
 /// Keys that transactions write to. Their visible end is the last stable offset, which may lag a commit's response, so
@@ -362,7 +363,7 @@ impl LookUp {
         let sent = place.acknowledged.filter(|_| !self.is_stable);
         let known = [
             (place.highest.map(|(offset, by)| (offset.saturating_add(1), by)), "had read", false),
-            (place.told.map(|(_, end, by)| (end, by)), "had looked up", false),
+            (place.looked_up.map(|(_, end, by)| (end, by)), "had looked up", false),
             (sent.map(|(offset, by)| (offset.saturating_add(1), by)), "had written", true),
         ];
         case.judged(&ENDS, u64::from(known.iter().any(|(known, ..)| known.is_some())));
@@ -371,18 +372,18 @@ impl LookUp {
         });
         if let Some(((end, by), how, by_acknowledgement)) = stale {
             self.find(case, by, by_acknowledgement, |process, key| {
-                let LookUp { end: told, .. } = self;
+                let LookUp { end: returned, .. } = self;
                 format!(
-                    "process {process} {how} {key} up to offset {end}, but a later lookup returned end offset {told}"
+                    "process {process} {how} {key} up to offset {end}, but a later lookup returned end offset {returned}"
                 )
             });
             return true;
         }
-        if let Some((start, _, by)) = place.told.filter(|(start, ..)| self.start < *start) {
+        if let Some((start, _, by)) = place.looked_up.filter(|(start, ..)| self.start < *start) {
             self.find(case, by, false, |process, key| {
-                let LookUp { start: told, .. } = self;
+                let LookUp { start: returned, .. } = self;
                 format!(
-                    "process {process} looked up start offset {start} for {key}, but a later lookup returned {told}"
+                    "process {process} looked up start offset {start} for {key}, but a later lookup returned {returned}"
                 )
             });
             return true;

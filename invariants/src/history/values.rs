@@ -89,7 +89,7 @@ fn acknowledged_offsets(case: &mut Case<'_>, moved: &Moved) {
                 continue;
             }
             let key = case.table.records.key(sent.record);
-            case.find_at(Anomaly::ToldElsewhere, key, &[place, offset], |case| {
+            case.find_at(Anomaly::AcknowledgedElsewhere, key, &[place, offset], |case| {
                 let reader = case.logs.reader(sent.record).unwrap_or(operation);
                 let (value, key) = (case.value(sent.record), case.key(key));
                 let why =
@@ -126,9 +126,9 @@ fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
         });
     };
     // Only timestamps can order two clients.
-    if let Some(told) = read.told
+    if let Some(completion) = read.told
         && case.table.is_timed()
-        && case.precedes(told, sent.asked)
+        && case.precedes(completion, sent.asked)
     {
         case.find(Anomaly::InventedRecord, key, |case| {
             let (value, offset) = (case.value(record), case.logs.place(record).unwrap_or_default());

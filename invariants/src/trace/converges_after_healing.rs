@@ -126,13 +126,13 @@ impl ConvergesAfterHealing {
                 let complete = members.iter().find(|member| world.is_electable(partition, **member))?;
                 Some(format!("broker {complete} was in sync and has every committed record, but is not elected"))
             });
-            return Some(format!("{name} has no healthy leader{}", told(cause)));
+            return Some(format!("{name} has no healthy leader{}", cause_suffix(cause)));
         };
         if state.in_sync != members {
             let missing = members.difference(&state.in_sync).next();
             let cause = missing.and_then(|member| holdup::of_being_out_of_sync(partition, leader, *member, world));
             let (in_sync, members) = (brokers(&state.in_sync), brokers(&members));
-            return Some(format!("{name} has {in_sync} in sync instead of {members}{}", told(cause)));
+            return Some(format!("{name} has {in_sync} in sync instead of {members}{}", cause_suffix(cause)));
         }
         if !state.adding.is_empty() && state.adding.is_subset(&members) {
             let coming = brokers(&state.adding);
@@ -183,7 +183,7 @@ impl ConvergesAfterHealing {
         world.node_of(broker).is_some_and(|node| whole.contains(&node) && !has_lost(node))
     }
 
-    /// Why a partition may be out of service for good.
+    /// Why a partition may be permanently unavailable.
     fn excuse(&self, partition: PartitionId, state: &State, whole: &BTreeSet<NodeId>, world: &World) -> Option<Cause> {
         let name = world.words(partition);
         let is_here = |broker: &BrokerId| self.is_here(*broker, partition, whole, world);
@@ -315,13 +315,13 @@ impl Invariant for ConvergesAfterHealing {
     }
 
     fn allowed(&self) -> Option<String> {
-        let told: Vec<&str> = self.allowed.iter().map(String::as_str).collect();
-        (!told.is_empty()).then(|| told.join("; "))
+        let reasons: Vec<&str> = self.allowed.iter().map(String::as_str).collect();
+        (!reasons.is_empty()).then(|| reasons.join("; "))
     }
 }
 
 /// Formats a cause as a suffix in parentheses.
-fn told(cause: Option<String>) -> String {
+fn cause_suffix(cause: Option<String>) -> String {
     cause.map_or(String::new(), |cause| format!(" ({cause})"))
 }
 

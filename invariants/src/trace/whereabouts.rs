@@ -44,7 +44,7 @@ pub(crate) fn whereabouts(world: &World, partition: PartitionId, offset: Offset)
     let fate = match holders {
         0 if !retained => "it is below the log start offset: retention deleted it".into(),
         0 if cuts.is_empty() => "it is on no replica, and no replica truncated it".into(),
-        0 => format!("it is on no replica: it was truncated. {}", told(&cuts, world)),
+        0 => format!("it is on no replica: it was truncated. {}", describe_cuts(&cuts, world)),
         _ if offset < high_watermark => {
             format!("it is in the log, below the high watermark {high_watermark}, but was not delivered")
         }
@@ -54,7 +54,7 @@ pub(crate) fn whereabouts(world: &World, partition: PartitionId, offset: Offset)
 }
 
 /// Describes each truncation: node, time and reason.
-fn told(cuts: &[&Cut], world: &World) -> String {
+fn describe_cuts(cuts: &[&Cut], world: &World) -> String {
     let mut text = String::new();
     for cut in cuts {
         let name = world.name(cut.node);

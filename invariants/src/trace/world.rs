@@ -9,7 +9,7 @@
 //! ```text
 //! replica     one node's copy of one partition
 //! partition   its cluster-wide state
-//! told        how each entry of the trace changes the world
+//! apply       how each entry of the trace changes the world
 //! orders      admin requests
 //! faults      what the simulator has done to each node
 //! destroyed   the records of which a fault has left no copy
@@ -195,9 +195,9 @@ impl World {
     /// The voters: the fixed set, or that of the latest quorum leader's log. Failing both, the dedicated controllers if
     /// there are any, else all brokers.
     pub(crate) fn voters(&self) -> Vec<NodeId> {
-        let told = self.controller.and_then(|controller| self.voters.get(&controller));
-        if let Some(told) = self.fixed_voters.as_ref().or(told) {
-            return told.iter().filter_map(|voter| self.node_of(*voter)).collect();
+        let reported = self.controller.and_then(|controller| self.voters.get(&controller));
+        if let Some(reported) = self.fixed_voters.as_ref().or(reported) {
+            return reported.iter().filter_map(|voter| self.node_of(*voter)).collect();
         }
         let has_controllers = self.nodes.keys().any(|name| name.0.starts_with("controller"));
         let role = if has_controllers { "controller" } else { "broker" };
@@ -247,7 +247,7 @@ impl World {
     pub(crate) fn has_let_go(&self, partition: PartitionId, broker: BrokerId) -> bool {
         let (Some(node), Some(state)) = (self.brokers.get(&broker), self.partition(partition)) else { return false };
         let is_counted_on = || state.newest().is_none_or(|newest| newest.members.contains(&broker));
-        state.let_go.contains(node) || state.begun_anew.contains(node) && !is_counted_on()
+        state.let_go.contains(node) || state.discarded.contains(node) && !is_counted_on()
     }
 
     /// The replica that leads this epoch, if known.

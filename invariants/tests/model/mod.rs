@@ -117,8 +117,9 @@ impl Cluster {
         let values: Vec<u64> = (0..count).map(|_| self.value()).collect();
         let asked = values.iter().map(|value| json!(["send", KEYS[key], value])).collect();
         self.line(1, "invoke", "send", asked);
-        let told = values.iter().map(|value| json!(["send", KEYS[key], [self.append(key, *value), value]])).collect();
-        self.line(1, "ok", "send", told);
+        let completion =
+            values.iter().map(|value| json!(["send", KEYS[key], [self.append(key, *value), value]])).collect();
+        self.line(1, "ok", "send", completion);
     }
 
     /// Two producers together, answered in the other order.
@@ -156,13 +157,13 @@ impl Cluster {
         self.line(process, "invoke", "txn", asked.clone());
         let offsets = [0, 1].map(|key| self.append(key, values[key]));
         (0..2).for_each(|key| self.logs[key].push(None));
-        let told: Value = (0..2).map(|key| json!(["send", KEYS[key], [offsets[key], values[key]]])).collect();
+        let completion: Value = (0..2).map(|key| json!(["send", KEYS[key], [offsets[key], values[key]]])).collect();
         match fate {
-            0 => self.line(process, "ok", "txn", told),
+            0 => self.line(process, "ok", "txn", completion),
             1 => self.line(process, "info", "txn", asked),
             _ => {
                 (0..2).for_each(|key| self.logs[key][offsets[key]] = None);
-                self.line(process, "fail", "txn", told);
+                self.line(process, "fail", "txn", completion);
             }
         }
     }

@@ -42,7 +42,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
 pub(crate) struct Operation {
     process: usize,
     asked: usize,
-    told: Option<usize>,
+    completion: Option<usize>,
     outcome: Outcome,
     what: What,
 }
@@ -65,11 +65,11 @@ pub(crate) fn history(steps: &[Step]) -> Vec<Operation> {
             let what = if step.sends { What::Send { value: next_value, offset: -1 } } else { What::Poll(Vec::new()) };
             next_value += i64::from(step.sends);
             let (process, outcome) = (*process, Outcome::Info);
-            operations.push(Operation { process, asked: index, told: None, outcome, what });
+            operations.push(Operation { process, asked: index, completion: None, outcome, what });
             continue;
         };
         let operation = &mut operations[asked];
-        (operation.told, operation.outcome) = (Some(index), step.outcome);
+        (operation.completion, operation.outcome) = (Some(index), step.outcome);
         match &mut operation.what {
             What::Send { offset, .. } if step.outcome != Outcome::Fail => *offset = step.offset,
             What::Send { .. } => {}
@@ -87,7 +87,7 @@ pub(crate) fn write(operations: &[Operation]) -> String {
     let mut lines: BTreeMap<usize, (String, &str, &str, String)> = BTreeMap::new();
     for operation in operations {
         let process = operation.process.to_string();
-        let (f, asked, told) = match &operation.what {
+        let (f, asked, completion) = match &operation.what {
             What::Send { value, offset: -1 } => {
                 ("send", format!(r#"[["send","k",{value}]]"#), format!(r#"[["send","k",{value}]]"#))
             }
@@ -100,8 +100,8 @@ pub(crate) fn write(operations: &[Operation]) -> String {
             }
         };
         lines.insert(operation.asked, (process.clone(), "invoke", f, asked));
-        if let Some(index) = operation.told {
-            lines.insert(index, (process, operation.outcome.name(), f, told));
+        if let Some(index) = operation.completion {
+            lines.insert(index, (process, operation.outcome.name(), f, completion));
         }
     }
     let mut text = HEADER.to_owned();
@@ -123,11 +123,11 @@ pub(crate) fn findings(operations: &[Operation]) -> BTreeMap<&'static str, usize
     let mut polls: Vec<(&Operation, &[(i64, i64)])> = operations
         .iter()
         .filter_map(|operation| match &operation.what {
-            What::Poll(records) => Some((operation, records.as_slice())).filter(|_| operation.told.is_some()),
+            What::Poll(records) => Some((operation, records.as_slice())).filter(|_| operation.completion.is_some()),
             What::Send { .. } => None,
         })
         .collect();
-    polls.sort_by_key(|(operation, _)| operation.told);
+    polls.sort_by_key(|(operation, _)| operation.completion);
     let read: Vec<(i64, i64)> = polls.iter().flat_map(|(_, records)| records.iter().copied()).collect();
     let places = |value: i64| -> BTreeSet<i64> { read.iter().filter(|(_, v)| *v == value).map(|(o, _)| *o).collect() };
     let acked = || sends.iter().filter(|(_, _, offset)| 0 <= *offset);
@@ -143,8 +143,8 @@ pub(crate) fn findings(operations: &[Operation]) -> BTreeMap<&'static str, usize
     let is_refused =
         |value: i64| sends.iter().any(|(operation, v, _)| *v == value && operation.outcome == Outcome::Fail);
     let standing = |at: i64| -> BTreeSet<i64> {
-        let told = acked().filter(|(_, _, offset)| *offset == at).map(|(_, value, _)| *value);
-        read.iter().filter(|(offset, _)| *offset == at).map(|(_, value)| *value).chain(told).collect()
+        let acknowledged = acked().filter(|(_, _, offset)| *offset == at).map(|(_, value, _)| *value);
+        read.iter().filter(|(offset, _)| *offset == at).map(|(_, value)| *value).chain(acknowledged).collect()
     };
     let exists = |at: i64| {
         let standing = standing(at);
@@ -198,17 +198,18 @@ pub(crate) fn findings(operations: &[Operation]) -> BTreeMap<&'static str, usize
     find("aborted-read", values.iter().filter(|value| is_refused(**value)).count());
     let invented = values.iter().filter(|value| {
         let first = polls.iter().find(|(_, records)| records.iter().any(|(_, read)| read == *value));
-        let first = first.unwrap().0.told.unwrap();
+        let first = first.unwrap().0.completion.unwrap();
         !sends.iter().any(|(send, sent, _)| sent == *value && send.asked < first)
     });
     find("invented-record", invented.count());
 
     let too_high = placed.iter().filter(|(first, _)| is_done(first)).filter(|(first, offset)| {
-        placed.iter().any(|(second, place)| place < offset && first.0.told.unwrap() < second.0.asked)
+        placed.iter().any(|(second, place)| place < offset && first.0.completion.unwrap() < second.0.asked)
     });
     find("realtime-order", too_high.count());
     let below_own_read = placed.iter().filter(|((send, ..), offset)| {
-        let own = polls.iter().filter(|(poll, _)| poll.process == send.process && poll.told.unwrap() < send.asked);
+        let own =
+            polls.iter().filter(|(poll, _)| poll.process == send.process && poll.completion.unwrap() < send.asked);
         own.flat_map(|(_, records)| records.iter()).any(|(read, _)| offset < read)
     });
     find("realtime-order", below_own_read.count());
@@ -252,14 +253,14 @@ pub(crate) fn register() -> impl Strategy<Value = Vec<Item>> {
 pub(crate) fn write_register(items: &[Item]) -> String {
     let mut lines = BTreeMap::new();
     for (process, item) in items.iter().enumerate() {
-        let (f, asked, told) = match item.what {
+        let (f, asked, completion) = match item.what {
             Register::Append(offset) => {
                 ("send", format!(r#"[["send","k",{process}]]"#), format!(r#"[["send","k",[{offset},{process}]]]"#))
             }
             Register::End(end) => ("end", "{}".to_owned(), format!(r#"{{"k":[0,{end}]}}"#)),
         };
         lines.insert(item.begins, (process, "invoke", f, asked));
-        lines.insert(item.ends, (process, "ok", f, told));
+        lines.insert(item.ends, (process, "ok", f, completion));
     }
     let mut text = HEADER.to_owned();
     for (index, (process, kind, f, value)) in lines {
@@ -322,14 +323,14 @@ pub(crate) fn transactions() -> impl Strategy<Value = Transactions> {
 pub(crate) fn write_transactions(of: &Transactions) -> String {
     let mut text = HEADER.to_owned();
     let value = |key: usize, offset: usize| 100 * key + offset;
-    for is_told in [false, true] {
+    for is_completion in [false, true] {
         for transaction in 0..of.count {
             let mut micros = Vec::new();
             let mut lists = Vec::new();
             for key in 0..2 {
                 for (offset, _) in of.written[key].iter().enumerate().filter(|(_, writer)| **writer == transaction) {
                     let value = value(key, offset);
-                    micros.push(if is_told {
+                    micros.push(if is_completion {
                         format!(r#"["send","k{key}",[{offset},{value}]]"#)
                     } else {
                         format!(r#"["send","k{key}",{value}]"#)
@@ -340,9 +341,13 @@ pub(crate) fn write_transactions(of: &Transactions) -> String {
                     lists.push(format!(r#""k{key}":[[{},{}]]"#, last - 1, value(key, last - 1)));
                 }
             }
-            micros.push(if is_told { format!(r#"["poll",{{{}}}]"#, lists.join(",")) } else { r#"["poll"]"#.into() });
-            let index = transaction + if is_told { of.count } else { 0 };
-            let kind = if is_told { "ok" } else { "invoke" };
+            micros.push(if is_completion {
+                format!(r#"["poll",{{{}}}]"#, lists.join(","))
+            } else {
+                r#"["poll"]"#.into()
+            });
+            let index = transaction + if is_completion { of.count } else { 0 };
+            let kind = if is_completion { "ok" } else { "invoke" };
             line(&mut text, index, &transaction.to_string(), kind, "txn", &format!("[{}]", micros.join(",")));
         }
     }

@@ -10,10 +10,10 @@ use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, PartitionEpoch, Partition
 use super::references::{last, witnessed};
 use super::*;
 
-/// What was told, and when.
+/// The events, and their times.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Trace {
-    pub(crate) told: Vec<Told>,
+    pub(crate) events: Vec<NodeEvent>,
     pub(crate) times: Vec<Time>,
 }
 
@@ -22,8 +22,8 @@ pub(crate) type Reference = (&'static str, fn(&Trace, usize) -> bool);
 
 pub(crate) const REFERENCES: &[Reference] = &[
     ("the in-sync set holds whom it should", |trace, at| {
-        let (node, what) = &trace.told[at];
-        matches!(what, What::Witnessed(event) if somebody_is_out_of_place(&trace.told[..at], *node, event))
+        let (node, what) = &trace.events[at];
+        matches!(what, What::Witnessed(event) if somebody_is_out_of_place(&trace.events[..at], *node, event))
     }),
     ("throttles spare those in sync", somebody_in_sync_is_held_back),
     ("a deposed controller steps down", a_deposed_controller_leads_on),
@@ -40,7 +40,7 @@ fn set(brokers: &[BrokerId]) -> BTreeSet<BrokerId> {
 }
 
 /// What a node told since it last started or fell, of which `is` makes something, the last one first.
-fn lately<'a, T>(before: &'a [Told], node: i32, is: impl Fn(&'a Event) -> Option<T>) -> Vec<T> {
+fn lately<'a, T>(before: &'a [NodeEvent], node: i32, is: impl Fn(&'a Event) -> Option<T>) -> Vec<T> {
     witnessed(this_life(before, node)).rev().filter(|(by, _)| *by == node).filter_map(|(_, event)| is(event)).collect()
 }
 
@@ -60,11 +60,11 @@ fn state_of(event: &Event, of: PartitionId) -> Option<State<'_>> {
 }
 
 /// The newest state that anybody applied; of those that tell of one, the first.
-fn newest(before: &[Told], of: PartitionId) -> Option<State<'_>> {
+fn newest(before: &[NodeEvent], of: PartitionId) -> Option<State<'_>> {
     witnessed(before).filter_map(|(_, event)| state_of(event, of)).rev().max_by_key(|state| state.number)
 }
 
-fn somebody_is_out_of_place(before: &[Told], node: i32, event: &Event) -> bool {
+fn somebody_is_out_of_place(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     match event {
         Event::PartitionChanged { partition, .. } => {
             let Some(state) = state_of(event, *partition) else { return false };
@@ -75,8 +75,8 @@ fn somebody_is_out_of_place(before: &[Told], node: i32, event: &Event) -> bool {
                 Event::ReplicasChanged { partition: of, replicas, .. } if of == partition => Some(set(replicas)),
                 _ => None,
             });
-            let has_a_stranger = held_by.first().is_some_and(|held_by| !members.is_subset(held_by));
-            is_crooked || is_led_from_outside || has_a_stranger || changes_wrongly(before, node, *partition, &state)
+            let has_a_non_replica = held_by.first().is_some_and(|held_by| !members.is_subset(held_by));
+            is_crooked || is_led_from_outside || has_a_non_replica || changes_wrongly(before, node, *partition, &state)
         }
         Event::InSyncKnown { partition, epoch, partition_epoch, at_most, .. } => {
             let at_most = set(at_most);
@@ -103,7 +103,7 @@ fn somebody_is_out_of_place(before: &[Told], node: i32, event: &Event) -> bool {
 }
 
 /// Against what came before it: who joins is another process than the one that fetched, or its leader does not wait for all.
-fn changes_wrongly(before: &[Told], node: i32, partition: PartitionId, state: &State<'_>) -> bool {
+fn changes_wrongly(before: &[NodeEvent], node: i32, partition: PartitionId, state: &State<'_>) -> bool {
     let Some(newest) = newest(before, partition).filter(|newest| newest.number < state.number) else {
         return newest(before, partition).is_none() && is_not_waited_for(before, partition, state);
     };
@@ -129,7 +129,7 @@ fn changes_wrongly(before: &[Told], node: i32, partition: PartitionId, state: &S
     newest.epoch == state.epoch && joins_wrongly || is_not_waited_for(before, partition, state)
 }
 
-fn is_not_waited_for(before: &[Told], partition: PartitionId, state: &State<'_>) -> bool {
+fn is_not_waited_for(before: &[NodeEvent], partition: PartitionId, state: &State<'_>) -> bool {
     let Some(leader) = state.leader.filter(|leader| leading(before, leader.0, partition) == Some(state.epoch)) else {
         return false;
     };
@@ -138,7 +138,12 @@ fn is_not_waited_for(before: &[Told], partition: PartitionId, state: &State<'_>)
 }
 
 /// Whom a node asked for in its last doubts, if these were about this epoch and state.
-fn in_doubt(before: &[Told], node: i32, of: PartitionId, about: (LeaderEpoch, PartitionEpoch)) -> BTreeSet<BrokerId> {
+fn in_doubt(
+    before: &[NodeEvent],
+    node: i32,
+    of: PartitionId,
+    about: (LeaderEpoch, PartitionEpoch),
+) -> BTreeSet<BrokerId> {
     let mut doubts: Vec<(usize, (LeaderEpoch, PartitionEpoch))> = Vec::new();
     for (at, (by, what)) in before.iter().enumerate() {
         match *what {
@@ -163,7 +168,7 @@ fn in_doubt(before: &[Told], node: i32, of: PartitionId, about: (LeaderEpoch, Pa
 }
 
 /// By what a node has applied in its life: a broker that is fenced leads, or makes others wait.
-fn a_fenced_broker_counts(before: &[Told], node: i32) -> bool {
+fn a_fenced_broker_counts(before: &[NodeEvent], node: i32) -> bool {
     let is_fenced = |broker: BrokerId| {
         let words = lately(before, node, |event| match *event {
             Event::BrokerRegistered { broker: of, .. } | Event::BrokerFenced { broker: of } if of == broker => {
@@ -188,23 +193,23 @@ fn builder_partition() -> PartitionId {
 }
 
 fn somebody_in_sync_is_held_back(trace: &Trace, at: usize) -> bool {
-    let What::Witnessed(Event::HeldBack { partition, partition_epoch, replica }) = &trace.told[at].1 else {
+    let What::Witnessed(Event::HeldBack { partition, partition_epoch, replica }) = &trace.events[at].1 else {
         return false;
     };
-    let states = witnessed(&trace.told[..at]).filter_map(|(_, event)| state_of(event, *partition));
+    let states = witnessed(&trace.events[..at]).filter_map(|(_, event)| state_of(event, *partition));
     let first = states.into_iter().find(|state| state.number == *partition_epoch);
     first.is_some_and(|state| state.in_sync.contains(replica))
 }
 
-fn controls(told: &Told) -> Option<LeaderEpoch> {
-    match told.1 {
+fn controls(node_event: &NodeEvent) -> Option<LeaderEpoch> {
+    match node_event.1 {
         What::Witnessed(Event::QuorumLeader { epoch, .. }) => Some(epoch),
         _ => None,
     }
 }
 
 fn a_deposed_controller_leads_on(trace: &Trace, at: usize) -> bool {
-    let (before, times, now) = (&trace.told[..at], &trace.times, trace.times[at]);
+    let (before, times, now) = (&trace.events[..at], &trace.times, trace.times[at]);
     let timeout = witnessed(before).rev().find_map(|(_, event)| match *event {
         Event::QuorumJoined { fetch_timeout_ms, .. } => Some(Duration::from_millis(fetch_timeout_ms)),
         _ => None,
@@ -236,13 +241,13 @@ fn a_deposed_controller_leads_on(trace: &Trace, at: usize) -> bool {
 }
 
 /// Where the last quiet phase began, and where it was over, if it is.
-fn quiet(before: &[Told]) -> (Option<usize>, Option<usize>) {
+fn quiet(before: &[NodeEvent]) -> (Option<usize>, Option<usize>) {
     let began = before.iter().rposition(|(_, what)| matches!(what, What::QuietBegan { .. }));
     let ended = before.iter().rposition(|(_, what)| *what == What::QuietEnded);
     (began, ended.filter(|ended| began.is_none_or(|began| began < *ended)))
 }
 
-fn core(before: &[Told]) -> BTreeSet<i32> {
+fn core(before: &[NodeEvent]) -> BTreeSet<i32> {
     match quiet(before).0.map(|began| &before[began].1) {
         Some(What::QuietBegan { core }) => named(core),
         _ => BTreeSet::new(),
@@ -250,8 +255,8 @@ fn core(before: &[Told]) -> BTreeSet<i32> {
 }
 
 fn too_much_waits(trace: &Trace, at: usize) -> bool {
-    let before = &trace.told[..at];
-    let (node, What::Witnessed(Event::Burden { answers, fetches })) = trace.told[at] else { return false };
+    let before = &trace.events[..at];
+    let (node, What::Witnessed(Event::Burden { answers, fetches })) = trace.events[at] else { return false };
     let is_long_over =
         quiet(before).1.is_some_and(|ended| trace.times[ended] + Duration::from_secs(1) <= trace.times[at]);
     100_000 < answers.max(fetches) || is_long_over && core(before).contains(&node) && 0 < answers
@@ -259,41 +264,42 @@ fn too_much_waits(trace: &Trace, at: usize) -> bool {
 
 /// Judged once, when a trace is over.
 pub(crate) fn something_is_never_synced(trace: &Trace) -> bool {
-    let told = &trace.told[..];
-    let Some(&now) = trace.times.last().filter(|_| quiet(told).1.is_some()) else { return false };
+    let events = &trace.events[..];
+    let Some(&now) = trace.times.last().filter(|_| quiet(events).1.is_some()) else { return false };
     let is_up = |node: i32| {
-        let lives = told.iter().rev().filter(|(by, _)| *by == node).map(|(_, what)| what);
+        let lives = events.iter().rev().filter(|(by, _)| *by == node).map(|(_, what)| what);
         let mut turns = lives.filter(|what| ends_a_life(what) || matches!(what, What::NodePaused | What::NodeResumed));
         matches!(turns.next(), Some(What::NodeStarted | What::NodeResumed))
     };
-    core(told).into_iter().filter(|node| is_up(*node)).any(|node| {
+    core(events).into_iter().filter(|node| is_up(*node)).any(|node| {
         let partition = builder_partition();
-        let written = told.iter().rposition(|(by, what)| {
+        let written = events.iter().rposition(|(by, what)| {
             *by == node && matches!(what, What::Witnessed(Event::Appended { partition: log, .. }) if *log == partition)
         });
-        let started = told.iter().rposition(|told| *told == (node, What::NodeStarted));
+        let started = events.iter().rposition(|node_event| *node_event == (node, What::NodeStarted));
         let [started_at, written_at] =
             [started, written].map(|place| place.map_or(Time::ZERO, |place| trace.times[place]));
         let is_old = started_at <= written_at && written_at + Duration::from_secs(2) < now;
-        is_old && on_disk(told, node, partition).is_some_and(|on_disk| Some(on_disk) < end(told, node, partition))
+        is_old && on_disk(events, node, partition).is_some_and(|on_disk| Some(on_disk) < end(events, node, partition))
     })
 }
 
 fn gave_up(trace: &Trace, at: usize, node: i32) -> Option<Time> {
-    let started = trace.told[..at].iter().rposition(|told| *told == (node, What::NodeStarted)).unwrap_or(0);
+    let started =
+        trace.events[..at].iter().rposition(|node_event| *node_event == (node, What::NodeStarted)).unwrap_or(0);
     let mut stops = (started..at).filter(|&place| {
-        trace.told[place].0 == node && matches!(trace.told[place].1, What::NodeStopped { error: Some(_) })
+        trace.events[place].0 == node && matches!(trace.events[place].1, What::NodeStopped { error: Some(_) })
     });
     stops.next_back().map(|place| trace.times[place])
 }
 
 /// Is this the end of a quiet phase?
 pub(crate) fn is_judged_at(trace: &Trace, at: usize) -> bool {
-    trace.told[at].1 == What::QuietEnded && matches!(quiet(&trace.told[..at]), (Some(_), None))
+    trace.events[at].1 == What::QuietEnded && matches!(quiet(&trace.events[..at]), (Some(_), None))
 }
 
 fn something_is_left_apart(trace: &Trace, at: usize) -> bool {
-    let before = &trace.told[..at];
+    let before = &trace.events[..at];
     let Some(began) = quiet(before).0.filter(|_| is_judged_at(trace, at)) else { return false };
     let whole: BTreeSet<i32> = core(before).into_iter().filter(|node| gave_up(trace, at, *node).is_none()).collect();
     let has_lost_its_quorum = has_lost_its_quorum(trace, at, &whole);
@@ -302,30 +308,30 @@ fn something_is_left_apart(trace: &Trace, at: usize) -> bool {
     metadata && !has_lost_its_quorum || partition && !has_lost_its_quorum && !is_excused(trace, at, &whole)
 }
 
-fn is_heard_of_by_anybody(before: &[Told]) -> bool {
+fn is_heard_of_by_anybody(before: &[NodeEvent]) -> bool {
     witnessed(before).any(|(_, event)| matches!(event, Event::PartitionChanged { .. } | Event::ReplicasChanged { .. }))
 }
 
 /// Some voter gave up, and no majority is left.
 fn has_lost_its_quorum(trace: &Trace, at: usize, whole: &BTreeSet<i32>) -> bool {
-    let before = &trace.told[..at];
-    let controller = before.iter().rev().find(|told| controls(told).is_some()).map(|(node, _)| *node);
-    let told = controller.and_then(|controller| {
+    let before = &trace.events[..at];
+    let controller = before.iter().rev().find(|node_event| controls(node_event).is_some()).map(|(node, _)| *node);
+    let voters_reported = controller.and_then(|controller| {
         last(before, controller, |event| match event {
             Event::QuorumJoined { voters, .. } => Some(voters.iter().map(|voter| voter.0).collect::<Vec<i32>>()),
             _ => None,
         })
     });
-    let voters = told.unwrap_or_else(|| brokers(before).into_iter().filter(|node| *node < 9).collect());
+    let voters = voters_reported.unwrap_or_else(|| brokers(before).into_iter().filter(|node| *node < 9).collect());
     let left = voters.iter().filter(|voter| whole.contains(voter)).count();
     left <= voters.len() / 2 && voters.iter().any(|voter| gave_up(trace, at, *voter).is_some())
 }
 
-fn is_one_metadata(before: &[Told], whole: &BTreeSet<i32>) -> bool {
-    let elections = before.iter().filter_map(|told| Some((told.0, controls(told)?)));
+fn is_one_metadata(before: &[NodeEvent], whole: &BTreeSet<i32>) -> bool {
+    let elections = before.iter().filter_map(|node_event| Some((node_event.0, controls(node_event)?)));
     let Some((controller, _)) = elections.max_by_key(|(_, epoch)| *epoch) else { return false };
     let applied = |node: i32| {
-        let started = before.iter().rposition(|told| *told == (node, What::NodeStarted)).unwrap_or(0);
+        let started = before.iter().rposition(|node_event| *node_event == (node, What::NodeStarted)).unwrap_or(0);
         last(&before[started..], node, |event| match *event {
             Event::MetadataApplied { end, digest } => Some((end, digest)),
             _ => None,
@@ -342,7 +348,7 @@ struct Placed {
     in_sync: BTreeSet<BrokerId>,
 }
 
-fn placed(before: &[Told]) -> Placed {
+fn placed(before: &[NodeEvent]) -> Placed {
     let partition = builder_partition();
     let states = witnessed(before).filter_map(|(_, event)| state_of(event, partition));
     let state = states.rev().max_by_key(|state| (state.epoch, state.number));
@@ -360,7 +366,7 @@ fn placed(before: &[Told]) -> Placed {
 }
 
 /// These traces inject no disk fault, so a node that reports a failed log directory still counts as a member.
-fn is_one_partition(before: &[Told], began: usize, whole: &BTreeSet<i32>) -> bool {
+fn is_one_partition(before: &[NodeEvent], began: usize, whole: &BTreeSet<i32>) -> bool {
     let partition = builder_partition();
     let Placed { replicas, adding, leader, in_sync } = placed(before);
     let is_here = |id: &BrokerId| whole.contains(&id.0);
@@ -382,7 +388,7 @@ fn is_one_partition(before: &[Told], began: usize, whole: &BTreeSet<i32>) -> boo
 
 fn is_excused(trace: &Trace, at: usize, whole: &BTreeSet<i32>) -> bool {
     const NOTICED: Duration = Duration::from_secs(30);
-    let before = &trace.told[..at];
+    let before = &trace.events[..at];
     let partition = builder_partition();
     let Placed { replicas, in_sync, .. } = placed(before);
     let is_here = |id: &BrokerId| whole.contains(&id.0);

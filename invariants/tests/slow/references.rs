@@ -6,7 +6,7 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId};
 use super::*;
 
 /// An invariant, and whether the last entry of a trace breaks it.
-pub(crate) type Reference = (&'static str, fn(&[Told], i32, &Event) -> bool);
+pub(crate) type Reference = (&'static str, fn(&[NodeEvent], i32, &Event) -> bool);
 
 pub(crate) const REFERENCES: &[Reference] = &[
     ("one leader an epoch", two_lead),
@@ -27,7 +27,7 @@ pub(crate) const REFERENCES: &[Reference] = &[
 ];
 
 /// All that was witnessed, with who did.
-pub(super) fn witnessed(before: &[Told]) -> impl DoubleEndedIterator<Item = (i32, &Event)> {
+pub(super) fn witnessed(before: &[NodeEvent]) -> impl DoubleEndedIterator<Item = (i32, &Event)> {
     before.iter().filter_map(|(node, what)| match what {
         What::Witnessed(event) => Some((*node, event)),
         _ => None,
@@ -48,7 +48,7 @@ fn led(node: i32, event: &Event) -> Option<(PartitionId, LeaderEpoch, BrokerId)>
     }
 }
 
-fn two_lead(before: &[Told], node: i32, event: &Event) -> bool {
+fn two_lead(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let Some((partition, epoch, leader)) = led(node, event) else { return false };
     let mut others = witnessed(before).filter_map(|(node, event)| led(node, event));
     others.any(|other| (other.0, other.1) == (partition, epoch) && other.2 != leader)
@@ -82,11 +82,11 @@ fn state(event: &Event) -> Option<(PartitionId, LeaderEpoch, PartitionEpoch)> {
 }
 
 /// What a broker last said that `says` makes something of.
-pub(super) fn last<T>(told: &[Told], of: i32, says: impl Fn(&Event) -> Option<T>) -> Option<T> {
-    witnessed(told).rev().filter(|(node, _)| *node == of).find_map(|(_, event)| says(event))
+pub(super) fn last<T>(events: &[NodeEvent], of: i32, says: impl Fn(&Event) -> Option<T>) -> Option<T> {
+    witnessed(events).rev().filter(|(node, _)| *node == of).find_map(|(_, event)| says(event))
 }
 
-fn an_epoch_falls(before: &[Told], node: i32, event: &Event) -> bool {
+fn an_epoch_falls(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let vote = |event: &Event| match *event {
         Event::VoteCast { epoch, candidate } => Some((epoch, candidate)),
         _ => None,
@@ -122,14 +122,14 @@ fn an_epoch_falls(before: &[Told], node: i32, event: &Event) -> bool {
     }
 }
 
-fn another_batch_is_committed(before: &[Told], node: i32, event: &Event) -> bool {
+fn another_batch_is_committed(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let Event::HighWatermarkAdvanced { partition, epoch, to } = *event else { return false };
     let from = own_high_watermark(before, node, partition).min(to);
     leading(before, node, partition) == Some(epoch)
         && differ(&log(before, node, partition), &canonical(before, partition), from, to)
 }
 
-fn replicas_disagree(before: &[Told], node: i32, event: &Event) -> bool {
+fn replicas_disagree(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     match *event {
         Event::Appended { partition, epoch, base, end, crc } => {
             let batch = Batch { base, end, epoch, crc };
@@ -160,12 +160,12 @@ fn replicas_disagree(before: &[Told], node: i32, event: &Event) -> bool {
     }
 }
 
-fn end_or_zero(before: &[Told], of: i32, partition: PartitionId) -> Offset {
+fn end_or_zero(before: &[NodeEvent], of: i32, partition: PartitionId) -> Offset {
     end(before, of, partition).unwrap_or(Offset(0))
 }
 
 /// Judged once, when a trace is over.
-pub(crate) fn replicas_disagree_in_the_end(trace: &[Told], partition: PartitionId) -> bool {
+pub(crate) fn replicas_disagree_in_the_end(trace: &[NodeEvent], partition: PartitionId) -> bool {
     let canonical = canonical(trace, partition);
     brokers(trace).into_iter().any(|node| {
         let to = own_high_watermark(trace, node, partition).min(high_watermark(trace, partition));
@@ -173,7 +173,7 @@ pub(crate) fn replicas_disagree_in_the_end(trace: &[Told], partition: PartitionI
     })
 }
 
-fn a_leader_lacks_something(before: &[Told], node: i32, event: &Event) -> bool {
+fn a_leader_lacks_something(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let (partition, epoch, log_end) = match *event {
         Event::BecameLeader { partition, epoch, log_end, .. } => (partition, epoch, log_end),
         Event::QuorumLeader { epoch, log_end } => (PartitionId::METADATA, epoch, log_end),
@@ -184,7 +184,7 @@ fn a_leader_lacks_something(before: &[Told], node: i32, event: &Event) -> bool {
     log_end < required || differ(&log(before, node, partition), &canonical, Offset(0), required)
 }
 
-fn somebody_is_not_waited_for(before: &[Told], node: i32, event: &Event) -> bool {
+fn somebody_is_not_waited_for(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     match event {
         Event::HighWatermarkAdvanced { partition, epoch, to } => {
             let (in_sync, at_most) = in_sync(before, node, *partition);
@@ -217,7 +217,7 @@ fn somebody_is_not_waited_for(before: &[Told], node: i32, event: &Event) -> bool
     }
 }
 
-fn too_much_is_counted(before: &[Told], _: i32, event: &Event) -> bool {
+fn too_much_is_counted(before: &[NodeEvent], _: i32, event: &Event) -> bool {
     let Event::FollowerCounted { partition, epoch, follower, end: counted } = *event else { return false };
     let of = follower.0;
     if !is_heard_of(before, of, partition) {
@@ -238,7 +238,7 @@ fn too_much_is_counted(before: &[Told], _: i32, event: &Event) -> bool {
             || theirs.is_some() && ours.is_some() && theirs != ours)
 }
 
-fn something_committed_is_cut(before: &[Told], node: i32, event: &Event) -> bool {
+fn something_committed_is_cut(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     match *event {
         Event::Truncated { partition, to, .. } => {
             let canonical = canonical(before, partition);
@@ -253,7 +253,7 @@ fn something_committed_is_cut(before: &[Told], node: i32, event: &Event) -> bool
     }
 }
 
-fn offsets_are_out_of_order(before: &[Told], node: i32, event: &Event) -> bool {
+fn offsets_are_out_of_order(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let end = |log| end(before, node, log);
     match *event {
         Event::Appended { partition, base, end: batch_end, .. } => {
@@ -271,7 +271,7 @@ fn offsets_are_out_of_order(before: &[Told], node: i32, event: &Event) -> bool {
     }
 }
 
-fn something_comes_from_nowhere(before: &[Told], _: i32, event: &Event) -> bool {
+fn something_comes_from_nowhere(before: &[NodeEvent], _: i32, event: &Event) -> bool {
     let Event::Appended { partition, crc, .. } = *event else { return false };
     let sent = || {
         witnessed(before).filter_map(|(_, event)| match event {
@@ -282,7 +282,7 @@ fn something_comes_from_nowhere(before: &[Told], _: i32, event: &Event) -> bool 
     partition != PartitionId::METADATA && sent().next().is_some() && sent().all(|sent| sent != (partition, crc))
 }
 
-fn recovery_loses_something(before: &[Told], node: i32, event: &Event) -> bool {
+fn recovery_loses_something(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let Event::Recovered { partition, log_end, .. } = *event else { return false };
     let first = before.iter().find(|(other, _)| *other == node);
     let is_seen_from_start = first.is_some_and(|(_, what)| *what == What::NodeStarted);
@@ -302,7 +302,7 @@ fn content(event: &Event) -> Option<(Offset, LeaderEpoch, u32)> {
     }
 }
 
-fn a_snapshot_lies(before: &[Told], node: i32, event: &Event) -> bool {
+fn a_snapshot_lies(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let own = || witnessed(before).filter(|(by, _)| *by == node).map(|(_, event)| event);
     let safe = own().filter_map(|event| match *event {
         Event::SnapshotTaken { end, .. } | Event::SnapshotInstalled { end, .. } => Some(end),
@@ -340,7 +340,7 @@ fn image(event: &Event) -> Option<(Offset, u64)> {
     }
 }
 
-fn metadata_disagrees(before: &[Told], node: i32, event: &Event) -> bool {
+fn metadata_disagrees(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     if let Some((end, digest)) = image(event)
         && witnessed(before).filter_map(|(_, other)| image(other)).any(|other| other.0 == end && other.1 != digest)
     {
@@ -377,7 +377,7 @@ fn metadata_disagrees(before: &[Told], node: i32, event: &Event) -> bool {
     }
 }
 
-fn the_quorum_lacks_a_majority(before: &[Told], node: i32, event: &Event) -> bool {
+fn the_quorum_lacks_a_majority(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let log_of = PartitionId::METADATA;
     let Event::HighWatermarkAdvanced { partition: PartitionId::METADATA, epoch, to } = *event else { return false };
     let own = witnessed(before).rev().filter(|(by, _)| *by == node).find_map(|(_, event)| match event {
@@ -398,7 +398,7 @@ fn the_quorum_lacks_a_majority(before: &[Told], node: i32, event: &Event) -> boo
     2 * voters.iter().filter(has_it).count() <= voters.len() || last.is_some_and(|last| last.epoch < epoch)
 }
 
-fn an_ack_lies(before: &[Told], node: i32, event: &Event) -> bool {
+fn an_ack_lies(before: &[NodeEvent], node: i32, event: &Event) -> bool {
     let Event::Acked { partition, base, end: acked, acks, .. } = *event else { return false };
     let ours = log(before, node, partition);
     // Of a stretch that nobody witnessed nothing is known; an answer about no record at all is about none.
@@ -418,7 +418,7 @@ fn an_ack_lies(before: &[Told], node: i32, event: &Event) -> bool {
 }
 
 /// Judged once, when a trace is over: is there a disk that holds something else than its broker wrote, or two that differ?
-pub(crate) fn disks_differ(trace: &[Told], of: PartitionId) -> bool {
+pub(crate) fn disks_differ(trace: &[NodeEvent], of: PartitionId) -> bool {
     let mut sound: Vec<(i32, Offset, Vec<Batch>)> = Vec::new();
     for (at, (node, what)) in trace.iter().enumerate() {
         let What::LogStored { start: begins, end: ends, batches, .. } = what else { continue };

@@ -342,7 +342,7 @@ impl TraceBuilder {
     pub(crate) fn breaks(self, invariant: &str) -> Violation {
         let violation = self.violation.unwrap_or_else(|| panic!("nothing broke \"{invariant}\""));
         assert_eq!(violation.promise, invariant, "{violation}");
-        assert_eq!(violation.at, self.index, "the violation is told too late: {violation}");
+        assert_eq!(violation.at, self.index, "the violation is reported too late: {violation}");
         violation
     }
 

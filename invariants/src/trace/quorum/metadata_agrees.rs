@@ -25,7 +25,7 @@ struct State {
     leader: Option<BrokerId>,
     leader_epoch: LeaderEpoch,
     in_sync: Vec<BrokerId>,
-    teller: NodeId,
+    reporter: NodeId,
 }
 
 impl MetadataAgrees {
@@ -55,26 +55,26 @@ impl MetadataAgrees {
         &mut self,
         partition: PartitionId,
         epoch: PartitionEpoch,
-        told: State,
+        reported: State,
         before: &World,
     ) -> Result<(), String> {
         self.judged += 1;
-        let teller = told.teller;
-        let first = self.states.entry((partition, epoch)).or_insert_with(|| told.clone());
-        if first.is_told_by(&told) {
+        let reporter = reported.reporter;
+        let first = self.states.entry((partition, epoch)).or_insert_with(|| reported.clone());
+        if first.agrees_with(&reported) {
             return Ok(());
         }
         Err(format!(
-            "{partition}: partition epoch {epoch} is \"{told}\" on {}, but was \"{first}\" on {}",
-            before.name(teller),
-            before.name(first.teller)
+            "{partition}: partition epoch {epoch} is \"{reported}\" on {}, but was \"{first}\" on {}",
+            before.name(reporter),
+            before.name(first.reporter)
         ))
     }
 }
 
 impl State {
     /// Equality, ignoring the reporting node.
-    fn is_told_by(&self, other: &State) -> bool {
+    fn agrees_with(&self, other: &State) -> bool {
         (self.leader, self.leader_epoch) == (other.leader, other.leader_epoch) && self.in_sync == other.in_sync
     }
 }
@@ -105,8 +105,8 @@ impl Invariant for MetadataAgrees {
             What::Witnessed(Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, in_sync }) => {
                 let mut in_sync = in_sync.clone();
                 in_sync.sort_unstable();
-                let told = State { leader: *leader, leader_epoch: *leader_epoch, in_sync, teller: node };
-                self.state(*partition, *partition_epoch, told, before)
+                let reported = State { leader: *leader, leader_epoch: *leader_epoch, in_sync, reporter: node };
+                self.state(*partition, *partition_epoch, reported, before)
             }
             _ => Ok(()),
         }

@@ -38,7 +38,7 @@ impl CommitsGoOn {
         self.waits.entry(partition).or_default()
     }
 
-    fn begin_anew(&mut self, partition: PartitionId, now: Time) {
+    fn restart_waits(&mut self, partition: PartitionId, now: Time) {
         self.waits_of(partition).values_mut().for_each(|since| *since = now);
     }
 
@@ -97,9 +97,9 @@ impl Invariant for CommitsGoOn {
             &What::Witnessed(Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. }) => {
                 // A truncation or crash may have removed the waiting records.
                 self.waits_of(partition).remove(&node);
-                self.begin_anew(partition, entry.time);
+                self.restart_waits(partition, entry.time);
             }
-            &What::Witnessed(Event::InSyncKnown { partition, .. }) => self.begin_anew(partition, entry.time),
+            &What::Witnessed(Event::InSyncKnown { partition, .. }) => self.restart_waits(partition, entry.time),
             _ => {}
         }
         Ok(())

@@ -75,10 +75,10 @@ impl InSyncSetIsSane {
             return Err(format!("{partition}: leader {leader} is not in the in-sync set {{{}}}", list(in_sync)));
         }
         let replicas = self.images.get(&node).and_then(|image| image.replicas.get(&partition));
-        let stranger = replicas.and_then(|replicas| members.difference(replicas).next());
-        match stranger {
-            Some(stranger) => {
-                Err(format!("{partition}: broker {stranger} is in the in-sync set, but is not a replica"))
+        let non_replica = replicas.and_then(|replicas| members.difference(replicas).next());
+        match non_replica {
+            Some(non_replica) => {
+                Err(format!("{partition}: broker {non_replica} is in the in-sync set, but is not a replica"))
             }
             None => Ok(()),
         }

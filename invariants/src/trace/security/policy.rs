@@ -71,7 +71,7 @@ impl<'a> Policy<'a> {
         acls
     }
 
-    /// The iterations of a user's password, which tell its passwords apart.
+    /// The iterations of a user's password, which distinguish that user's passwords.
     pub(super) fn password(self, name: &str, of: ScramMechanism) -> Option<i32> {
         self.0.iter().rev().find_map(|change| match change {
             SecurityChange::Credential { user, mechanism, iterations } if user == name && *mechanism == of => {

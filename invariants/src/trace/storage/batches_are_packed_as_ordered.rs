@@ -22,7 +22,7 @@ const SLACK: Duration = Duration::from_secs(1);
 
 /// A confirmed change of a topic's setting.
 #[derive(Clone)]
-struct Told {
+struct SettingChange {
     topic: String,
     /// A node that has applied the metadata up to here has the change.
     applied: Offset,
@@ -34,7 +34,7 @@ struct Told {
 pub(crate) struct BatchesArePackedAsOrdered {
     /// How far each node has applied the metadata.
     applied: BTreeMap<NodeId, Offset>,
-    told: Vec<Told>,
+    changes: Vec<SettingChange>,
     /// Each partition's end offset once all nodes had the latest change, and the time of that.
     from: BTreeMap<PartitionId, (Offset, Time)>,
     clue: Option<Clue>,
@@ -43,15 +43,15 @@ pub(crate) struct BatchesArePackedAsOrdered {
 
 impl BatchesArePackedAsOrdered {
     fn look(&mut self, now: Time, world: &World) {
-        let Self { applied, told, from, .. } = self;
-        for told in &mut *told {
-            let has_heard = |node: NodeId| applied.get(&node).is_some_and(|end| told.applied <= *end);
-            if told.heard.is_none() && world.servers().all(has_heard) {
-                told.heard = Some(now);
+        let Self { applied, changes, from, .. } = self;
+        for change in &mut *changes {
+            let has_heard = |node: NodeId| applied.get(&node).is_some_and(|end| change.applied <= *end);
+            if change.heard.is_none() && world.servers().all(has_heard) {
+                change.heard = Some(now);
             }
         }
-        let is_heard = |told: &mut Told| told.heard.is_some_and(|heard| heard + SLACK <= now);
-        for Told { topic, .. } in told.extract_if(.., is_heard) {
+        let is_heard = |change: &mut SettingChange| change.heard.is_some_and(|heard| heard + SLACK <= now);
+        for SettingChange { topic, .. } in changes.extract_if(.., is_heard) {
             let Some(&id) = world.topics_by_name().get(&topic) else { continue };
             for partition in world.partitions().filter(|partition| partition.topic == id) {
                 let end = world.replicas(partition).map(|(_, replica)| replica.end).max().unwrap_or(Offset::ZERO);
@@ -108,7 +108,7 @@ impl Invariant for BatchesArePackedAsOrdered {
                     && settings.contains_key(SETTING)
                 {
                     let applied = self.applied.values().copied().max().unwrap_or(Offset::ZERO);
-                    self.told.push(Told { topic: topic.clone(), applied, heard: None });
+                    self.changes.push(SettingChange { topic: topic.clone(), applied, heard: None });
                 }
                 Ok(())
             }

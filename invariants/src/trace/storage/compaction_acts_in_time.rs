@@ -144,7 +144,7 @@ impl Invariant for CompactionActsInTime {
             let Some(since) = compacted_since(world, &kept.name.0) else { continue };
             let last_change = state.advances.last().map_or(Time::ZERO, |(at, _)| *at);
             let is_due = backoff + SLACK < world.now.since(last_change.max(since));
-            let may_wait = replica.transactions.summary().is_none_or(|told| !told.open.is_empty());
+            let may_wait = replica.transactions.summary().is_none_or(|summary| !summary.open.is_empty());
             let files = kept.segments.iter().filter(|segment| FILE_BYTES_MIN <= segment.bytes).count();
             if is_due
                 && !may_wait

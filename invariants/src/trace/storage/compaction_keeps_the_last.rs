@@ -102,7 +102,7 @@ impl Committed<'_> {
 
 impl Keys {
     /// The leader of `epoch` wrote a record with this key at `offset`, in the batch that begins at `base`.
-    fn tell(&mut self, base: Offset, offset: Offset, epoch: LeaderEpoch, key: KeySent) {
+    fn note_key(&mut self, base: Offset, offset: Offset, epoch: LeaderEpoch, key: KeySent) {
         let first = self.first_from(offset);
         let rivals = &self.records[first..self.first_from(offset.plus(1))];
         if rivals.iter().any(|rival| rival.epoch != epoch) {
@@ -292,7 +292,7 @@ impl Invariant for CompactionKeepsTheLast {
             What::Witnessed(Event::KeysWritten { partition, epoch, base, keys }) => {
                 let known = self.logs.entry(*partition).or_default();
                 for (delta, key) in (0..).zip(keys) {
-                    known.tell(*base, base.plus(delta), *epoch, *key);
+                    known.note_key(*base, base.plus(delta), *epoch, *key);
                 }
                 Ok(())
             }

@@ -161,8 +161,8 @@ impl Invariant for DisksHoldWhatLogsSay {
     fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         for (&partition, all) in &self.stored {
             let start = all.iter().map(|stored| stored.start).max().unwrap_or_default();
-            let told = |stored: &Stored| Some(world.replica(partition, stored.node)?.high_watermark);
-            let end = all.iter().filter_map(told).min().unwrap_or_default();
+            let high_watermark_of = |stored: &Stored| Some(world.replica(partition, stored.node)?.high_watermark);
+            let end = all.iter().filter_map(high_watermark_of).min().unwrap_or_default();
             let Some((first, others)) = all.split_first() else { continue };
             for other in others {
                 if let Some((ours, theirs)) = first.log.conflict(&other.log, start, end)

@@ -81,7 +81,7 @@ impl RetentionTakesWhatItMay {
     }
 }
 
-/// Why `node` may not reset its log to `to` on a response from the leader of `epoch`.
+/// Checks a reset of the log to `to` after a response from the leader of `epoch`. Returns the reason if it is illegal.
 fn why_not_give_up(
     partition: PartitionId,
     epoch: LeaderEpoch,

@@ -21,7 +21,7 @@ pub(crate) struct ATransactionHasOneDecision {
     /// The last decision, by producer, the epoch of its markers, and whether that is the epoch of its records too.
     decided: BTreeMap<(ProducerId, i16, bool), Decided>,
     /// Markers of producers that keep their epoch. Followers may copy them after the next transaction is decided.
-    told: BTreeMap<(PartitionId, Offset), bool>,
+    markers: BTreeMap<(PartitionId, Offset), bool>,
     /// Every decision in an epoch that its producer kept.
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
     judged: u64,
@@ -31,7 +31,7 @@ pub(crate) struct ATransactionHasOneDecision {
 struct Decided {
     is_commit: bool,
     /// At least one log has the marker.
-    is_told: bool,
+    has_marker: bool,
 }
 
 fn word(is_commit: bool) -> &'static str {
@@ -54,10 +54,10 @@ impl Invariant for ATransactionHasOneDecision {
                 ..
             }) => {
                 self.judged += 1;
-                let decided = Decided { is_commit, is_told: false };
+                let decided = Decided { is_commit, has_marker: false };
                 let before = self.decided.insert((producer, epoch, keeps_epoch), decided);
                 self.outcomes.extend(keeps_epoch.then_some((producer, epoch, is_commit)));
-                let may_differ = |before: &Decided| keeps_epoch && before.is_told;
+                let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
                 if before.is_some_and(|before| before.is_commit != is_commit && !may_differ(&before)) {
                     let (now, then) = (word(is_commit), word(!is_commit));
                     return Err(format!(
@@ -78,7 +78,7 @@ impl Invariant for ATransactionHasOneDecision {
                 // A leader's marker is never a copy, even at the offset of a truncated one.
                 let replica = before.replica(partition, node);
                 let leads = replica.is_some_and(|replica| replica.leading.is_some());
-                let is_copy = !leads && self.told.get(&(partition, offset)) == Some(&is_commit);
+                let is_copy = !leads && self.markers.get(&(partition, offset)) == Some(&is_commit);
                 let last = replica.and_then(|one| one.transactions.last(producer, offset));
                 let ends_own_epoch = last.is_some_and(|last| !last.is_marker() && last.epoch == epoch);
                 let newest = before.partition(partition).and_then(|state| state.newest());
@@ -91,12 +91,12 @@ impl Invariant for ATransactionHasOneDecision {
                 let why = match (self.decided.get_mut(&(producer, epoch, true)), bumped) {
                     (Some(_), _) if is_copy => return Ok(()),
                     (Some(kept), _) if kept.is_commit == is_commit => {
-                        self.told.insert((partition, offset), is_commit);
-                        kept.is_told = true;
+                        self.markers.insert((partition, offset), is_commit);
+                        kept.has_marker = true;
                         return Ok(());
                     }
                     (Some(_), _) if has_no_effect && self.outcomes.contains(&(producer, epoch, is_commit)) => {
-                        self.told.insert((partition, offset), is_commit);
+                        self.markers.insert((partition, offset), is_commit);
                         return Ok(());
                     }
                     (_, Some(decision))

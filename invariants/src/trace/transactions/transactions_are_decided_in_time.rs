@@ -54,9 +54,9 @@ impl Invariant for TransactionsAreDecidedInTime {
                     let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.leading) else {
                         return Ok(());
                     };
-                    let Some(told) = leader.transactions.summary() else { return Ok(()) };
+                    let Some(summary) = leader.transactions.summary() else { return Ok(()) };
                     let is_late = |(_, (_, since)): &(_, &(_, Time))| LIMIT <= entry.time.since(*since);
-                    let Some((producer, (first, since))) = told.open.iter().find(is_late) else { return Ok(()) };
+                    let Some((producer, (first, since))) = summary.open.iter().find(is_late) else { return Ok(()) };
                     if before.excuses(Excuse::DamagedLog, node, partition) {
                         return Ok(());
                     }

@@ -226,7 +226,7 @@ impl World {
                 let replica = self.replica_mut(partition, node);
                 if replica.end < log_start {
                     // It stopped after it had moved to its leader's start, and before it reported that.
-                    replica.transactions.begin_anew();
+                    replica.transactions.reset();
                 }
                 replica.begins_at(log_start);
                 self.recovered(entry, node, partition, log_end);
@@ -268,7 +268,7 @@ impl World {
                 if replica.end < to {
                     // Its log ended below the leader's start offset, so it restarts there.
                     replica.log.cut(Offset::ZERO);
-                    replica.transactions.begin_anew();
+                    replica.transactions.reset();
                     (replica.end, replica.reached, replica.reached_safely) = (to, to, to);
                     (replica.synced, replica.on_disk) = (Some(to), Some(to));
                     // The damaged data was deleted too.
@@ -278,14 +278,14 @@ impl World {
                 replica.reached_safely = replica.reached_safely.max(to);
             }
             Event::DamagedLogGivenUp { partition, .. } => {
-                self.partition_mut(partition).begun_anew.insert(node);
+                self.partition_mut(partition).discarded.insert(node);
             }
             Event::LogBegunAnew { partition, to } => {
                 let replica = self.replica_mut(partition, node);
                 let why = CutWhy::Following(replica.following);
                 let cut = Cut { at: entry.index, time: entry.time, node, from: replica.end, to: replica.start, why };
                 replica.log.cut(Offset::ZERO);
-                replica.transactions.begin_anew();
+                replica.transactions.reset();
                 replica.begins_at(to);
                 (replica.end, replica.reached, replica.reached_safely) = (to, to, to);
                 (replica.synced, replica.on_disk) = (Some(to), Some(to));
@@ -296,7 +296,7 @@ impl World {
             Event::SnapshotInstalled { end, .. } => {
                 let replica = self.replica_mut(PartitionId::METADATA, node);
                 replica.log.cut(Offset::ZERO);
-                replica.transactions.begin_anew();
+                replica.transactions.reset();
                 replica.begins_at(end);
                 (replica.end, replica.reached, replica.reached_safely) = (end, end, end);
                 (replica.synced, replica.on_disk) = (Some(end), Some(end));

@@ -15,7 +15,7 @@ pub(crate) struct Partition {
     /// Nodes that removed their replica because it was no longer assigned.
     pub(super) let_go: BTreeSet<NodeId>,
     /// Nodes that discarded a damaged log.
-    pub(super) begun_anew: BTreeSet<NodeId>,
+    pub(super) discarded: BTreeSet<NodeId>,
     pub(crate) canonical: Shadow,
     /// Acknowledged batches, as they were in the acknowledging node's log.
     pub(crate) acknowledged: Shadow,
@@ -98,8 +98,8 @@ impl Partition {
         }
     }
 
-    /// What leaders before `epoch` committed: the least that the leader of `epoch` must have. One that learns late of its
-    /// election need not have what later epochs wrote.
+    /// The offset committed before `epoch`, which the leader of `epoch` must have. A leader that learns of its election
+    /// late may lack the records of later epochs.
     pub(crate) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
         self.committed_by.range(..epoch).map(|(_, &end)| end).max().unwrap_or(Offset::ZERO)
     }

@@ -55,7 +55,7 @@ impl TransactionLog {
         self.is_in_doubt |= certain < end;
     }
 
-    pub(super) fn begin_anew(&mut self) {
+    pub(super) fn reset(&mut self) {
         *self = TransactionLog::default();
     }
 
