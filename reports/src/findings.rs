@@ -91,12 +91,12 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
 pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     // A history that cannot be judged is told by the run itself, as something that was missed.
     let impact = Table::of(history).map(|table| impact(&table)).unwrap_or_default();
-    let told = Analysis { run };
-    let mut findings = told.losses(&impact);
-    findings.extend(told.duplicates(&impact));
-    findings.extend(told.violations(!findings.is_empty()));
-    findings.extend(told.expired(&impact));
-    findings.extend(told.wait(&impact));
+    let analysis = Analysis { run };
+    let mut findings = analysis.losses(&impact);
+    findings.extend(analysis.duplicates(&impact));
+    findings.extend(analysis.violations(!findings.is_empty()));
+    findings.extend(analysis.expired(&impact));
+    findings.extend(analysis.wait(&impact));
     findings
 }
 
@@ -203,10 +203,10 @@ impl Analysis<'_> {
     fn losses(&self, impact: &Impact) -> Vec<Finding> {
         let names = Names { nodes: Vec::new(), topics: self.run.topics.clone() };
         let mut lost: BTreeMap<Option<u64>, Lost> = BTreeMap::new();
-        let mut told = BTreeSet::new();
+        let mut reported = BTreeSet::new();
         for loss in losses(&self.run.entries) {
             let key = names.partition(loss.partition);
-            told.insert(key.clone());
+            reported.insert(key.clone());
             let cause = loss.end.map_or(loss.event, |(index, _)| index);
             let found = lost.entry(Some(cause)).or_insert_with(|| Lost {
                 keys: Vec::new(),
@@ -218,7 +218,7 @@ impl Analysis<'_> {
             found.amount += u64::try_from(loss.to.0 - loss.from.0).unwrap_or(0);
         }
         // What no election explains, only clients tell.
-        for (key, offsets) in impact.lost.iter().filter(|(key, _)| !told.contains(&*key.0)) {
+        for (key, offsets) in impact.lost.iter().filter(|(key, _)| !reported.contains(&*key.0)) {
             let found =
                 lost.entry(None).or_insert_with(|| Lost { keys: Vec::new(), amount: 0, how: None, event: None });
             found.keys.push(key.to_string());

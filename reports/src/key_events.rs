@@ -206,7 +206,9 @@ impl<'a> Collector<'a> {
     fn add_producers(&mut self, table: &Table) {
         let (mut waits, mut failures) = (Vec::new(), Vec::new());
         for row in table.rows() {
-            let (Some(sent), Some(ended)) = (row.asked.time, row.told.and_then(|told| told.time)) else { continue };
+            let (Some(sent), Some(ended)) = (row.asked.time, row.told.and_then(|completion| completion.time)) else {
+                continue;
+            };
             match (row.kind, row.outcome) {
                 (Operation::Send | Operation::Txn, Outcome::Ok) => waits.push((ended.since(sent), ended)),
                 (Operation::Send, Outcome::Fail | Outcome::Info) => failures.push(ended),

@@ -8,7 +8,7 @@ use model::{BrokerId, Event, PartitionId, TopicId};
 /// What nodes and topics are called.
 #[derive(Clone, Debug, Default)]
 pub struct Names {
-    /// Brokers, then controllers, then whoever else, each by number.
+    /// Brokers, then controllers, then other nodes, each by number.
     pub nodes: Vec<String>,
     pub topics: BTreeMap<TopicId, String>,
 }

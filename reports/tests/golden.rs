@@ -108,10 +108,10 @@ fn entries() -> Vec<Entry> {
 }
 
 fn run() -> Run {
-    let tale = catalogue().iter().find(|tale| tale.name() == "leader-loses-power").unwrap();
+    let file = catalogue().iter().find(|file| file.name() == "leader-loses-power").unwrap();
     Run {
-        scenario: tale.scenario().unwrap(),
-        source: tale.path.into(),
+        scenario: file.scenario().unwrap(),
+        source: file.path.into(),
         seed: 42,
         digest: "9f86d081884c7d65".into(),
         replay: "trial run replication/leader-loses-power.toml --seed 42".into(),

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_told_with_its_place() {
+    fn a_mistake_is_reported_with_its_location() {
         let (name, text, scenario) = LESSONS[0];
         let refusal = |from: &str, to: &str| {
             assert!(text.contains(from), "{from} is not in the lesson");

@@ -179,7 +179,7 @@ fn a_mistake_says_its_line_and_column() {
 }
 
 #[test]
-fn every_tale_of_the_catalogue_reads_and_reads_back_what_it_writes() {
+fn every_scenario_of_the_catalogue_parses_and_round_trips() {
     for file in catalogue() {
         let scenario = file.extended().unwrap_or_else(|error| panic!("{error}"));
         let text = scenario.to_toml();

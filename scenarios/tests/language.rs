@@ -49,8 +49,8 @@ fn every_key_and_every_word_of_the_language_is_on_the_page_and_in_an_example() {
     let examples = examples().concat();
     let defined = schema["$defs"].as_object().unwrap().values().chain([&schema]);
     for key in defined.filter_map(|one| one["properties"].as_object()).flat_map(|keys| keys.keys()) {
-        let is_told = ["`{}`", "`{} = ", "[{}]"].iter().any(|form| PAGE.contains(&form.replace("{}", key)));
-        assert!(is_told, "{key} is not explained");
+        let is_documented = ["`{}`", "`{} = ", "[{}]"].iter().any(|form| PAGE.contains(&form.replace("{}", key)));
+        assert!(is_documented, "{key} is not explained");
         let is_shown = ["{} = ", "[{}", ".{}]"].iter().any(|form| examples.contains(&form.replace("{}", key)));
         assert!(is_shown || ["seed", "group"].contains(&key.as_str()), "{key} is in no example");
     }
@@ -60,7 +60,7 @@ fn every_key_and_every_word_of_the_language_is_on_the_page_and_in_an_example() {
 }
 
 #[test]
-fn the_schema_takes_every_tale_every_example_and_hundreds_of_random_scenarios() {
+fn the_schema_accepts_the_catalogue_every_example_and_hundreds_of_random_scenarios() {
     let check = |name: &str, text: &str| {
         let value: serde_json::Value = toml::from_str(text).unwrap();
         schema_check::check(&value).unwrap_or_else(|why| panic!("{name}: {why}\n{text}"));

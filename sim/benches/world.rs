@@ -11,9 +11,9 @@ fn echo(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("echo");
     // A world has a thread of its own, so each sample is one world and as many round trips as are asked for.
     let asked = |round_trips: u64| u32::try_from(round_trips.max(1)).unwrap_or(u32::MAX);
-    let told = |result: Result<_, String>| result.unwrap_or_else(|error| panic!("{error}"));
-    group.bench_function("bare", |bencher| bencher.iter_custom(|round_trips| told(bare_echo(asked(round_trips)))));
-    group.bench_function("ours", |bencher| bencher.iter_custom(|round_trips| told(our_echo(asked(round_trips)))));
+    let or_panic = |result: Result<_, String>| result.unwrap_or_else(|error| panic!("{error}"));
+    group.bench_function("bare", |bencher| bencher.iter_custom(|round_trips| or_panic(bare_echo(asked(round_trips)))));
+    group.bench_function("ours", |bencher| bencher.iter_custom(|round_trips| or_panic(our_echo(asked(round_trips)))));
     group.finish();
 }
 

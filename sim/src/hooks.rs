@@ -21,7 +21,7 @@ pub enum Step<'a> {
     Send { to: NodeIndex, length: usize },
 }
 
-/// What becomes of a step.
+/// The outcome of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepResult {
     /// It happens, unless the hook has ended the process.

@@ -235,7 +235,7 @@ impl Node {
         });
     }
 
-    /// What becomes of the process when a task of it panics.
+    /// What happens to the process when one of its tasks panics.
     fn end_by_panic(&self, life: Life) -> OnPanic {
         match self.core.panic_ends {
             PanicEnds::Run => None,

@@ -11,7 +11,7 @@ use crate::streams::Stream;
 /// The share of runs with `buggify` that have stalls.
 const IN_USE: f64 = 0.5;
 
-/// A run has many short stalls or a few long ones: one poll in so many, for up to this long.
+/// A run has many short stalls or a few long ones: each pair is (polls per stall, longest stall).
 const RATES: [(u64, Duration); 3] =
     [(16, Duration::from_millis(2)), (128, Duration::from_millis(20)), (1_024, Duration::from_millis(150))];
 

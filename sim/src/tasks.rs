@@ -78,7 +78,7 @@ struct State {
 struct Task {
     crew: TaskGroup,
     is_ready: bool,
-    /// It is not polled before this time, at which a timer wakes it.
+    /// The task is not polled until this time, when a timer wakes it.
     stalled_until: Option<Time>,
     future: Progress,
 }

@@ -229,20 +229,20 @@ fn a_run_that_takes_too_long_is_ended() {
 #[test]
 fn the_watchdog_reports_a_task_that_never_waits() {
     let (sender, receiver) = channel();
-    let is_told = Arc::new(AtomicBool::new(false));
-    let tell = is_told.clone();
+    let is_reported = Arc::new(AtomicBool::new(false));
+    let reported_flag = is_reported.clone();
     let options = Options {
         patience: Duration::from_millis(300),
         stuck: Box::new(move |seed| {
             sender.send(seed).unwrap();
-            tell.store(true, Ordering::Relaxed);
+            reported_flag.store(true, Ordering::Relaxed);
         }),
         ..Options::new(42)
     };
     let failure = failure(options, |world| async move {
         world.sleep(Duration::from_secs(1)).await;
         // Ends after all, so that the test leaves no thread at work.
-        while !is_told.load(Ordering::Relaxed) {
+        while !is_reported.load(Ordering::Relaxed) {
             std::hint::spin_loop();
         }
     });

@@ -121,7 +121,7 @@ fn a_latent_error_lasts_until_its_sector_is_written_whole() {
     assert!(matches!(harms(&outcome)[..], [(Harm::Unreadable, _, _)]));
 }
 
-/// Writes the file anew on a disk that lies about every sector of it.
+/// Rewrites the file on a disk that lies about every sector of it.
 async fn write_under_lies(world: &World, node: &Node, harm: Harm) {
     make_file(world, node, "data/file").await;
     node.disk().lie(Scope::Everything, harm, 1.0, world.stream("lies"));

@@ -12,7 +12,7 @@ const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn told<T>(result: &io::Result<T>) -> String {
+fn outcome<T>(result: &io::Result<T>) -> String {
     result.as_ref().map_or_else(|error| format!("{:?}", error.kind()), |_| "fine".to_owned())
 }
 
@@ -31,13 +31,13 @@ fn start_client(world: &World, notes: &Notes, says_more: Option<Duration>) -> No
             reader.read(&mut buffer).await.unwrap();
             let reading = async {
                 let result = reader.read(&mut buffer).await;
-                notes.add(&host, format!("read {}", told(&result)));
+                notes.add(&host, format!("read {}", outcome(&result)));
             };
             let writing = async {
                 if let Some(when) = says_more {
                     host.sleep(when).await;
                     let result = writer.write(&bytes("more")).await;
-                    notes.add(&host, format!("wrote {}", told(&result)));
+                    notes.add(&host, format!("wrote {}", outcome(&result)));
                 }
             };
             futures_util::future::join(reading, writing).await;
@@ -62,7 +62,7 @@ fn a_slow_card_is_shared_by_all_links_of_its_machine_and_by_no_other() {
                     host.spawn_detached(async move {
                         let mut buffer = BytesMut::new();
                         while reader.read(&mut buffer).await.is_ok_and(|length| length > 0) {}
-                        let _told = writer.write(&bytes("done")).await;
+                        let _written = writer.write(&bytes("done")).await;
                     });
                 }
             });
@@ -174,9 +174,9 @@ fn a_reset_tells_both_ends_and_new_connections_are_made() {
     in_a_world(|world| async move {
         let (notes, server_notes) = (Notes::default(), Notes::default());
         let server = world.node("server");
-        let server_told = server_notes.clone();
+        let notes_for_server = server_notes.clone();
         start(&server, move |host| {
-            let notes = server_told.clone();
+            let notes = notes_for_server.clone();
             async move {
                 let listener = host.listen(&at("server")).await.unwrap();
                 loop {
@@ -185,7 +185,7 @@ fn a_reset_tells_both_ends_and_new_connections_are_made() {
                     while reader.read(&mut buffer).await.is_ok_and(|length| length > 0) {
                         let _sent = writer.write(&[buffer.split().freeze()]).await;
                     }
-                    notes.add(&host, format!("server's read {}", told(&reader.read(&mut buffer).await)));
+                    notes.add(&host, format!("server's read {}", outcome(&reader.read(&mut buffer).await)));
                 }
             }
         });
@@ -272,9 +272,9 @@ fn who_gave_up_resets_a_peer_that_speaks_later() {
     in_a_world(|world| async move {
         let notes = Notes::default();
         let server = world.node("server");
-        let server_told = notes.clone();
+        let notes_for_server = notes.clone();
         start(&server, move |host| {
-            let notes = server_told.clone();
+            let notes = notes_for_server.clone();
             async move {
                 let listener = host.listen(&at("server")).await.unwrap();
                 let (mut reader, mut writer) = listener.accept().await.unwrap().split();
@@ -283,7 +283,7 @@ fn who_gave_up_resets_a_peer_that_speaks_later() {
                 writer.write(&bytes("x")).await.unwrap();
                 host.sleep(GIVEN_UP_AFTER + seconds(60)).await;
                 writer.write(&bytes("anybody there?")).await.unwrap();
-                notes.add(&host, format!("server's read {}", told(&reader.read(&mut buffer).await)));
+                notes.add(&host, format!("server's read {}", outcome(&reader.read(&mut buffer).await)));
             }
         });
         start_client(&world, &notes, Some(seconds(2)));
@@ -308,7 +308,7 @@ fn who_waits_for_nothing_waits_through_any_partition() {
             async move {
                 host.sleep(LATENCY).await;
                 let (mut reader, _writer) = host.connect(&at("server")).await.unwrap().split();
-                notes.add(&host, format!("read {}", told(&reader.read(&mut BytesMut::new()).await)));
+                notes.add(&host, format!("read {}", outcome(&reader.read(&mut BytesMut::new()).await)));
             }
         });
         world.sleep(seconds(1)).await;
@@ -331,7 +331,7 @@ fn a_server_that_is_blocked_in_a_write_gives_up_behind_a_partition() {
             host.sleep(seconds(2)).await;
             let begin = host.now();
             let result = writer.write(&[Bytes::from(vec![0; 2 * sim::WINDOW])]).await;
-            assert_eq!(told(&result), "TimedOut");
+            assert_eq!(outcome(&result), "TimedOut");
             let took = host.now() - begin;
             assert!(took.abs_diff(GIVEN_UP_AFTER) < seconds(1), "{took:?}");
         });

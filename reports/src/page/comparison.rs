@@ -77,13 +77,13 @@ fn first_difference(one: &Run, other: &Run) -> String {
             (None, None) => return "Both runs have the same events.".into(),
             (Some((_, one)), Some((_, other))) if one == other => {}
             (one, other) => {
-                let tell = |told: Option<(u64, String)>| {
-                    told.map_or("the end".into(), |(time, what)| format!("{what}, at {:.3} s", time as f64 / 1e9))
+                let describe_line = |line: Option<(u64, String)>| {
+                    line.map_or("the end".into(), |(time, what)| format!("{what}, at {:.3} s", time as f64 / 1e9))
                 };
                 return format!(
                     "The first event that differs: {} in the first run; {} in the second.",
-                    tell(one),
-                    tell(other)
+                    describe_line(one),
+                    describe_line(other)
                 );
             }
         }
@@ -111,7 +111,7 @@ impl Iterator for Transitions<'_> {
         loop {
             let entry = self.entries.next()?;
             let description = self.world.describe(entry, &self.names);
-            // What brokers tell each other of the metadata is no news to whoever reads or writes.
+            // Metadata replication between brokers does not concern producers and consumers.
             if description.weight != Importance::Flow && description.partition != Some(PartitionId::METADATA) {
                 let of = description.partition.map_or(String::new(), |id| format!(" ({})", self.names.partition(id)));
                 return Some((entry.time.0, format!("{} {}{of}", entry.node, description.what)));
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_that_differ_are_told_and_no_others() {
+    fn only_lines_that_differ_are_reported() {
         let one = ["a", "acks = \"1\"", "b", "c"];
         let other = ["a", "acks = \"all\"", "b", "c", "d"];
         assert_eq!(differing(&one, &other), (vec!["acks = \"1\""], vec!["acks = \"all\"", "d"]));

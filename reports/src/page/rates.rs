@@ -37,12 +37,12 @@ impl Rates {
         let step = STEPS_MS.into_iter().find(|step| end_ms / step <= POINTS).unwrap_or(end_ms / POINTS + 1);
         let mut bins = vec![Bin::default(); usize::try_from(end_ms / step).ok()? + 1];
         for row in table.rows().iter().filter(|row| row.outcome == Outcome::Ok) {
-            let Some((asked, told)) = times(row) else { continue };
-            let Some(bin) = bins.get_mut(usize::try_from(told / 1_000 / step).ok()?) else { continue };
+            let Some((asked, completed)) = times(row) else { continue };
+            let Some(bin) = bins.get_mut(usize::try_from(completed / 1_000 / step).ok()?) else { continue };
             match row.kind {
                 Kind::Send | Kind::Txn => {
                     bin.acknowledged += table.sends(row).len() as u64;
-                    bin.waits.push(told - asked);
+                    bin.waits.push(completed - asked);
                 }
                 Kind::Poll => bin.read += table.lists(row).map(|(_, reads)| reads.len() as u64).sum::<u64>(),
                 _ => {}

@@ -38,20 +38,23 @@ pub(super) fn positions(table: &Table, until: u64) -> BTreeMap<Key, Vec<Position
         if has_ended || !given_up.is_empty() {
             let own = last.range_mut((row.process, 0)..=(row.process, u32::MAX));
             for (_, (before, positions)) in own.filter(|((_, key), _)| has_ended || given_up.contains(key)) {
-                let now = row.told.and_then(|told| told.time).map_or(*before, |time| super::micros(time).max(*before));
+                let now = row
+                    .told
+                    .and_then(|completion| completion.time)
+                    .map_or(*before, |time| super::micros(time).max(*before));
                 positions.extend([(now - *before) as i64, -1]);
                 *before = now;
             }
             continue;
         }
-        let Some(told) = row.told.and_then(|told| told.time) else { continue };
+        let Some(completion) = row.told.and_then(|completion| completion.time) else { continue };
         if row.kind != Kind::Poll || row.outcome != Outcome::Ok || !consumers.contains(&row.process) {
             continue;
         }
         for (key, reads) in table.lists(row) {
             let Some(read) = reads.last().filter(|_| count < POSITIONS_MAX) else { continue };
             let (before, positions) = last.entry((row.process, key)).or_default();
-            let now = super::micros(told).max(*before);
+            let now = super::micros(completion).max(*before);
             positions.extend([(now - *before) as i64, read.offset + 1]);
             *before = now;
             count += 1;

@@ -7,7 +7,7 @@ use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::pace::span;
-use super::{CHANGES_FROM, CHANGES_TO, changes, knobs, told};
+use super::{CHANGES_FROM, CHANGES_TO, changes, configure_topic, knobs};
 use crate::change::{AddPartitions, Change, ChangeKind};
 use crate::cluster::Topic;
 use crate::scenario::Scenario;
@@ -33,8 +33,8 @@ pub(super) fn admin_requests(topics: &[Topic]) -> BoxedStrategy<AdminRequests> {
     let order = (select(topics.to_vec()), 0..5u8, span(CHANGES_FROM, CHANGES_TO)).prop_map(|(topic, which, at)| {
         let Topic { name, partitions, .. } = topic;
         let kind = match which {
-            0 => return told(&name, at, [("retention.bytes", "8192")]),
-            1 => return told(&name, at, [("retention.ms", "500")]),
+            0 => return configure_topic(&name, at, [("retention.bytes", "8192")]),
+            1 => return configure_topic(&name, at, [("retention.ms", "500")]),
             2 => ChangeKind::DeleteRecords(name),
             3 => ChangeKind::ElectPreferred(name),
             _ => ChangeKind::AddPartitions(AddPartitions { topic: name, to: partitions + 1 }),

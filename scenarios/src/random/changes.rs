@@ -46,14 +46,14 @@ pub(super) fn do_voters_change(scenario: &Scenario) -> bool {
 pub(super) fn add_to(scenario: &mut Scenario, others: Vec<Change>) {
     let Scenario { changes: first, producers, .. } = &*scenario;
     let fits = |change: &Change| {
-        if first.iter().any(|told| told.loses_topic() && told.topic() == change.topic()) {
+        if first.iter().any(|earlier| earlier.loses_topic() && earlier.topic() == change.topic()) {
             return false;
         }
         let mut of_topic = producers.iter().filter(|producer| Some(&*producer.topic) == change.topic());
         match change.kind {
             ChangeKind::AddPartitions(_) => of_topic.all(|producer| producer.keys.is_none()),
             ChangeKind::DeleteTopic(_) | ChangeKind::RemakeTopic(_) => {
-                first.iter().all(|told| told.topic() != change.topic())
+                first.iter().all(|earlier| earlier.topic() != change.topic())
             }
             _ => true,
         }

@@ -7,7 +7,7 @@ use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::pace::span;
-use super::{CHANGES_FROM, CHANGES_TO, told};
+use super::{CHANGES_FROM, CHANGES_TO, configure_topic};
 use crate::change::Change;
 use crate::cluster::Topic;
 use crate::scenario::Scenario;
@@ -29,7 +29,7 @@ pub(super) struct Compression {
 
 pub(super) fn compression(topics: &[Topic]) -> BoxedStrategy<Compression> {
     let wish = (select(topics.to_vec()), select(TYPES), span(CHANGES_FROM, CHANGES_TO))
-        .prop_map(|(topic, wish, at)| told(&topic.name, at, [("compression.type", wish)]));
+        .prop_map(|(topic, wish, at)| configure_topic(&topic.name, at, [("compression.type", wish)]));
     let compression = (vec(weighted(0.8, select(CODECS)), PRODUCERS_MAX), option::of(wish))
         .prop_map(|(codecs, change)| Compression { codecs, change });
     prop_oneof![5 => Just(Compression::default()), 1 => compression].boxed()

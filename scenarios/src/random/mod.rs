@@ -249,7 +249,7 @@ fn has_small_budget(scenario: &Scenario) -> bool {
 }
 
 /// A topic is told these settings.
-fn told<const N: usize>(topic: &str, at: Range, settings: [(&str, &str); N]) -> Change {
+fn configure_topic<const N: usize>(topic: &str, at: Range, settings: [(&str, &str); N]) -> Change {
     let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     Change { at, kind: ChangeKind::AlterTopic(AlterTopic { topic: topic.to_owned(), settings }) }
 }

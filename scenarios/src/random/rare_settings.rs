@@ -7,7 +7,7 @@ use proptest::sample::{select, subsequence};
 use proptest::strategy::BoxedStrategy;
 
 use super::pace::span;
-use super::{CHANGES_FROM, CHANGES_TO, changes, told};
+use super::{CHANGES_FROM, CHANGES_TO, changes, configure_topic};
 use crate::change::{Change, ChangeKind};
 use crate::cluster::{ConfigValue, Topic};
 use crate::scenario::Scenario;
@@ -52,7 +52,7 @@ pub(super) fn rare_settings(topics: &[Topic]) -> BoxedStrategy<RareSettings> {
     });
     let setting = select(SETTINGS).prop_flat_map(|(name, values)| (Just(name), select(values)));
     let setting = (select(topics.to_vec()), setting, span(CHANGES_FROM, CHANGES_TO))
-        .prop_map(|(topic, (name, value), at)| vec![told(&topic.name, at, [(name, value)])]);
+        .prop_map(|(topic, (name, value), at)| vec![configure_topic(&topic.name, at, [(name, value)])]);
     let keys = prop_oneof![3 => Just(Vec::new()), 1 => keys];
     let settings = prop_oneof![5 => Just(Vec::new()), 1 => setting];
     let inspects = (select(topics.to_vec()), span(CHANGES_FROM, CHANGES_TO))

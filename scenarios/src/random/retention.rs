@@ -10,14 +10,14 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
-use super::told;
+use super::configure_topic;
 use crate::change::Change;
 use crate::cluster::{Cluster, ConfigValue, Topic};
 use crate::words::Range;
 use crate::workload::Producer;
 
 /// Topics are told what to keep before anything else, and before anybody writes to them.
-pub(super) const TOLD_AT: Duration = Duration::from_millis(100);
+pub(super) const CONFIGURED_AT: Duration = Duration::from_millis(100);
 const WRITTEN_FROM: Duration = Duration::from_millis(500);
 
 /// A key of every broker's configuration, and what it may be.
@@ -86,11 +86,11 @@ impl Retention {
     /// Each topic is told.
     pub(super) fn changes(&self, topics: &[Topic]) -> Vec<Change> {
         let Some(Compaction { policy, ratio, .. }) = self.compaction else { return Vec::new() };
-        let tell = |topic: &Topic| {
+        let configure = |topic: &Topic| {
             let settings = [("cleanup.policy", policy), ("min.cleanable.dirty.ratio", ratio)];
-            told(&topic.name, Range::exactly(TOLD_AT), settings)
+            configure_topic(&topic.name, Range::exactly(CONFIGURED_AT), settings)
         };
-        topics.iter().map(tell).collect()
+        topics.iter().map(configure).collect()
     }
 
     /// Where values replace each other, records have keys.

@@ -9,8 +9,8 @@ use proptest::sample::select;
 
 use super::exclusions::keep_faults;
 use super::pace::once;
-use super::retention::TOLD_AT;
-use super::{Profile, knobs, told};
+use super::retention::CONFIGURED_AT;
+use super::{Profile, configure_topic, knobs};
 use crate::cluster::Topic;
 use crate::fault::{FaultKind, NodeFault};
 use crate::quiet::Quiet;
@@ -74,7 +74,7 @@ impl SlowTransaction {
             lasts: None,
             count: 1,
         });
-        scenario.changes = vec![told(OUTPUT, Range::exactly(TOLD_AT), [("retention.ms", "500")])];
+        scenario.changes = vec![configure_topic(OUTPUT, Range::exactly(CONFIGURED_AT), [("retention.ms", "500")])];
         let output = || PartitionName { topic: OUTPUT.into(), index: 0 };
         let crash = NodeFault::Crash(Selector::FollowersOf(output()));
         let restart = NodeFault::Restart(Selector::LeaderOf(output()));

@@ -10,8 +10,8 @@ use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::retention::TOLD_AT;
-use super::{knobs, old, told};
+use super::retention::CONFIGURED_AT;
+use super::{configure_topic, knobs, old};
 use crate::cluster::{Cluster, Topic};
 use crate::expect::{Claims, Expect};
 use crate::fault::{Fault, FaultKind, NodeFault, When};
@@ -68,7 +68,8 @@ pub(super) fn scenarios() -> impl Strategy<Value = Scenario> {
         .prop_map(|(varied, jobs, partitions, faults, old)| {
             let topic =
                 |(name, _): (&str, _)| Topic { name: name.into(), partitions, replicas: 3, min_insync_replicas: 2 };
-            let policy = |(name, policy)| told(name, Range::exactly(TOLD_AT), [("cleanup.policy", policy)]);
+            let policy =
+                |(name, policy)| configure_topic(name, Range::exactly(CONFIGURED_AT), [("cleanup.policy", policy)]);
             Scenario {
                 format: Format,
                 title: "A random scenario of the steady profile".into(),

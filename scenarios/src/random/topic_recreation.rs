@@ -42,7 +42,7 @@ impl TopicRecreation {
     /// alone.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some((change, fault)) = self.0 else { return };
-        if scenario.changes.iter().all(|told| told.topic() != change.topic()) {
+        if scenario.changes.iter().all(|other| other.topic() != change.topic()) {
             if let (Some(producer), Some(topic)) = (scenario.producers.first_mut(), change.topic()) {
                 topic.clone_into(&mut producer.topic);
             }

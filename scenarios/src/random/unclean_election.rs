@@ -13,8 +13,8 @@ use proptest::strategy::BoxedStrategy;
 use super::changes::do_voters_change;
 use super::exclusions::{excluded, keep_faults};
 use super::pace::{once, span};
-use super::retention::TOLD_AT;
-use super::{CHANGES_FROM, CHANGES_TO, knobs, told};
+use super::retention::CONFIGURED_AT;
+use super::{CHANGES_FROM, CHANGES_TO, configure_topic, knobs};
 use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
 use crate::fault::{FaultKind, NodeFault};
@@ -61,8 +61,9 @@ pub(super) struct FarBehind {
 }
 
 pub(super) fn unclean_election(topics: &[Topic]) -> BoxedStrategy<UncleanElection> {
-    let setting =
-        |topic: &Topic| told(&topic.name, Range::exactly(TOLD_AT), [("unclean.leader.election.enable", "true")]);
+    let setting = |topic: &Topic| {
+        configure_topic(&topic.name, Range::exactly(CONFIGURED_AT), [("unclean.leader.election.enable", "true")])
+    };
     let all: Vec<Change> = topics.iter().map(setting).collect();
     let by_setting = Just(UncleanElection::Allowed(all));
     let by_hand = (select(topics.to_vec()), span(CHANGES_FROM, CHANGES_TO)).prop_map(|(topic, at)| {

@@ -1,4 +1,4 @@
-//! Smaller scenarios: what could be left out of one, or made simpler, for whoever runs them to try.
+//! Shrinking: candidates for a smaller or simpler scenario, which the caller runs.
 //!
 //! Pure: it knows no run, only what one showed ([`Happened`]). Each candidate is a scenario that a file could hold. They are made of
 //! the file's own table, so that a new kind of fault or a new key is made smaller without a word here.
@@ -152,7 +152,7 @@ mod tests {
         }
     }
 
-    /// Whoever takes any candidate again and again comes to an end, and to something small.
+    /// Repeatedly taking any candidate terminates, with a small scenario.
     #[test]
     fn taking_every_candidate_ends_with_next_to_nothing() {
         for seed in 0..20 {

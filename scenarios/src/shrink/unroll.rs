@@ -24,13 +24,13 @@ impl ExtendedScenario {
         let faults = items(&table, "faults");
         let mut came: Vec<&Happened> = happened.iter().collect();
         came.sort_by_key(|one| one.at);
-        let once: Vec<Value> = came.iter().filter_map(|one| told(&all, faults, one)).collect();
+        let once: Vec<Value> = came.iter().filter_map(|one| single_fault(&all, faults, one)).collect();
         let unrolled = read(with(&table, "faults", Value::Array(once)))?;
         (unrolled != *self).then_some(unrolled)
     }
 }
 
-fn told(all: &[ExtendedFault], faults: &[Value], one: &Happened) -> Option<Value> {
+fn single_fault(all: &[ExtendedFault], faults: &[Value], one: &Happened) -> Option<Value> {
     let fault = all.get(one.fault)?;
     let mut table = faults.get(one.fault)?.as_table()?.clone();
     if matches!(fault.when, When::Every { .. }) {

@@ -73,8 +73,8 @@ pub(super) fn bounds(sector: u64, length: u64) -> (usize, usize) {
 
 /// Overwrites a sector with an image, truncated or zero-padded to fit.
 pub(super) fn replace(sector: &mut [u8], image: &[u8]) {
-    let (told, rest) = sector.split_at_mut(image.len().min(sector.len()));
-    told.copy_from_slice(&image[..told.len()]);
+    let (covered, rest) = sector.split_at_mut(image.len().min(sector.len()));
+    covered.copy_from_slice(&image[..covered.len()]);
     rest.fill(0);
 }
 
@@ -159,7 +159,7 @@ impl Content {
             let written: BTreeSet<&u64> = written.iter().collect();
             self.clean_sectors().filter(|sector| !written.contains(sector)).collect::<Vec<u64>>()
         });
-        let (mut told, mut lies) = (Vec::new(), Vec::new());
+        let (mut harms, mut lies) = (Vec::new(), Vec::new());
         for &sector in &written {
             if !lying.stream.chance(lying.chance) {
                 continue;
@@ -168,16 +168,16 @@ impl Content {
                 && let Some(&victim) = lying.stream.pick(untouched.as_slice())
             {
                 lies.push((victim, self.seen.sector(sector).to_vec()));
-                told.push((Harm::Misdirected, victim * SECTOR));
+                harms.push((Harm::Misdirected, victim * SECTOR));
             }
             let real = self.damage.lie_about(sector).cloned().unwrap_or_else(|| self.safe_sector(sector));
             lies.push((sector, real));
-            told.push((lying.harm, sector * SECTOR));
+            harms.push((lying.harm, sector * SECTOR));
         }
         drop(untouched);
         self.finish_sync(id);
         lies.into_iter().for_each(|(sector, image)| self.damage.lie(sector, image));
-        told
+        harms
     }
 
     /// The sectors that a running sync will make durable.

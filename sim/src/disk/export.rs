@@ -31,7 +31,7 @@ pub struct DiskImage {
     files: BTreeMap<u64, Vec<u8>>,
 }
 
-/// Follows a disk, and tells how it differs from an image.
+/// Tracks a disk, and reports how it differs from an image.
 pub struct DiskExport {
     disk: DiskState,
     /// The names as the disk listed them last time. Comparing these is cheaper than comparing paths.

@@ -45,15 +45,15 @@ impl Opened {
     fn finish(&self, id: SyncId) {
         let state = &mut *self.disk.state.0.state.lock();
         state.changes += 1;
-        let told = match &mut state.lying {
+        let harms = match &mut state.lying {
             Some((scope, lying)) if scope.covers(&self.path) => self.inode.lock().finish_sync_lying(id, lying),
             _ => {
                 self.inode.lock().finish_sync(id);
                 Vec::new()
             }
         };
-        for (harm, position) in told {
-            self.disk.state.tell(harm, &self.path, position, SECTOR);
+        for (harm, position) in harms {
+            self.disk.state.report_harm(harm, &self.path, position, SECTOR);
         }
     }
 }

@@ -54,7 +54,7 @@ impl DiskState {
         for _ in 0..sectors {
             let Some((path, inode, sector)) = self.some_sector(scope, stream) else { return };
             let position = inode.lock().rot(sector, stream);
-            self.tell(Harm::Rotted, &path, position, 1);
+            self.report_harm(Harm::Rotted, &path, position, 1);
         }
     }
 
@@ -63,7 +63,7 @@ impl DiskState {
         for _ in 0..sectors {
             let Some((path, inode, sector)) = self.some_sector(scope, stream) else { return };
             inode.lock().make_unreadable(sector);
-            self.tell(Harm::Unreadable, &path, sector * SECTOR, SECTOR);
+            self.report_harm(Harm::Unreadable, &path, sector * SECTOR, SECTOR);
         }
     }
 
@@ -113,7 +113,7 @@ impl DiskState {
         for inode in state.names.discard(path) {
             state.used -= inode.lock().unlink();
         }
-        self.tell(Harm::MovedAway, &format!("{path}/"), 0, 0);
+        self.report_harm(Harm::MovedAway, &format!("{path}/"), 0, 0);
     }
 
     /// Replaces the disk with an empty one. No process may be running.
@@ -121,7 +121,7 @@ impl DiskState {
         let state = &mut *self.0.state.lock();
         let used = std::mem::take(&mut state.used);
         state.names = super::Names::default();
-        self.tell(Harm::Wiped, "", 0, used);
+        self.report_harm(Harm::Wiped, "", 0, used);
     }
 
     /// Replaces this directory's disk with an empty one. No process may be running.
@@ -191,7 +191,7 @@ impl DiskState {
         self.0.state.lock().names.files().for_each(|inode| change(&mut inode.lock()));
     }
 
-    pub(super) fn tell(&self, harm: Harm, file: &str, position: u64, length: u64) {
+    pub(super) fn report_harm(&self, harm: Harm, file: &str, position: u64, length: u64) {
         self.charge(Kind::DiskHurt, fingerprint(file), position);
         let seam = self.0.seam.lock();
         seam.trace.write(seam.node, &seam.name, What::DiskHurt { harm, file: file.to_owned(), position, length });

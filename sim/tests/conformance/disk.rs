@@ -437,7 +437,7 @@ mod power {
     }
 
     #[test]
-    fn operations_that_are_told_to_fail_do_so() {
+    fn operations_with_an_injected_failure_fail() {
         let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let node = world.node("machine");
             let disk_state = node.disk().clone();

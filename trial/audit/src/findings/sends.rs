@@ -187,8 +187,9 @@ impl<'a> Replacements<'a> {
         }
         // The application was told of this error, and the checks judge what it did about it.
         let is_final = |code| ErrorCode::try_from_code(code).is_some_and(|error| !error.is_retriable());
-        let was_told = matches!(send.outcome, Outcome::Responded { error, .. } if is_final(error));
-        was_told && !self.checks.is_empty() || record.key.as_ref().is_some_and(|key| self.keys.contains(&(topic, key)))
+        let was_reported = matches!(send.outcome, Outcome::Responded { error, .. } if is_final(error));
+        was_reported && !self.checks.is_empty()
+            || record.key.as_ref().is_some_and(|key| self.keys.contains(&(topic, key)))
     }
 }
 
