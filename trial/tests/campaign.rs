@@ -19,9 +19,9 @@ fn trial(arguments: &[&str]) -> Output {
 
 fn json(arguments: &[&str], exit: i32) -> Value {
     let output = trial(arguments);
-    let (told, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert_eq!(output.status.code(), Some(exit), "{arguments:?}: {told}{error}");
-    serde_json::from_str(&told).unwrap_or_else(|_| panic!("{told}{error}"))
+    let (stdout, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.status.code(), Some(exit), "{arguments:?}: {stdout}{error}");
+    serde_json::from_str(&stdout).unwrap_or_else(|_| panic!("{stdout}{error}"))
 }
 
 #[allow(clippy::disallowed_methods, reason = "a test reads what a command wrote")]
@@ -141,9 +141,12 @@ fn who_ends_early_says_what_did_not_run() {
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut line).unwrap();
     interrupt(&child);
     let output = child.wait_with_output().unwrap();
-    let told = String::from_utf8_lossy(&output.stdout);
-    assert!(line.contains(BUG) && told.contains("1 of 1 found"), "{line}{told}");
-    assert!(told.contains("of 100000 seeds with given-up-unasked") && told.contains("it was interrupted"), "{told}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(line.contains(BUG) && stdout.contains("1 of 1 found"), "{line}{stdout}");
+    assert!(
+        stdout.contains("of 100000 seeds with given-up-unasked") && stdout.contains("it was interrupted"),
+        "{stdout}"
+    );
 }
 
 #[test]
@@ -217,7 +220,7 @@ fn machines_find_together_what_one_finds_alone() {
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "a test writes what two machines might")]
-fn a_seed_that_differs_between_machines_is_told() {
+fn a_seed_that_differs_between_machines_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let header = r#"{"fuzz":1,"profile":"calm","plant":null,"program":"1"}"#;
     let folders = ["one", "other"].map(|digest| {

@@ -6,16 +6,16 @@ use std::process::Command;
 use scenarios::{ExtendedScenario, Profile, ScenarioFile, catalogue};
 use trial::Options;
 
-/// The first tale of each theme: they differ in what of the broker they use. `trial run --twice 'scenarios/*/*.toml'` compares all.
+/// The first scenario of each theme: they differ in what of the broker they use. `trial run --twice 'scenarios/*/*.toml'` compares all.
 fn one_of_each_theme() -> impl Iterator<Item = &'static ScenarioFile> {
     let mut themes = BTreeSet::new();
-    catalogue().iter().filter(move |tale| themes.insert(tale.path.split('/').next()))
+    catalogue().iter().filter(move |file| themes.insert(file.path.split('/').next()))
 }
 
-/// The digest that the binary prints for a tale.
-fn digest_elsewhere(tale: &str, seed: u64) -> String {
+/// The digest that the binary prints for a scenario.
+fn digest_elsewhere(name: &str, seed: u64) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_trial"))
-        .args(["run", tale, "--json", "--seed", &seed.to_string()])
+        .args(["run", name, "--json", "--seed", &seed.to_string()])
         .output()
         .unwrap();
     let object: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -23,9 +23,9 @@ fn digest_elsewhere(tale: &str, seed: u64) -> String {
 }
 
 #[test]
-fn a_tale_has_one_digest_in_two_processes() {
-    for tale in one_of_each_theme() {
-        assert_eq!(digest_elsewhere(tale.name(), 7), digest_elsewhere(tale.name(), 7), "{}", tale.path);
+fn a_scenario_has_one_digest_in_two_processes() {
+    for file in one_of_each_theme() {
+        assert_eq!(digest_elsewhere(file.name(), 7), digest_elsewhere(file.name(), 7), "{}", file.path);
     }
 }
 
@@ -41,9 +41,9 @@ fn the_binary_itself_compares_event_by_event() {
 
 #[test]
 fn fifty_runs_before_it_in_the_same_process_change_nothing() {
-    let tales: Vec<_> = one_of_each_theme().map(|tale| tale.extended().unwrap()).collect();
+    let scenarios: Vec<_> = one_of_each_theme().map(|file| file.extended().unwrap()).collect();
     let digests = || -> Vec<String> {
-        tales.iter().map(|scenario| trial::run_extended(scenario, 5, &Options::default()).run.digest).collect()
+        scenarios.iter().map(|scenario| trial::run_extended(scenario, 5, &Options::default()).run.digest).collect()
     };
     let before = digests();
     for seed in 100..150 {

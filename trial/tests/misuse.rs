@@ -188,7 +188,7 @@ fn patterns_that_match_nothing_or_something_else() {
 }
 
 fn catalogue_text(name: &str) -> &'static str {
-    scenarios::catalogue().iter().find(|tale| tale.name() == name).unwrap().text
+    scenarios::catalogue().iter().find(|file| file.name() == name).unwrap().text
 }
 
 #[test]

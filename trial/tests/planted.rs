@@ -120,7 +120,7 @@ crash = "random broker"
 for = "10ms..50ms"
 "#;
 
-/// Voters come back with logs that are behind, and whoever led is gone.
+/// Voters return with logs that are behind, and the last leader stays down.
 const VOTERS_RETURN: &str = r#"
 [[faults]]
 every = "1s..2s"
@@ -304,7 +304,7 @@ impl Hunt {
 fn find(bug: Bug, scenario: &ExtendedScenario, seeds: u64, promises: &[&str]) {
     let options = Options { source: "planted".into(), plant: Some(bug), ..Options::default() };
     let scenario = &with_unrelated_trouble(scenario);
-    let mut told = Vec::new();
+    let mut attempts = Vec::new();
     for seed in 1..=seeds * 3 + FURTHER_SEEDS {
         let finished = trial::run_extended(scenario, seed, &options);
         let broken: Vec<&str> = finished
@@ -323,9 +323,9 @@ fn find(bug: Bug, scenario: &ExtendedScenario, seeds: u64, promises: &[&str]) {
             }
             return;
         }
-        told.push(format!("seed {seed}: broken {broken:?}, missed {missed:?}"));
+        attempts.push(format!("seed {seed}: broken {broken:?}, missed {missed:?}"));
     }
-    panic!("{} was not found by {promises:?}:\n{}", bug.name(), told.join("\n"));
+    panic!("{} was not found by {promises:?}:\n{}", bug.name(), attempts.join("\n"));
 }
 
 /// At the end of the workload an unused topic is deleted, and a disk is full for a moment. Neither may excuse a bug.
@@ -465,9 +465,9 @@ fn every_hunting_ground_is_sound_without_its_bug() {
 }
 
 #[test]
-fn every_bug_has_a_hunting_ground_or_a_tale() {
+fn every_bug_has_a_hunt_or_a_scenario() {
     let planted: BTreeSet<Bug> =
-        HUNTED.iter().map(|hunt| hunt.bug).chain(scenarios_by_bug::all().iter().map(|told| told.bug)).collect();
+        HUNTED.iter().map(|hunt| hunt.bug).chain(scenarios_by_bug::all().iter().map(|case| case.bug)).collect();
     let forgotten: Vec<&str> =
         Bug::catalogue().iter().filter(|bug| !planted.contains(bug)).map(|bug| bug.name()).collect();
     assert!(forgotten.is_empty(), "nobody plants {forgotten:?}");

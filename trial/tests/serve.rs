@@ -142,11 +142,11 @@ fn real_clients_are_served_and_replayed_to_the_bit() {
     let served = site.serve(&["--check", "--record", "recording"]);
 
     assert!((0..4).all(|door| 100 < ask(first + door, &VERSIONS).len()), "every door leads to a broker");
-    let mut stranger = TcpStream::connect(&listen).unwrap();
-    stranger.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
+    let mut http_client = TcpStream::connect(&listen).unwrap();
+    http_client.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
     let mut answer = Vec::new();
     // An end or a reset, as the broker likes.
-    let _ended = stranger.read_to_end(&mut answer);
+    let _ended = http_client.read_to_end(&mut answer);
     assert!(answer.is_empty(), "nobody is answered who speaks something else");
 
     let fault = trial(&["fault", "--control", &control, "crash", "broker", "1", "for", "200ms"]);
@@ -184,12 +184,12 @@ fn real_clients_are_served_and_replayed_to_the_bit() {
 }
 
 /// Until what is told has this name in it: one broker learns of a topic after the other, and a port follows its broker a tick later.
-fn wait_for(name: &str, told: impl Fn() -> String) {
+fn wait_for(name: &str, listing: impl Fn() -> String) {
     let is_there = (0..500).any(|_| {
         std::thread::sleep(Duration::from_millis(10));
-        told().contains(name)
+        listing().contains(name)
     });
-    assert!(is_there, "{name} is not there: {:?}", told());
+    assert!(is_there, "{name} is not there: {:?}", listing());
 }
 
 #[test]

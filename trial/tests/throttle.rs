@@ -8,10 +8,10 @@ use model::{BrokerId, Event, PartitionId, Time};
 use scenarios::{ChangeKind, Scenario, Throughput, catalogue};
 use trial::Options;
 
-/// How long the move of the tale takes at so many bytes a second.
+/// How long the scenario's reassignment takes at this throttle, in bytes per second.
 fn moved(bytes_per_second: Option<u64>, seed: u64) -> Duration {
-    let tale = catalogue().iter().find(|tale| tale.name() == "move-leaves-room").unwrap();
-    let mut scenario: Scenario = tale.scenario().unwrap();
+    let file = catalogue().iter().find(|file| file.name() == "move-leaves-room").unwrap();
+    let mut scenario: Scenario = file.scenario().unwrap();
     for change in &mut scenario.changes {
         if let ChangeKind::Reassign(reassign) = &mut change.kind
             && reassign.throttle.is_some()

@@ -7,14 +7,14 @@ use std::process::Command;
 use invariants::Outcome;
 use trial::Options;
 
-/// Runs a tale, writes its history down, and has the command judge it.
+/// Runs a scenario, exports its history, and checks that with `trial check`.
 #[track_caller]
-fn comes_out_alike(tale: &str, seed: u64) {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(tale);
+fn comes_out_alike(source: &str, seed: u64) {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(source);
     #[allow(clippy::disallowed_methods, reason = "a test reads the project's own files")]
     let text = std::fs::read_to_string(file).unwrap();
-    let scenario = scenarios::Scenario::parse(tale, &text).unwrap();
-    let finished = trial::run(&scenario, seed, &Options { source: tale.into(), ..Options::default() });
+    let scenario = scenarios::Scenario::parse(source, &text).unwrap();
+    let finished = trial::run(&scenario, seed, &Options { source: source.into(), ..Options::default() });
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
     let mut lines = Vec::new();
@@ -22,8 +22,8 @@ fn comes_out_alike(tale: &str, seed: u64) {
     #[allow(clippy::disallowed_methods, reason = "a test writes the history that it exports")]
     std::fs::write(&path, lines).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_trial")).arg("check").arg(&path).arg("--json").output().unwrap();
-    let told: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    let exported: BTreeMap<&str, &str> = told["promises"]
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let exported: BTreeMap<&str, &str> = report["promises"]
         .as_array()
         .unwrap()
         .iter()
@@ -36,8 +36,8 @@ fn comes_out_alike(tale: &str, seed: u64) {
         .filter(|verdict| exported.contains_key(verdict.promise))
         .map(|verdict| (verdict.promise, verdict.outcome.name()))
         .collect();
-    assert_eq!(own, exported, "{tale}, seed {seed}");
-    assert!(own.values().any(|verdict| *verdict == Outcome::Kept.name()), "{tale}, seed {seed}: {own:?}");
+    assert_eq!(own, exported, "{source}, seed {seed}");
+    assert!(own.values().any(|verdict| *verdict == Outcome::Kept.name()), "{source}, seed {seed}: {own:?}");
 }
 
 #[test]
@@ -53,19 +53,20 @@ fn the_answers_of_the_command_are_those_of_its_contract() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../invariants/tests/histories");
         let file = root.join(side).join(format!("{name}.jsonl"));
         let output = Command::new(env!("CARGO_BIN_EXE_trial")).arg("check").arg(file).arg("--json").output().unwrap();
-        let told: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        (output.status.code().unwrap(), told)
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        (output.status.code().unwrap(), report)
     };
-    let (code, told) = check("illegal", "lost-write");
-    assert_eq!((code, &told["verdict"]), (1, &"broken".into()));
-    let lost = told["findings"].as_array().unwrap().iter().find(|finding| finding["anomaly"] == "lost-write").unwrap();
+    let (code, report) = check("illegal", "lost-write");
+    assert_eq!((code, &report["verdict"]), (1, &"broken".into()));
+    let lost =
+        report["findings"].as_array().unwrap().iter().find(|finding| finding["anomaly"] == "lost-write").unwrap();
     assert_eq!((&lost["verdict"], &lost["key"]), (&"broken".into(), &"a/0".into()));
     assert_eq!(lost["operations"], serde_json::json!([2, 3, 9]));
     assert!(lost["why"].as_str().unwrap().starts_with("11 was acknowledged at offset 1 of a/0 and is lost"));
-    let (code, told) = check("legal", "lost-write.acks-one");
-    assert_eq!((code, &told["verdict"]), (0, &"allowed".into()));
-    let (code, told) = check("legal", "lost-write");
-    assert_eq!((code, &told["verdict"], &told["findings"]), (0, &"kept".into(), &serde_json::json!([])));
+    let (code, report) = check("legal", "lost-write.acks-one");
+    assert_eq!((code, &report["verdict"]), (0, &"allowed".into()));
+    let (code, report) = check("legal", "lost-write");
+    assert_eq!((code, &report["verdict"], &report["findings"]), (0, &"kept".into(), &serde_json::json!([])));
 }
 
 #[test]

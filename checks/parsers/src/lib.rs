@@ -40,7 +40,7 @@ pub const PARSERS: &[Parser] = &[
     parser("logins", "checks/parsers/seeds/logins", security::logins),
     parser("security_settings", "checks/parsers/seeds/security_settings", security::security_settings),
     parser("stores", "broker/tls/tests/stores", security::stores),
-    parser("tales", "scenarios", trial::tales),
+    parser("tales", "scenarios", trial::scenario_files),
     parser("settings", "checks/parsers/seeds/settings", trial::settings),
     parser("words", "checks/parsers/seeds/words", trial::words),
     parser("test_files", "checks/parsers/seeds/test_files", trial::test_files),

@@ -14,7 +14,7 @@ use scenarios::{
 };
 
 /// A scenario file: what is read is written, and read again as the same.
-pub(crate) fn tales(data: &[u8]) {
+pub(crate) fn scenario_files(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
     if let Ok(scenario) = ExtendedScenario::parse("fuzz.toml", text) {
         let written = scenario.to_toml();

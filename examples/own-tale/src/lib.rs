@@ -1,4 +1,4 @@
-//! A crate with a tale of its own: a warehouse whose orders go through the log, and one promise more than the log makes.
+//! A crate with its own scenario: a warehouse whose orders go through the log, and one invariant of its own.
 //!
 //! `tests/warehouse.rs` shows the three ways to put it on trial from `cargo test`: a scenario file, a promise of one's own over the
 //! history, and random scenarios. The environment says how much:

@@ -4,16 +4,16 @@ use own_tale::forgotten;
 use proptest::prelude::*;
 use scenarios::{Profile, scenarios};
 
-const TALE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tales/warehouse.toml");
+const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tales/warehouse.toml");
 
 #[test]
 fn the_warehouse_keeps_every_promise_of_the_log() {
-    trial::assert_scenario_seeds(TALE, 1..=3);
+    trial::assert_scenario_seeds(SCENARIO, 1..=3);
 }
 
 #[test]
 fn no_confirmed_order_is_forgotten() {
-    trial::assert_scenario_with(TALE, 1..=3, |finished| {
+    trial::assert_scenario_with(SCENARIO, 1..=3, |finished| {
         let forgotten = forgotten(&finished.history);
         if forgotten.is_empty() { Ok(()) } else { Err(format!("confirmed, and never picked up: {forgotten:?}")) }
     });

@@ -19,7 +19,7 @@ const PORT: u16 = 9092;
 /// The id of every simulated cluster.
 const CLUSTER_ID: &str = "trial-AAAAAAAAAAAAAAAA";
 
-/// Where brokers listen for whoever comes from outside.
+/// The port on which brokers listen for external clients.
 const OUTSIDE_PORT: u16 = 9_192;
 
 /// One node, before it starts.

@@ -417,7 +417,7 @@ mod tests {
         let mut view = ClusterView::default();
         view.name_topic("payments", TopicId(7));
         let moves = [placed(0, &[5, 2, 3], &[]), placed(1, &[1, 2, 5, 3], &[1]), placed(2, &[1, 2, 5], &[])];
-        // Whoever starts again tells all of it once more.
+        // A node that restarts reports all of it again.
         for entry in moves.iter().chain(&moves) {
             assert_eq!(view.observe(entry), []);
         }

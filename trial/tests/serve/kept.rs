@@ -67,8 +67,8 @@ fn produce_request(topic: &str, value: &[u8]) -> ProduceRequest {
 /// Returns offset and append time.
 fn produce(site: &Site, topic: &str, value: &[u8]) -> (i64, i64) {
     call_any(site, 9, &produce_request(topic, value), |response| {
-        let told = &response.responses[0].partition_responses[0];
-        (told.error_code == 0).then_some((told.base_offset, told.log_append_time_ms))
+        let result = &response.responses[0].partition_responses[0];
+        (result.error_code == 0).then_some((result.base_offset, result.log_append_time_ms))
     })
 }
 
@@ -80,14 +80,14 @@ fn fetch(site: &Site, topic: &str, partition: i32) -> fetch_response::PartitionD
         list_offsets_request::ListOffsetsTopic::default().with_name(topic_name(topic)).with_partitions(vec![earliest]);
     let request = ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![listed]);
     let start = call_any(site, 6, &request, |response| {
-        Some(&response.topics[0].partitions[0]).filter(|told| told.error_code == 0).map(|told| told.offset)
+        Some(&response.topics[0].partitions[0]).filter(|result| result.error_code == 0).map(|result| result.offset)
     });
     let asked = fetch_request::FetchPartition::default().with_partition(partition).with_fetch_offset(start);
     let topic = fetch_request::FetchTopic::default().with_topic(topic_name(topic));
     let topic = topic.with_partitions(vec![asked.with_partition_max_bytes(1 << 20)]);
     let request = FetchRequest::default().with_isolation_level(1).with_topics(vec![topic]);
     call_any(site, 12, &request, |mut response| {
-        response.responses.pop()?.partitions.pop().filter(|told| told.error_code == 0)
+        response.responses.pop()?.partitions.pop().filter(|result| result.error_code == 0)
     })
 }
 

@@ -177,7 +177,7 @@ fn all_members(nodes: &Nodes) -> Vec<usize> {
     (0..nodes.roles().len()).collect()
 }
 
-/// Servers fall into two halves that do not hear each other; whoever is on the bridge hears both.
+/// Splits the servers into two halves that cannot reach each other. A node on the bridge reaches both.
 fn bridge(selector: &Selector, mut context: FaultContext<'_>) -> Injected {
     let on_it = context.choose(selector);
     let is_beside = |member: &usize| !on_it.contains(member) && !context.nodes.roles()[*member].is_client();

@@ -55,13 +55,13 @@ pub fn parse(
                 let help = error.help().map(|help| help.to_string());
                 let help = help.as_deref().and_then(|help| help.split(" (").next());
                 let help = help.map_or(String::new(), |help| format!("; {help}"));
-                let told = error.to_string();
-                let told = told.split_once(": ").map_or(told.as_str(), |(_place, what)| what).to_owned();
-                let is_known = !told.contains(&format!("unknown key `{key}`"));
+                let message = error.to_string();
+                let message = message.split_once(": ").map_or(message.as_str(), |(_place, what)| what).to_owned();
+                let is_known = !message.contains(&format!("unknown key `{key}`"));
                 if is_known {
-                    return Err(format!("{told}{help}"));
+                    return Err(format!("{message}{help}"));
                 }
-                first.get_or_insert(format!("{told}{help}{other_faults}"));
+                first.get_or_insert(format!("{message}{help}{other_faults}"));
             }
         }
     }

@@ -66,12 +66,12 @@ pub(crate) fn missed_by_consumers(expect: &Expect, records: impl FnOnce() -> Rec
         return Vec::new();
     }
     let Records { unread, read_again, out_of_order, .. } = records();
-    let told = [
+    let bounds = [
         (unread.len() as u64, unread_at_most, "acknowledged records reached no consumer"),
         (read_again.len() as u64, read_again_at_most, "records were read more than once"),
         (out_of_order.len() as u64, out_of_order_at_most, "records were read out of order"),
     ];
-    let missed = told.into_iter().filter_map(|(count, most, what)| Some((count, most?, what)));
+    let missed = bounds.into_iter().filter_map(|(count, most, what)| Some((count, most?, what)));
     let missed = missed.filter(|(count, most, _)| most < count);
     missed.map(|(count, most, what)| format!("{count} {what} (expected: at most {most})")).collect()
 }
@@ -141,7 +141,7 @@ mod tests {
         entry(seconds, "broker 3", What::Witnessed(event))
     }
 
-    fn told(expect: &Expect, entries: &[Entry]) -> Vec<String> {
+    fn missed_bounds(expect: &Expect, entries: &[Entry]) -> Vec<String> {
         missed(expect, entries, Time(2_000_000_000), Time(30_000_000_000), 5)
     }
 
@@ -150,36 +150,42 @@ mod tests {
         let entries = [led(1, 1, 0), entry(5, "broker 1", What::NodeCrashed), led(9, 2, 1), led(10, 1, 0)];
         let within =
             |seconds| Expect { failover_at_most: Some(Span(Duration::from_secs(seconds))), ..Expect::default() };
-        assert_eq!(told(&within(4), &entries), Vec::<String>::new());
-        assert_eq!(told(&within(3), &entries), ["a partition had no live leader for 4s (expected: at most 3s)"]);
+        assert_eq!(missed_bounds(&within(4), &entries), Vec::<String>::new());
+        assert_eq!(
+            missed_bounds(&within(3), &entries),
+            ["a partition had no live leader for 4s (expected: at most 3s)"]
+        );
         let never = &entries[..2];
-        assert_eq!(told(&within(20), never), ["a partition had no live leader for 25s (expected: at most 20s)"]);
+        assert_eq!(
+            missed_bounds(&within(20), never),
+            ["a partition had no live leader for 25s (expected: at most 20s)"]
+        );
     }
 
     #[test]
     fn an_election_counts_once_and_only_during_the_workload() {
         let entries = [led(0, 1, 0), led(1, 2, 1), led(3, 1, 2), led(3, 1, 2), led(4, 2, 1), led(5, 3, 3)];
         let at_most = |most| Expect { elections_at_most: Some(most), ..Expect::default() };
-        assert_eq!(told(&at_most(2), &entries), Vec::<String>::new());
-        assert_eq!(told(&at_most(1), &entries), ["there were 2 leader elections (expected: at most 1)"]);
+        assert_eq!(missed_bounds(&at_most(2), &entries), Vec::<String>::new());
+        assert_eq!(missed_bounds(&at_most(1), &entries), ["there were 2 leader elections (expected: at most 1)"]);
     }
 
     #[test]
-    fn what_consumers_missed_is_told_only_where_something_is_expected() {
+    fn records_that_consumers_missed_are_reported_only_against_a_bound() {
         let records = || Records { unread: [1, 2].into(), out_of_order: [2].into(), ..Records::default() };
-        let told = |unread_at_most, out_of_order_at_most| {
+        let missed_with = |unread_at_most, out_of_order_at_most| {
             let expect = Expect { unread_at_most, out_of_order_at_most, ..Expect::default() };
             missed_by_consumers(&expect, records)
         };
-        assert_eq!(told(None, None), Vec::<String>::new());
-        assert_eq!(told(Some(2), Some(0)), ["1 records were read out of order (expected: at most 0)"]);
-        assert_eq!(told(Some(1), None), ["2 acknowledged records reached no consumer (expected: at most 1)"]);
+        assert_eq!(missed_with(None, None), Vec::<String>::new());
+        assert_eq!(missed_with(Some(2), Some(0)), ["1 records were read out of order (expected: at most 0)"]);
+        assert_eq!(missed_with(Some(1), None), ["2 acknowledged records reached no consumer (expected: at most 1)"]);
     }
 
     #[test]
-    fn too_few_acknowledged_records_are_told() {
+    fn too_few_acknowledged_records_are_reported() {
         let at_least = |least| Expect { acknowledged_at_least: Some(least), ..Expect::default() };
-        assert_eq!(told(&at_least(5), &[]), Vec::<String>::new());
-        assert_eq!(told(&at_least(6), &[]), ["5 records were acknowledged (expected: at least 6)"]);
+        assert_eq!(missed_bounds(&at_least(5), &[]), Vec::<String>::new());
+        assert_eq!(missed_bounds(&at_least(6), &[]), ["5 records were acknowledged (expected: at least 6)"]);
     }
 }

@@ -56,17 +56,17 @@ impl Finished {
         let expected = |promise: &str| run.scenario.expect.tolerated().any(|tolerated| tolerated == promise);
         let shape = |text: &str| shape(text, run.scenario.topics.iter().map(|topic| topic.name.as_str()));
         let mut reasons = Vec::new();
-        let mut told = BTreeSet::new();
+        let mut reported = BTreeSet::new();
         let first = self.violation.as_ref().map(|violation| violation.promise);
         let mut broken: Vec<_> = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken).collect();
         broken.sort_by_key(|verdict| (Some(verdict.promise) != first, verdict.at.unwrap_or(u64::MAX)));
         for verdict in broken.into_iter().filter(|verdict| !expected(verdict.promise)) {
-            told.insert(format!("violated: {}", verdict.promise));
+            reported.insert(format!("violated: {}", verdict.promise));
             let event = verdict.at.and_then(|at| run.entries.get(usize::try_from(at).ok()?)).map(event);
             let reason = Reason { promise: Some(verdict.promise.into()), shape: shape(&verdict.detail), event };
             reasons.push((reason, verdict.detail.clone()));
         }
-        for missed in run.disappointments().into_iter().filter(|missed| !told.contains(missed)) {
+        for missed in run.disappointments().into_iter().filter(|missed| !reported.contains(missed)) {
             reasons.push((Reason::missed(&run.scenario, &missed), missed));
         }
         reasons
@@ -75,11 +75,11 @@ impl Finished {
 
 /// What kind of entry it is, in words: `high watermark advanced`.
 fn event(entry: &Entry) -> String {
-    let told = match &entry.what {
+    let debug_text = match &entry.what {
         What::Witnessed(event) => format!("{event:?}"),
         what => format!("{what:?}"),
     };
-    let name = told.split(|c: char| !c.is_alphanumeric()).next().unwrap_or("");
+    let name = debug_text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or("");
     let mut words = String::new();
     for letter in name.chars() {
         if letter.is_uppercase() && !words.is_empty() {
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_is_told_by_its_kind() {
+    fn an_event_is_described_by_its_kind() {
         let what = What::FaultBegan { id: 3, text: "crash of broker 1".into() };
         let entry = Entry { index: 1, time: model::Time::ZERO, node: evidence::NodeName("broker 1".into()), what };
         assert_eq!(event(&entry), "fault began");

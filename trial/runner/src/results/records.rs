@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_became_of_records_is_told_from_the_history() {
+    fn the_outcome_of_each_record_is_derived_from_the_history() {
         let recorder = Recorder::new(Default::default());
         let key = Key::new("orders", 0);
         let [first, second, third] = [0, 1, 2].map(|count| VALUES_MAX + count);

@@ -236,7 +236,7 @@ pub(crate) async fn poll<H: ClientHost>(
         Err(error) => {
             identity.fail(host, asked, error.to_string());
             if let ConsumeError::Truncated { partition, .. } = &error {
-                // It goes back by its own decision, as if it were assigned anew there.
+                // The consumer rewinds by its own decision, which is recorded like a new assignment.
                 let keys = |of: &dyn Fn(&&TopicPartition) -> bool| {
                     Action::Assign(consumer.assignment().filter(of).map(key_of).collect())
                 };

@@ -135,14 +135,18 @@ impl<H: ClientHost> Member<H> {
     ) -> Member<H> {
         let wants: Vec<Key> = wants.iter().map(key_of).collect();
         let member = Member { identity, group: group.into(), wants, consumer, host, generation: -1 };
-        member.tell(Action::Subscribe(member.wants.clone()));
+        member.record_notice(Action::Subscribe(member.wants.clone()));
         member
     }
 
     /// Closes its consumer, and goes on with another one.
     async fn restart(mut self, join: impl Fn() -> GroupConsumer<H>) -> Member<H> {
         let keys = self.consumer.assignment().map(key_of).collect();
-        self.tell(Action::Revoked(Membership { group: self.group.clone(), generation: self.generation, keys }));
+        self.record_notice(Action::Revoked(Membership {
+            group: self.group.clone(),
+            generation: self.generation,
+            keys,
+        }));
         self.consumer.close().await;
         self.consumer = join();
         self.introduce();
@@ -171,7 +175,7 @@ impl<H: ClientHost> Member<H> {
                 ChangeKind::Revoked => Action::Revoked(membership),
                 ChangeKind::Lost => Action::Lost(membership),
             };
-            self.tell(action);
+            self.record_notice(action);
         }
         match result {
             Ok(batches) => Ok(batches),
@@ -217,7 +221,7 @@ impl<H: ClientHost> Member<H> {
 
     /// Tells all that it has, as one who begins there: it was somebody else before, or goes back.
     pub(super) fn introduce(&self) {
-        self.tell(Action::Subscribe(self.wants.clone()));
+        self.record_notice(Action::Subscribe(self.wants.clone()));
         self.go_back();
     }
 
@@ -226,12 +230,12 @@ impl<H: ClientHost> Member<H> {
         let keys: Vec<Key> = self.consumer.assignment().map(key_of).collect();
         if !keys.is_empty() {
             let (group, generation) = (self.group.clone(), self.generation);
-            self.tell(Action::Assigned(Membership { group, generation, keys }));
+            self.record_notice(Action::Assigned(Membership { group, generation, keys }));
         }
     }
 
-    /// Notes what happened to it.
-    fn tell(&self, action: Action) {
+    /// Records a membership event in the history.
+    fn record_notice(&self, action: Action) {
         self.identity.invoke(&self.host, action.clone());
         self.identity.ok(&self.host, action);
     }

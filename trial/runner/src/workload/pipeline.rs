@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Work is done between the records of a transaction, before its offsets and after them.
 const PARTS: u32 = 3;
 
-/// Whoever was fenced lets the other one work for a while.
+/// A fenced pipeline waits this long, so that the other one makes progress.
 const AFTER_FENCING: Duration = Duration::from_secs(3);
 
 /// The transactional id of a copy, counted from 1.
@@ -206,7 +206,7 @@ impl PipelineTask {
         Ok(())
     }
 
-    /// Results first, offsets afterwards: whoever takes over when it dies in between does the work again.
+    /// Writes results before it commits offsets. After a crash in between, the successor repeats the work.
     async fn run_without<H: ClientHost>(self, host: H, mut member: Member<H>) -> Result<(), String> {
         let mut config = ProducerConfig::new(self.context.client(&host));
         (config.linger, config.idempotent) = (Duration::ZERO, true);
@@ -225,12 +225,13 @@ impl PipelineTask {
                 let send = |one: &Made| producer.send(&topic, Some(one.partition), Message::new(one.value.to_string()));
                 let answers = join_all(made.iter().map(send).collect::<Vec<_>>()).await;
                 let places = made.iter().zip(&answers);
-                let told = places.map(|(one, answer)| one.sent(answer.as_ref().ok().and_then(|sent| sent.offset)));
-                let told = Action::Send(told.collect());
+                let completion =
+                    places.map(|(one, answer)| one.sent(answer.as_ref().ok().and_then(|sent| sent.offset)));
+                let completion = Action::Send(completion.collect());
                 match answers.iter().find_map(|answer| answer.as_ref().err()) {
-                    None => member.identity.ok(&host, told),
+                    None => member.identity.ok(&host, completion),
                     Some(error) => {
-                        member.identity.info(&host, told, error.to_string());
+                        member.identity.info(&host, completion, error.to_string());
                         member.introduce();
                     }
                 }
@@ -314,8 +315,8 @@ impl PipelineTask {
         let ended = self.write(host, member, writer, &made, read).await;
         match &ended {
             Ended::Committed(places) => {
-                let told = made.iter().zip(places).map(|(one, offset)| one.sent(*offset)).collect();
-                member.identity.ok(host, Action::Txn(told));
+                let sends = made.iter().zip(places).map(|(one, offset)| one.sent(*offset)).collect();
+                member.identity.ok(host, Action::Txn(sends));
                 committer.ok(host, commit);
                 member.consumer.note_committed(read);
             }

@@ -223,7 +223,7 @@ fn answer(
     records: &[Chosen],
     answers: Vec<Result<client::Sent, SendError>>,
 ) {
-    let told = records.iter().zip(&answers).map(|(record, answer)| {
+    let completion = records.iter().zip(&answers).map(|(record, answer)| {
         let offset = answer.as_ref().ok().and_then(|sent| {
             assert_eq!(sent.partition, record.partition, "the client chose another partition for {}", record.value);
             sent.offset
@@ -233,12 +233,12 @@ fn answer(
             None => MicroOperation::send(&record.key, record.value),
         }
     });
-    let told = Action::Send(told.collect());
+    let completion = Action::Send(completion.collect());
     let error = answers.iter().filter_map(|answer| answer.as_ref().err()).next();
     let is_refused = |answer: &Result<client::Sent, SendError>| matches!(answer, Err(SendError::NotWritten(_)));
     match error {
-        None => identity.ok(host, told),
-        Some(error) if answers.iter().all(is_refused) => identity.fail(host, told, error.to_string()),
-        Some(error) => identity.info(host, told, error.to_string()),
+        None => identity.ok(host, completion),
+        Some(error) if answers.iter().all(is_refused) => identity.fail(host, completion, error.to_string()),
+        Some(error) => identity.info(host, completion, error.to_string()),
     }
 }

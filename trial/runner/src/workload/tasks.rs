@@ -97,9 +97,9 @@ pub(crate) async fn create_topics(
         }
     }
     loop {
-        if let Ok(told) = admin.topics().await {
+        if let Ok(listed) = admin.topics().await {
             let is_ready = |topic: &Topic| {
-                told.get(topic.name.as_str()).is_some_and(|info| {
+                listed.get(topic.name.as_str()).is_some_and(|info| {
                     info.partitions.len() == topic.partitions as usize
                         && info.partitions.iter().all(|partition| {
                             partition.leader.is_some() && partition.in_sync.len() == topic.replicas as usize
@@ -107,7 +107,7 @@ pub(crate) async fn create_topics(
                 })
             };
             if topics.iter().all(is_ready) {
-                return told.into_iter().map(|(name, info)| (name.to_string(), info)).collect();
+                return listed.into_iter().map(|(name, info)| (name.to_string(), info)).collect();
             }
         }
         host.sleep(PAUSE).await;
