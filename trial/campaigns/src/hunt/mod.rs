@@ -31,6 +31,8 @@ pub struct Settings<'a> {
     pub seeds: u64,
     pub from: u64,
     pub together: bool,
+    /// The hunt succeeds if it finds this percentage of the bugs.
+    pub at_least: u8,
     pub guided: bool,
     pub corpus: Option<&'a Path>,
     pub known: Option<&'a Path>,
@@ -127,6 +129,12 @@ impl<'a> Hunt<'a> {
     /// The result for each bug so far.
     pub fn results(&self) -> Vec<BugResult> {
         self.hunted.lock().clone()
+    }
+
+    pub fn has_found_enough(&self) -> bool {
+        let hunted = self.hunted.lock();
+        let found = hunted.iter().filter(|hunted| hunted.found).count();
+        hunted.len() * usize::from(self.settings.at_least) <= found * 100
     }
 
     /// Returns the error that ended the hunt, or else pins the seeds if that is requested.

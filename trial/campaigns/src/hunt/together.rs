@@ -13,19 +13,15 @@ use crate::workers::{Response, Worker};
 /// Removing even a harmless bug can change the timing, and so hide the failure. The scenario then gets this many seeds.
 const SEEDS_PER_SCENARIO: u64 = 4;
 
-/// Hunts in one scenario after another, until all bugs are found or no seed is left.
+/// Hunts in one scenario after another, until enough bugs are found or no seed is left.
 pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
     let mut worker = Worker::default();
-    while hunt.error.lock().is_none() {
+    while hunt.error.lock().is_none() && !hunt.has_found_enough() {
         let Some(number) = hunt.next.lock().next() else { break };
         let seed = hunt.settings.from.saturating_add(number as u64);
         let scenario = ExtendedScenario::random(seed, Profile::Standard);
         let mut search = Search { hunt, worker: &mut worker, scenario, own_seed: seed, seed, sound_seed: None };
-        let bugs = search.unfound(hunt.settings.bugs());
-        if bugs.is_empty() {
-            break;
-        }
-        search.examine(&bugs)?;
+        search.examine(hunt.settings.bugs())?;
         hunt.hunted.lock().iter_mut().filter(|hunted| !hunted.found).for_each(|hunted| hunted.seeds += 1);
     }
     Ok(())

@@ -31,7 +31,7 @@ pub(crate) struct Arguments {
     /// Plant all remaining bugs in each run, and bisect if it fails. Much faster for many bugs
     #[arg(long, conflicts_with_all = ["guided", "known", "pin"])]
     together: bool,
-    /// Succeed if at least this percentage of the bugs is found
+    /// Succeed if at least this percentage of the bugs is found. With --together, stop there
     #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..=100))]
     at_least: u8,
     /// Mutate scenarios that reach new coverage instead of generating each from scratch
@@ -58,7 +58,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
-    let Arguments { ref bugs, seeds, from, together, guided, shrink_for, .. } = *arguments;
+    let Arguments { ref bugs, seeds, from, together, at_least, guided, shrink_for, .. } = *arguments;
     let [corpus, known, pin, store] =
         [&arguments.corpus, &arguments.known, &arguments.pin, &arguments.store].map(Option::as_deref);
     let on_result = &|result: &BugResult| {
@@ -66,17 +66,27 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
             print_stderr(&line(result));
         }
     };
-    let warn = print_stderr;
-    let settings =
-        Settings { bugs, seeds, from, together, guided, corpus, known, pin, store, shrink_for, on_result, warn };
-    let hunt = Hunt::new(settings)?;
+    let hunt = Hunt::new(Settings {
+        bugs,
+        seeds,
+        from,
+        together,
+        at_least,
+        guided,
+        corpus,
+        known,
+        pin,
+        store,
+        shrink_for,
+        on_result,
+        warn: print_stderr,
+    })?;
     let interrupted = || print_results(arguments, &hunt.results(), "it was interrupted");
     interrupt::work(arguments.jobs.unwrap_or_else(cores), || hunt.work(), interrupted)?;
-    let hunted = hunt.results();
-    print_results(arguments, &hunted, "an error ended it");
+    let is_enough = hunt.has_found_enough();
+    let why = if is_enough && together { "enough bugs were found" } else { "an error ended it" };
+    print_results(arguments, &hunt.results(), why);
     hunt.finish()?;
-    let found = hunted.iter().filter(|hunted| hunted.found).count();
-    let is_enough = hunted.len() * usize::from(arguments.at_least) <= found * 100;
     Ok(if is_enough { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
