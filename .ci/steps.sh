@@ -3,9 +3,35 @@
 
 step() { printf '\n== %s (%s s)\n' "$1" "$SECONDS"; }
 
+failed_steps=()
+
+# check NAME COMMAND...: a step whose failure does not end the script, so that one long run shows every failure.
+check() {
+  step "$1"
+  "${@:2}" || failed_steps+=("$1")
+}
+
+# Ends a script of checks: lists those that failed, and exits with 1 if there are any.
+conclude() {
+  if [ ${#failed_steps[@]} = 0 ]; then
+    step "all checks passed"
+  else
+    step "failed checks"
+    printf '%s\n' "${failed_steps[@]}"
+    exit 1
+  fi
+}
+
 # For a command that links nothing, and so need not compile OpenSSL if the system has it.
 with_system_openssl() {
   if pkg-config --exists openssl 2>/dev/null; then OPENSSL_NO_VENDOR=1 "$@"; else "$@"; fi
+}
+
+# For a command that would compile the same OpenSSL as the test build has, which takes minutes.
+with_built_openssl() {
+  local root
+  root=$(sed -n 's/^cargo:root=//p' "${CARGO_TARGET_DIR:-target}"/debug/build/openssl-sys-*/output | tail -n 1)
+  OPENSSL_NO_VENDOR=1 OPENSSL_DIR=$root "$@"
 }
 
 declare -A job_pids=()
