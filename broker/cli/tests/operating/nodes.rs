@@ -136,11 +136,13 @@ pub(crate) fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths.into_iter().flat_map(read).collect()
 }
 
-/// The batches of a log.
+/// The batches of a log. It reads only the segments, since a running node renames other files.
 pub(crate) fn batch_headers(log: &Path) -> Vec<BatchHeader> {
-    let files = contents(log);
-    let segments = files.iter().filter(|(path, _)| path.extension().is_some_and(|ending| ending == "log"));
-    segments.flat_map(|(_, bytes)| model::batches(bytes).flatten()).map(|(header, _)| header).collect()
+    let paths = log.read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let mut segments: Vec<_> = paths.filter(|path| path.extension().is_some_and(|ending| ending == "log")).collect();
+    segments.sort();
+    let segments: Vec<_> = segments.iter().map(|path| std::fs::read(path).unwrap()).collect();
+    segments.iter().flat_map(|bytes| model::batches(bytes).flatten()).map(|(header, _)| header).collect()
 }
 
 /// Writes the files below `from` to the same places below `to`.
