@@ -17,6 +17,8 @@ use protocol::records::Record;
 use roles::group::Name;
 use roles::transaction::{self, State, Status};
 
+use crate::coordinator::flexible::{put_count, put_varint, varint};
+
 const KEY: i16 = 0;
 const VALUE: i16 = 1;
 const PREVIOUS: u32 = 0;
@@ -48,11 +50,11 @@ fn put_state(state: &State) -> Vec<u8> {
     out.put_i8(state.status as i8);
     let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
     state.partitions.iter().for_each(|(topic, partition)| topics.entry(topic).or_default().push(*partition));
-    put_length(&mut out, topics.len());
+    put_count(&mut out, topics.len());
     for (topic, partitions) in topics {
-        put_length(&mut out, topic.len());
+        put_count(&mut out, topic.len());
         out.put_slice(topic.as_bytes());
-        put_length(&mut out, partitions.len());
+        put_count(&mut out, partitions.len());
         partitions.into_iter().for_each(|partition| out.put_i32(partition));
         put_varint(&mut out, 0);
     }
@@ -159,31 +161,6 @@ fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
     }
     let text = from.split_to(length);
     Ok(std::str::from_utf8(&text).map_err(|error| error.to_string())?.into())
-}
-
-/// A compact length is stored plus one, because zero means null.
-fn put_length(out: &mut Vec<u8>, length: usize) {
-    put_varint(out, length as u32 + 1);
-}
-
-fn put_varint(out: &mut Vec<u8>, mut number: u32) {
-    while 0x7f < number {
-        out.put_u8(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
-}
-
-fn varint(from: &mut Bytes) -> Result<u32, String> {
-    let mut number = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = from.try_get_u8().map_err(|error| error.to_string())?;
-        number |= u32::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Ok(number);
-        }
-    }
-    Err("a varint is longer than 5 bytes".into())
 }
 
 #[cfg(test)]
