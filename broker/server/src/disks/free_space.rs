@@ -82,10 +82,14 @@ impl<D: Disk> FreeSpace<D> {
         *self.is_full.borrow()
     }
 
+    pub(crate) fn watch_is_full(&self) -> watch::Receiver<bool> {
+        self.is_full.subscribe()
+    }
+
     /// Resolves when the disk is full.
     pub(crate) async fn until_full(&self) {
         // It lives as long as this does.
-        let _ = self.is_full.subscribe().wait_for(|is_full| *is_full).await;
+        let _ = self.watch_is_full().wait_for(|is_full| *is_full).await;
     }
 
     /// Checks that records may be written.

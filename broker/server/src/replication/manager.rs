@@ -82,11 +82,13 @@ impl<H: Host> ReplicaManager<H> {
         let free_space: Vec<_> = logs.clone().map(free_space_of).chain(of_metadata_alone).collect();
         let others = free_space.iter().filter(|space| space.directory() != config.metadata_directory());
         metadata.free_space().others.get_or_init(|| others.cloned().collect());
-        let journal_of = |path: &String| {
-            Arc::new(Journal::new(host.disk(), path, config.journal_bytes_max, host.entropy(), host.planted()))
+        let journal_of = |(path, space): (&String, &Arc<FreeSpace<H::Disk>>)| {
+            let journal = Journal::new(host.disk(), path, config.journal_bytes_max, host.entropy(), host.planted());
+            Arc::new(journal.not_growing_while(space.watch_is_full()))
         };
+        let journaled = logs.clone().zip(&free_space).filter(|_| config.flush_policy == FlushPolicy::Commit);
         ReplicaManager {
-            journals: logs.clone().filter(|_| config.flush_policy == FlushPolicy::Commit).map(journal_of).collect(),
+            journals: journaled.map(journal_of).collect(),
             free_space,
             config: config.clone(),
             host: host.clone(),

@@ -37,7 +37,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use host::{Disk, File};
 use model::{Bug, Planted};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, oneshot, watch};
 
 pub(crate) use self::marker::{Marker, is_marker};
 pub use self::replay::{Replayed, replay};
@@ -59,6 +59,7 @@ pub struct Journal<D: Disk> {
     disk: D,
     log_directory: String,
     file_bytes_max: u64,
+    is_disk_full: watch::Receiver<bool>,
     planted: Planted,
     /// For markers and laps. It starts at a random number, so that no id is used twice and no producer can guess one.
     next_id: AtomicU64,
@@ -121,12 +122,20 @@ impl<D: Disk> Journal<D> {
             disk: disk.clone(),
             log_directory: log_directory.into(),
             file_bytes_max: bytes_max.min(share) / 2 / format::BLOCK * format::BLOCK,
+            is_disk_full: watch::channel(false).1,
             planted,
             next_id: AtomicU64::new(random),
             state: Mutex::new(state),
             has_requests: Notify::new(),
             has_segments_to_sync: Notify::new(),
         }
+    }
+
+    /// Keeps the files from growing while `is_disk_full` is true. They would take the space that is released for the
+    /// metadata log.
+    #[must_use]
+    pub fn not_growing_while(self, is_disk_full: watch::Receiver<bool>) -> Journal<D> {
+        Journal { is_disk_full, ..self }
     }
 
     /// Returns when [`Journal::sync_segments`] has work.

@@ -184,6 +184,9 @@ impl<D: Disk> Writer<'_, D> {
             unreachable!("a frame is written only after a lap has begun");
         };
         let end = self.position + self.frame.length().next_multiple_of(BLOCK);
+        if *length < end && *self.journal.is_disk_full.borrow() {
+            return Err(StorageError::Full { file: path.clone() });
+        }
         let grown = (*length + GROWTH_BYTES_MAX.min(*length)).min(self.journal.file_bytes_max);
         let written_end = if end <= *length { end } else { end.max(grown) };
         let bytes = self.frame.finish(self.lap, written_end - self.position);

@@ -10,6 +10,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use storage::journal::{self, Journal, Replayed};
 use storage::{Log, LogConfig, StorageError, SyncedTo};
+use tokio::sync::watch;
 
 use crate::batch::batch;
 use crate::disk::MemoryDisk;
@@ -28,6 +29,7 @@ struct Node {
     writer: Pin<Box<dyn Future<Output = StorageError>>>,
     logs: Vec<Log<MemoryDisk>>,
     replayed: Replayed,
+    is_disk_full: watch::Sender<bool>,
 }
 
 fn now<T>(future: impl Future<Output = T>) -> T {
@@ -39,7 +41,9 @@ impl Node {
         now(disk.sync_names_below("data")).map_err(|error| StorageError::of("data", &error))?;
         let replayed = now(journal::replay(disk, "data", Planted::NONE))?;
         now(journal::remove(disk, "data"))?;
-        let journal = Arc::new(Journal::new(disk, "data", journal_bytes, random, Planted::NONE));
+        let is_disk_full = watch::Sender::new(false);
+        let journal = Journal::new(disk, "data", journal_bytes, random, Planted::NONE);
+        let journal = Arc::new(journal.not_growing_while(is_disk_full.subscribe()));
         let mut logs = Vec::new();
         for index in 0..LOGS {
             let config = LogConfig { segment_bytes, ..LogConfig::default() };
@@ -50,7 +54,7 @@ impl Node {
         let shared = journal.clone();
         let mut writer = Box::pin(async move { shared.write().await });
         assert!(writer.as_mut().now_or_never().is_none());
-        Ok(Node { disk: disk.clone(), journal, writer, logs, replayed })
+        Ok(Node { disk: disk.clone(), journal, writer, logs, replayed, is_disk_full })
     }
 
     /// A new node whose logs have one synced record each, and so a marker.
@@ -223,6 +227,27 @@ fn on_a_full_disk_logs_sync_their_own_files() {
     node.sync().unwrap();
     node.disk.limit(None);
     assert_eq!(node.after_power_loss().synced(), [2; LOGS]);
+}
+
+#[test]
+fn the_journal_leaves_the_released_reserve_alone() {
+    let mut node = Node::in_use(1 << 20);
+    node.append_to_all();
+    node.sync().unwrap();
+    let length = node.disk.content(FIRST_FILE).len();
+
+    node.is_disk_full.send_replace(true);
+    for _ in 0..4 {
+        node.append_to_all();
+        node.sync().unwrap();
+    }
+    assert_eq!(node.disk.content(FIRST_FILE).len(), length);
+
+    node.is_disk_full.send_replace(false);
+    node.append_to_all();
+    node.sync().unwrap();
+    assert!(length < node.disk.content(FIRST_FILE).len());
+    assert_eq!(node.after_power_loss().synced(), [7; LOGS]);
 }
 
 #[test]
