@@ -18,6 +18,7 @@ import time
 from clients import java
 from cluster import Cluster
 from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient
 
 WORKER = [sys.executable, str(pathlib.Path(__file__).resolve().parent / "clients" / "share_worker.py")]
 TOOLS = "org.apache.kafka.tools.consumer"
@@ -43,6 +44,14 @@ def ours(cluster, command):
 
 def kafkas(cluster, home, command):
     return [*java(home), *f"{TOOLS}.{command}".split(), "--bootstrap-server", cluster.bootstrap]
+
+
+def await_brokers(cluster):
+    """A node responds before it is registered, and a topic needs all three."""
+    admin, deadline = AdminClient({"bootstrap.servers": cluster.bootstrap}), time.monotonic() + TIMEOUT
+    while len(admin.list_topics(timeout=TIMEOUT).brokers) < len(cluster.ports):
+        assert time.monotonic() < deadline, "not every broker has registered"
+        time.sleep(0.1)
 
 
 def console_tools(cluster, home):
@@ -160,6 +169,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         with Cluster(arguments.broker, pathlib.Path(directory, "cluster"), extra=SETTINGS) as cluster:
             cluster.start_all()
+            await_brokers(cluster)
             console_tools(cluster, arguments.home)
             kills(cluster, arguments.home, arguments.kills)
         trial_test(arguments.trial, pathlib.Path(directory))
