@@ -10,8 +10,8 @@ const LOCATION: &str = "file:///scenario.schema.json";
 /// Compiled once, because the tests validate hundreds of scenarios.
 static COMPILED: LazyLock<(Schemas, SchemaIndex)> = LazyLock::new(|| {
     let (mut compiler, mut schemas) = (Compiler::new(), Schemas::new());
-    let index =
-        compiler.add_resource(LOCATION, scenarios::schema()).and_then(|()| compiler.compile(LOCATION, &mut schemas));
+    compiler.add_resource(LOCATION, scenarios::schema()).unwrap();
+    let index = compiler.compile(LOCATION, &mut schemas);
     (schemas, index.unwrap_or_else(|error| panic!("the schema is invalid: {error:#}")))
 });
 
