@@ -30,7 +30,10 @@ pub struct ExtendedScenario {
 #[derive(Clone, Debug, PartialEq)]
 enum Slot {
     /// The next fault of `base`.
-    Base(Option<Trigger>),
+    Base {
+        trigger: Option<Trigger>,
+        spare_quorum: bool,
+    },
     Added(Box<ExtendedFault>),
 }
 
@@ -60,7 +63,9 @@ impl ExtendedScenario {
     pub fn all_faults(&self) -> Vec<ExtendedFault> {
         let mut base = self.base.faults.iter().cloned().map(ExtendedFault::from);
         let slots = self.slots.iter().filter_map(|slot| match slot {
-            Slot::Base(trigger) => Some(ExtendedFault { trigger: trigger.clone(), ..base.next()? }),
+            Slot::Base { trigger, spare_quorum } => {
+                Some(ExtendedFault { trigger: trigger.clone(), spare_quorum: *spare_quorum, ..base.next()? })
+            }
             Slot::Added(fault) => Some((**fault).clone()),
         });
         let mut faults: Vec<ExtendedFault> = slots.collect();
@@ -73,10 +78,13 @@ impl ExtendedScenario {
         (self.base.faults, self.slots) = Default::default();
         for fault in faults {
             let base = fault.base();
-            self.slots.push(if base.is_some() { Slot::Base(fault.trigger) } else { Slot::Added(Box::new(fault)) });
+            self.slots.push(match base {
+                Some(_) => Slot::Base { trigger: fault.trigger, spare_quorum: fault.spare_quorum },
+                None => Slot::Added(Box::new(fault)),
+            });
             self.base.faults.extend(base);
         }
-        while self.slots.pop_if(|slot| *slot == Slot::Base(None)).is_some() {}
+        while self.slots.pop_if(|slot| *slot == Slot::Base { trigger: None, spare_quorum: false }).is_some() {}
     }
 
     /// Lets a run pass in which a fault waits in vain. For runs with other faults than the author's.

@@ -277,6 +277,7 @@ fn a_trigger_that_cannot_work_is_refused() {
         ("after = 'orders/0 has 4 in sync'", "can have 4 replicas"),
         ("after = 'orders/0 is sad'", "not a state"),
         ("after = 'orders/0 has no leader'\nsame_node = true", "remove `same_node`"),
+        ("spare_quorum = true", "remove `spare_quorum`"),
         ("after = 'log truncated'\nsame_node = true\nwhen = 'a leader is new'", "cannot have both"),
     ] {
         let shown = refusal(&GOOD.replace("[[faults]]", &format!("[[faults]]\n{keys}")));

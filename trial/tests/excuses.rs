@@ -84,6 +84,24 @@ fn a_group_may_start_over_after_its_offsets_have_expired() {
     assert!(run.verdicts.iter().any(|verdict| verdict.detail.contains("expired-offsets")));
 }
 
+#[test]
+fn spare_quorum_spares_only_a_voter_that_the_quorum_needs() {
+    let outcome = |changes: &str, spare_quorum: bool| {
+        let scenario = scenario(&format!(
+            r#"producers = [{{ topic = "orders", rate = "10/s", for = "8s" }}]
+            changes = [{changes}]
+            faults = [{{ at = "4s", wiped_disk = {{ of = "broker 1", atlas = "off" }}, spare_quorum = {spare_quorum}, for = "1s" }}]"#
+        ));
+        let finished = trial::run_extended(&scenario, 1, &Options::default());
+        let is_spared = finished.branch.excuses.iter().any(|one| one.excuse == Excuse::VoterDiskSpared);
+        (finished.is_as_expected(), is_spared)
+    };
+    let two_voters = r#"{ at = "1s", remove_voter = 2 }"#;
+    assert_eq!(outcome(two_voters, false), (false, false), "one of two voters is no majority");
+    assert_eq!(outcome(two_voters, true), (true, true));
+    assert_eq!(outcome("", true), (true, false));
+}
+
 /// An excuse that nothing needs must be removed.
 #[test]
 fn every_excuse_applies_somewhere() {

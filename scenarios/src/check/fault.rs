@@ -39,6 +39,9 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
     if let Some(one) = &fault.trigger {
         trigger(scenario, place, one, fault.moment)?;
     }
+    if fault.spare_quorum && !matches!(fault.kind.base(), Some(FaultKind::Disk(DiskFault::Wiped(_)))) {
+        return wrong(here("spare_quorum"), "`spare_quorum` goes with `wiped_disk`", "remove `spare_quorum`");
+    }
     let has_disk = fault.kind.base().is_none_or(|kind| match kind {
         FaultKind::Node(fault) => have_disks(scenario, fault.of()),
         FaultKind::Disk(_) | FaultKind::Operator(_) => true,

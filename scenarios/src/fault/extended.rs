@@ -19,6 +19,8 @@ pub struct ExtendedFault {
     pub kind: ExtendedKind,
     pub lasts: Option<Range>,
     pub during: Option<String>,
+    /// A `wiped_disk` with `atlas = "off"` still spares a voter that the quorum needs.
+    pub spare_quorum: bool,
 }
 
 /// What a fault does. New kinds are added here.
@@ -32,10 +34,10 @@ pub enum ExtendedKind {
 impl ExtendedFault {
     /// A fault that waits for nothing, and lasts to the end of the run.
     pub fn new(when: When, kind: ExtendedKind) -> ExtendedFault {
-        ExtendedFault { when, trigger: None, moment: None, kind, lasts: None, during: None }
+        ExtendedFault { when, trigger: None, moment: None, kind, lasts: None, during: None, spare_quorum: false }
     }
 
-    /// The fault without its trigger, if a [`FaultKind`] describes it.
+    /// The fault without its trigger and `spare_quorum`, if a [`FaultKind`] describes it.
     pub fn base(&self) -> Option<Fault> {
         let ExtendedFault { when, moment, lasts, .. } = *self;
         Some(Fault { when, moment, kind: self.kind.base()?.clone(), lasts, during: self.during.clone() })

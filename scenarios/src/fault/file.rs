@@ -61,6 +61,9 @@ macro_rules! kinds {
                 #[serde(skip_serializing_if = "Option::is_none")]
                 $added_key: Option<$added_value>,
             )*
+            /// With `wiped_disk` and `atlas = "off"`: a voter that the quorum needs still keeps its disk.
+            #[serde(skip_serializing_if = "std::ops::Not::not")]
+            spare_quorum: bool,
             /// How long the fault lasts. Default: until the end of its phase, or of the run.
             #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
             lasts: Option<Range>,
@@ -205,8 +208,9 @@ impl TryFrom<FaultFile> for Fault {
 
     fn try_from(file: FaultFile) -> Result<Fault, String> {
         let fault = ExtendedFault::try_from(file)?;
-        fault.base().filter(|_| fault.trigger.is_none()).ok_or_else(|| {
-            let key = if fault.trigger.is_some() { "after" } else { fault.kind.key() };
+        let newer_key = fault.trigger.as_ref().map(|_| "after").or(fault.spare_quorum.then_some("spare_quorum"));
+        fault.base().filter(|_| newer_key.is_none()).ok_or_else(|| {
+            let key = newer_key.unwrap_or(fault.kind.key());
             let help = "use it in a scenario file; in Rust, read that file as an `ExtendedScenario`";
             WordError::new(format!("`{key}` is not supported here"), help).pack()
         })
@@ -229,7 +233,7 @@ impl TryFrom<FaultFile> for ExtendedFault {
             (None, None, _) => return wrong("the fault has neither `at` nor `every`".into(), how),
         };
         let (lasts, moment, during) = (file.lasts, file.when, file.during.clone());
-        let FaultFile { delay, same_node, optional, .. } = file;
+        let FaultFile { delay, same_node, optional, spare_quorum, .. } = file;
         let trigger = file.after.clone().map(|after| Trigger { after, delay, same_node, optional });
         if trigger.is_none() && (delay.is_some() || same_node || optional) {
             let help = "add what the fault waits for, such as after = \"leader changed\"";
@@ -237,7 +241,7 @@ impl TryFrom<FaultFile> for ExtendedFault {
         }
         let mut kinds = file.kinds();
         match (kinds.next(), kinds.next()) {
-            (Some(kind), None) => Ok(ExtendedFault { when, trigger, moment, kind, lasts, during }),
+            (Some(kind), None) => Ok(ExtendedFault { when, trigger, moment, kind, lasts, during, spare_quorum }),
             (None, _) => wrong("the fault has no kind".into(), &format!("write one of: {}", KEYS.join(", "))),
             (Some(one), Some(other)) => wrong(
                 format!("one fault has two kinds, `{}` and `{}`", one.key(), other.key()),
@@ -255,8 +259,8 @@ impl From<Fault> for FaultFile {
 
 impl From<ExtendedFault> for FaultFile {
     fn from(fault: ExtendedFault) -> FaultFile {
-        let (lasts, during) = (fault.lasts, fault.during);
-        let mut file = FaultFile { lasts, during, when: fault.moment, ..FaultFile::default() };
+        let (lasts, during, spare_quorum) = (fault.lasts, fault.during, fault.spare_quorum);
+        let mut file = FaultFile { lasts, during, spare_quorum, when: fault.moment, ..FaultFile::default() };
         match fault.when {
             When::At(at) => file.at = Some(at),
             When::Every { every, between } => (file.every, file.between) = (Some(every), between),

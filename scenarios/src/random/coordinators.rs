@@ -14,6 +14,7 @@ use super::{Profile, knobs, workers};
 use crate::change::{Change, ChangeKind};
 use crate::cluster::{ConfigValue, Topic};
 use crate::expect::Expect;
+use crate::extended::ExtendedScenario;
 use crate::fault::{Atlas, Clients, Cut, Direction, DiskFault, Fault, FaultKind, NetworkFault, Wiped};
 use crate::group::{Commits, Group, GroupProtocol};
 use crate::scenario::Scenario;
@@ -73,6 +74,17 @@ pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Sc
         situation.add_to(&mut scenario);
     }
     scenario
+}
+
+/// The disk with the only share state may be a voter's. If only two voters are left, its loss ends the quorum, which
+/// no cluster survives without `broker quorum recover`.
+pub(super) fn spare_quorum(scenario: &mut ExtendedScenario) {
+    let mut faults = scenario.all_faults();
+    for fault in &mut faults {
+        fault.spare_quorum =
+            matches!(fault.kind.base(), Some(FaultKind::Disk(DiskFault::Wiped(Wiped { atlas: Atlas::Off, .. }))));
+    }
+    scenario.set_faults(faults);
 }
 
 impl Situation {

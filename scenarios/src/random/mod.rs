@@ -120,6 +120,7 @@ impl ExtendedScenario {
     pub fn random(seed: u64, profile: Profile) -> ExtendedScenario {
         let mut scenario = random(seed, profile).into();
         damaged_files::add_to(&mut scenario, seed, profile);
+        coordinators::spare_quorum(&mut scenario);
         scenario
     }
 }

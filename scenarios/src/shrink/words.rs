@@ -8,7 +8,7 @@ use super::{drop_key, with, with_items_changed};
 use crate::words::Range;
 
 /// A fault without these is another one, or a larger one.
-const NEEDED: &[&str] = &["at", "every", "between", "for", "same_node", "optional"];
+const NEEDED: &[&str] = &["at", "every", "between", "for", "same_node", "optional", "spare_quorum"];
 
 pub(super) fn simpler(table: &Table) -> Vec<Table> {
     with_items_changed(table, "faults", |fault| {

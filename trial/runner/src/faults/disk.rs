@@ -100,12 +100,13 @@ pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injecte
             Undo::StopCorrupting(members.clone())
         }
         DiskFault::Wiped(Wiped { atlas, log_dir, .. }) => {
-            // A voter's word is on its disk alone, in the first of its directories.
+            // A voter's votes are only on its disk, in the first log directory.
             members.retain(|&member| match log_dir {
                 Some(log_dir) => {
                     context.nodes.log_dirs(member).first() != Some(&context.nodes.log_dir(member, log_dir))
                 }
-                None if *atlas == Atlas::Off || context.nodes.may_lose_quorum_state(member, context.view) => true,
+                None if *atlas == Atlas::Off && !context.spare_quorum => true,
+                None if context.nodes.may_lose_quorum_state(member, context.view) => true,
                 None => {
                     super::effects::avoid(Excuse::VoterDiskSpared, member, context.nodes);
                     false

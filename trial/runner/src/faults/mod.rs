@@ -158,6 +158,8 @@ struct FaultContext<'a> {
     recorder: &'a Recorder,
     /// The targets, if they were selected before the fault waited for their writes.
     chosen: Option<Vec<usize>>,
+    /// See [`ExtendedFault::spare_quorum`].
+    spare_quorum: bool,
 }
 
 impl FaultContext<'_> {
@@ -544,7 +546,8 @@ impl Faults {
         let selectors = fault.kind.selectors();
         let of = selectors.first().map(|(_, of)| (*of).clone());
         let members = of.map_or_else(Vec::new, |of| {
-            FaultContext { nodes, view, stream, recorder: &self.recorder, chosen: None }.choose(&of)
+            FaultContext { nodes, view, stream, recorder: &self.recorder, chosen: None, spare_quorum: false }
+                .choose(&of)
         });
         let waiting = AwaitingWrites { fault: index, members, until: now + wait_max, disks: Vec::new() };
         self.look_for_writes(waiting, nodes, view);
@@ -602,8 +605,8 @@ impl Faults {
         let now = nodes.world.now();
         let PlannedFault { fault, stream, ends, has_hit, .. } = &mut self.faults[index];
         let lasts = fault.lasts.map(|lasts| draw(lasts, stream));
-        let kind = fault.kind.clone();
-        let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen };
+        let (kind, spare_quorum) = (fault.kind.clone(), fault.spare_quorum);
+        let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen, spare_quorum };
         let mut job = None;
         let Injected { targets, undo } = match &kind {
             ExtendedKind::Base(FaultKind::Node(fault)) => node::begin(fault, context),
