@@ -102,6 +102,26 @@ fn spare_quorum_spares_only_a_voter_that_the_quorum_needs() {
     assert_eq!(outcome("", true), (true, false));
 }
 
+/// The follower is wiped while it is eligible, and is then elected. The old leader has the last copy.
+#[test]
+fn the_last_copy_is_spared_outside_the_in_sync_set_too() {
+    let text = r#"
+        title = "A test"
+        teaches = "Nothing."
+        cluster = { brokers = 2, controllers = 1, duration = "6s", config."broker.session.timeout.ms" = 4000 }
+        topics = [{ name = "orders", replicas = 2, min_insync_replicas = 1 }]
+        producers = [{ topic = "orders", rate = "10/s", for = "2s" }]
+        faults = [
+            { at = "3s", power_loss = "leader of orders/0", for = "1500ms" },
+            { at = "3200ms", crash = "follower of orders/0", for = "100ms" },
+            { at = "4s", wiped_disk = { of = "follower of orders/0" }, for = "10ms" },
+            { at = "5s", wiped_disk = { of = "follower of orders/0" }, for = "10ms" },
+        ]"#;
+    let finished = trial::run_extended(&ExtendedScenario::parse("test.toml", text).unwrap(), 1, &Options::default());
+    assert_eq!(finished.run.disappointments(), Vec::<String>::new());
+    assert!(finished.branch.excuses.iter().any(|one| one.excuse == Excuse::LastCopySpared));
+}
+
 /// An excuse that nothing needs must be removed.
 #[test]
 fn every_excuse_applies_somewhere() {

@@ -91,16 +91,17 @@ pub(super) fn may_lose_a_disk(
     let (mut decision, mut reset_logs) = (Decision::MayStart, Vec::new());
     for (name, state) in view.partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
         let is_in_sync = nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id));
-        if !is_in_sync || !is_lost(&nodes.log_directory(member, &name)) {
+        let is_electable = nodes.broker(member).is_some_and(|id| state.electable.contains(&id));
+        if !(is_in_sync || is_electable) || !is_lost(&nodes.log_directory(member, &name)) {
             continue;
         }
         let is_alone = !others_in_sync(member, &name, state, nodes).any(|_| true);
         if is_alone {
             decision = decision.max(Decision::MustBeRepaired);
-        } else if state.leader.is_some() {
+        } else if is_in_sync && state.leader.is_some() {
             decision = decision.max(Decision::MustWait);
         }
-        reset_logs.push(name);
+        reset_logs.extend(is_in_sync.then_some(name));
     }
     (decision.counted(member, nodes), reset_logs)
 }
@@ -129,7 +130,8 @@ fn has_good_copy_beside(member: usize, name: &PartitionName, state: &PartitionSt
     others_in_sync(member, name, state, nodes).any(|other| nodes.is_up(other))
 }
 
-/// Other replicas that are in sync and unhurt.
+/// Other replicas that are in sync and unhurt. One without its log was wiped while it was eligible, and the controller
+/// has elected it before learning of that.
 fn others_in_sync<'a>(
     member: usize,
     name: &'a PartitionName,
@@ -138,7 +140,7 @@ fn others_in_sync<'a>(
 ) -> impl Iterator<Item = usize> + 'a {
     let others = state.in_sync.iter().filter_map(|&id| nodes.member_of(id)).filter(move |&other| other != member);
     others.filter(move |&other| {
-        let directory = nodes.log_directory(other, name);
-        !nodes.was_log_reset(other, name) && !nodes.node(other).disk().is_hurt(&directory)
+        let (disk, directory) = (nodes.node(other).disk(), nodes.log_directory(other, name));
+        !nodes.was_log_reset(other, name) && disk.has_directory(&directory) && !disk.is_hurt(&directory)
     })
 }
