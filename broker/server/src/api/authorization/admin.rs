@@ -13,7 +13,7 @@ use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::messages::describe_configs_response::DescribeConfigsResult;
 use protocol::messages::{
     AlterConfigsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-    IncrementalAlterConfigsRequest, alter_configs_response, incremental_alter_configs_response, topic_name,
+    IncrementalAlterConfigsRequest, Uuid, alter_configs_response, incremental_alter_configs_response, topic_name,
 };
 
 use super::{Access, Guard, Guarded, code_of, remove};
@@ -77,22 +77,19 @@ impl Guarded for DeleteTopicsRequest {
             }
             denial => denial,
         };
-        let mut denied = remove(
-            &mut self.topic_names,
-            |name| by_name(name),
-            |name, code| DeletableTopicResult::default().with_name(Some(name)).with_error_code(code),
-        );
+        let named = remove(&mut self.topic_names, |name| by_name(name), |name, code| ((Some(name), Uuid::nil()), code));
         let denial = |topic: &DeleteTopicState| match &topic.name {
             Some(name) => by_name(name),
             // The handler refuses a topic with neither a name nor an id.
             None if topic.topic_id.is_nil() => None,
             None => access.topic_denial("", Some(topic.topic_id)),
         };
-        denied.extend(remove(&mut self.topics, denial, |topic, code| {
-            let visible = || access.topic_name(topic.topic_id).filter(|name| access.permits(Describe, Topic, name));
-            let name = topic.name.clone().or_else(|| visible().map(topic_name));
-            DeletableTopicResult::default().with_name(name).with_topic_id(topic.topic_id).with_error_code(code)
-        }));
+        let others = remove(&mut self.topics, denial, |topic, code| ((topic.name, topic.topic_id), code));
+        let denied = once_each([named, others].concat(), |(name, id), code| {
+            let is_visible = |name: &&str| code == code_of(Topic) && access.permits(Describe, Topic, name);
+            let name = name.or_else(|| access.topic_name(id).filter(is_visible).map(topic_name));
+            DeletableTopicResult::default().with_name(name).with_topic_id(id).with_error_code(code)
+        });
         Guard::adding(denied, |response| &mut response.responses)
     }
 }

@@ -56,7 +56,8 @@ of_the_cluster! {
     DescribeQuorumRequest;
     DescribeUserScramCredentialsRequest => |request, code| {
         let result = DescribeUserScramCredentialsResult::default().with_error_code(code);
-        let results = request.users.iter().flatten().map(|user| result.clone().with_user(user.name.clone()));
+        // As in Kafka, there is a result for each user, but without the name.
+        let results = request.users.iter().flatten().map(|_| result.clone());
         DescribeUserScramCredentialsResponse::default().with_error_code(code).with_results(results.collect())
     };
     EndQuorumEpochRequest;

@@ -17,11 +17,12 @@ use protocol::messages::offset_fetch_response::{
 use protocol::messages::*;
 use protocol::{NO_ERROR, Resource};
 
-use super::{Access, Guard, Guarded, code_of, remove};
+use super::{Access, Guard, Guarded, code_of, merged, remove};
 use crate::api::groups::{find_coordinator, join_group, offset_commit, offset_fetch};
 use crate::coordinator::share;
 
-/// The key type of FindCoordinator for a transactional id.
+/// The key types of FindCoordinator for a group and for a transactional id.
+const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 /// First version of FindCoordinator with several keys.
 const KEYS_SINCE: i16 = 4;
@@ -52,7 +53,9 @@ impl Guarded for FindCoordinatorRequest {
             TRANSACTION => access.denial(TransactionalId, key),
             share::KEY_TYPE if access.version() < find_coordinator::SHARE_SINCE => None,
             share::KEY_TYPE => access.cluster_denial(),
-            _ => access.denial(Group, key),
+            GROUP => access.denial(Group, key),
+            // The handler refuses an unknown key type.
+            _ => None,
         };
         if access.version() < KEYS_SINCE {
             let failed = FindCoordinatorResponse::default().with_node_id(BrokerId(-1)).with_port(-1);
@@ -104,9 +107,9 @@ impl Guarded for ConsumerGroupDescribeRequest {
         Guard::then(move |response: &mut Self::Response| {
             for group in &mut response.groups {
                 let assignments = group.members.iter().flat_map(|one| [&one.assignment, &one.target_assignment]);
-                let assigned = assignments.flat_map(|one| &one.topic_partitions).map(|topic| &topic.topic_name);
-                let subscribed = group.members.iter().flat_map(|one| &one.subscribed_topic_names);
-                let denial = assigned.chain(subscribed).find_map(|topic| access.denial(Topic, topic));
+                // As in Kafka, a subscription alone needs no permission: it does not show that the topic exists.
+                let assigned = assignments.flat_map(|one| &one.topic_partitions);
+                let denial = assigned.map(|topic| &topic.topic_name).find_map(|topic| access.denial(Topic, topic));
                 if let Some(code) = denial {
                     let message =
                         string("The group has described topic(s) that the client is not authorized to describe.");
@@ -147,7 +150,11 @@ impl Guarded for OffsetCommitRequest {
         });
         match of_group {
             Some(_) => Guard::Denied(OffsetCommitResponse::default().with_topics(denied)),
-            None => Guard::adding(denied, |response| &mut response.topics),
+            None => {
+                let denied =
+                    merged(denied, |topic| (topic.name.clone(), topic.topic_id), |topic| &mut topic.partitions);
+                Guard::adding(denied, |response| &mut response.topics)
+            }
         }
     }
 }
@@ -169,7 +176,7 @@ impl Guarded for OffsetDeleteRequest {
         );
         Guard::then(|response: &mut Self::Response| {
             if response.error_code == NO_ERROR {
-                response.topics.extend(denied);
+                response.topics.extend(merged(denied, |topic| topic.name.clone(), |topic| &mut topic.partitions));
             }
         })
     }

@@ -12,6 +12,8 @@ mod records;
 mod share;
 mod transactions;
 
+use std::collections::btree_map::{BTreeMap, Entry};
+
 use protocol::messages::RequestMessage;
 use protocol::{ErrorCode, Resource};
 
@@ -62,6 +64,18 @@ fn remove<T, U>(items: &mut Vec<T>, denial: impl Fn(&T) -> Option<i16>, result: 
         }
     }
     results
+}
+
+/// Joins the results of a topic that a request names several times, as Kafka does in its responses about offsets.
+fn merged<T, K: Ord, P>(topics: Vec<T>, key: fn(&T) -> K, partitions: fn(&mut T) -> &mut Vec<P>) -> Vec<T> {
+    let mut merged = BTreeMap::new();
+    for mut topic in topics {
+        match merged.entry(key(&topic)) {
+            Entry::Vacant(entry) => _ = entry.insert(topic),
+            Entry::Occupied(mut first) => partitions(first.get_mut()).append(partitions(&mut topic)),
+        }
+    }
+    merged.into_values().collect()
 }
 
 /// The error for a resource that the client may not use.

@@ -86,17 +86,25 @@ impl Guarded for OffsetForLeaderEpochRequest {
 
 impl Guarded for DeleteRecordsRequest {
     fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
-        let denied = remove(
-            &mut self.topics,
-            |topic| access.denial(Topic, &topic.name),
-            |topic, code| {
-                let failed = DeleteRecordsPartitionResult::default().with_error_code(code).with_low_watermark(-1);
-                let partitions =
-                    topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index));
-                DeleteRecordsTopicResult::default().with_partitions(partitions.collect()).with_name(topic.name)
-            },
-        );
-        Guard::adding(denied, |response| &mut response.topics)
+        let denied = remove(&mut self.topics, |topic| access.denial(Topic, &topic.name), |topic, code| (topic, code));
+        // As in Kafka, each partition has one result, and a topic without partitions has none.
+        let mut partitions = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for (topic, code) in denied.into_iter().filter(|(topic, _)| !topic.partitions.is_empty()) {
+            let of_topic = partitions.entry(topic.name).or_default();
+            of_topic.extend(topic.partitions.iter().map(|one| (one.partition_index, code)));
+        }
+        let failed = |(index, code)| {
+            DeleteRecordsPartitionResult::default()
+                .with_partition_index(index)
+                .with_error_code(code)
+                .with_low_watermark(-1)
+        };
+        let denied = partitions.into_iter().map(|(name, partitions)| {
+            DeleteRecordsTopicResult::default()
+                .with_name(name)
+                .with_partitions(partitions.into_iter().map(failed).collect())
+        });
+        Guard::adding(denied.collect(), |response| &mut response.topics)
     }
 }
 

@@ -16,10 +16,11 @@ use protocol::messages::write_txn_markers_response::{
 };
 use protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, DescribeTransactionsRequest, EndTxnRequest,
-    InitProducerIdRequest, ListTransactionsRequest, TxnOffsetCommitRequest, WireProducerId, WriteTxnMarkersRequest,
+    InitProducerIdRequest, ListTransactionsRequest, TopicName, TxnOffsetCommitRequest, WireProducerId,
+    WriteTxnMarkersRequest,
 };
 
-use super::{Access, Guard, Guarded, remove};
+use super::{Access, Guard, Guarded, merged, remove};
 use crate::api::transactions::add_partitions::BATCHED_SINCE;
 
 impl Guarded for InitProducerIdRequest {
@@ -40,22 +41,27 @@ impl Guarded for AddPartitionsToTxnRequest {
         if BATCHED_SINCE <= access.version() {
             return Guard::unless(access.cluster_denial(), |code| Self::Response::default().with_error_code(code));
         }
-        let (of_id, topics) =
-            (access.denial(TransactionalId, &self.v3_and_below_transactional_id), &self.v3_and_below_topics);
-        let denials: Vec<_> = topics.iter().map(|topic| of_id.or_else(|| access.denial(Topic, &topic.name))).collect();
-        // If any partition is denied, none is added.
-        Guard::unless(of_id.or(denials.iter().flatten().next().copied()), |_| {
+        let topics = &self.v3_and_below_topics;
+        let failed = |name: &TopicName, partitions: &mut dyn Iterator<Item = &i32>, code| {
+            let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
+            let partitions = partitions.map(|&index| failed.clone().with_partition_index(index));
+            AddPartitionsToTxnTopicResult::default()
+                .with_name(name.clone())
+                .with_results_by_partition(partitions.collect())
+        };
+        if let Some(code) = access.denial(TransactionalId, &self.v3_and_below_transactional_id) {
+            let results = topics.iter().map(|topic| failed(&topic.name, &mut topic.partitions.iter(), code));
+            return Guard::Denied(Self::Response::default().with_results_by_topic_v3_and_below(results.collect()));
+        }
+        let denials: Vec<_> = topics.iter().map(|topic| access.denial(Topic, &topic.name)).collect();
+        // If any partition is denied, none is added. Only here does Kafka merge repeated partitions.
+        Guard::unless(denials.iter().flatten().next().copied(), |_| {
             let mut distinct = BTreeMap::<_, (_, BTreeSet<i32>)>::new();
             for (topic, denial) in topics.iter().zip(denials) {
                 distinct.entry(&topic.name).or_insert((denial, BTreeSet::new())).1.extend(&topic.partitions);
             }
             let results = distinct.into_iter().map(|(name, (denial, partitions))| {
-                let code = denial.unwrap_or(ErrorCode::OperationNotAttempted.code());
-                let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
-                let partitions = partitions.iter().map(|&index| failed.clone().with_partition_index(index));
-                AddPartitionsToTxnTopicResult::default()
-                    .with_name(name.clone())
-                    .with_results_by_partition(partitions.collect())
+                failed(name, &mut partitions.iter(), denial.unwrap_or(ErrorCode::OperationNotAttempted.code()))
             });
             Self::Response::default().with_results_by_topic_v3_and_below(results.collect())
         })
@@ -94,7 +100,10 @@ impl Guarded for TxnOffsetCommitRequest {
         );
         match of_all {
             Some(_) => Guard::Denied(Self::Response::default().with_topics(denied)),
-            None => Guard::adding(denied, |response| &mut response.topics),
+            None => {
+                let denied = merged(denied, |topic| topic.name.clone(), |topic| &mut topic.partitions);
+                Guard::adding(denied, |response| &mut response.topics)
+            }
         }
     }
 }
