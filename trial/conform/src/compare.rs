@@ -211,6 +211,13 @@ impl Walk {
                 expected.iter().zip(actual).for_each(|(one, other)| self.structs(&path, fields, one, other, error));
                 continue;
             }
+            // A fetch session leaves out a partition without news, so only the reference's exception is in a response.
+            if let ([only], []) = (&expected[..], &actual[..])
+                && error_codes(only).into_iter().filter(|code| *code != NO_ERROR).eq([UNEXPECTED_ERROR])
+            {
+                self.values(&join(&path, "error_code"), &json!(UNEXPECTED_ERROR), &json!(ABSENT), None);
+                continue;
+            }
             let [expected, actual] = [expected, actual].map(|items| match items.len() {
                 0 => json!(ABSENT),
                 1 => json!(PRESENT),
