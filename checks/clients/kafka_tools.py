@@ -88,8 +88,10 @@ class Test:
     def wait_for_brokers(self, count: int) -> None:
         """Waits until the metadata has so many brokers, and each of them is in sync for every partition."""
         deadline = time.monotonic() + TIMEOUT
+        # librdkafka binds this request to one connected broker, which for an older client may be the one just killed.
+        admin = AdminClient(self.settings)
         while True:
-            metadata = self.admin.list_topics(timeout=TIMEOUT)
+            metadata = admin.list_topics(timeout=TIMEOUT)
             partitions = [partition for topic in metadata.topics.values() for partition in topic.partitions.values()]
             if len(metadata.brokers) == count and all(len(partition.isrs) == count for partition in partitions):
                 return
