@@ -40,8 +40,9 @@ struct Member {
 }
 
 impl Member {
-    fn had_at(&self, time: Time) -> Option<&BTreeSet<u32>> {
-        self.had.iter().rev().find(|(since, _)| *since <= time).map(|(_, had)| had)
+    /// A change at `time` itself belongs to the disturbance that ends the quiet period.
+    fn had_before(&self, time: Time) -> Option<&BTreeSet<u32>> {
+        self.had.iter().rev().find(|(since, _)| *since < time).map(|(_, had)| had)
     }
 }
 
@@ -109,7 +110,7 @@ fn unowned<'a>(
     let (mut wanted, mut had) = (BTreeSet::new(), BTreeSet::new());
     for (_, member) in present {
         wanted.extend(&member.wants);
-        had.extend(member.had_at(end).into_iter().flatten());
+        had.extend(member.had_before(end).into_iter().flatten());
     }
     let lacking = wanted.difference(&had).next()?;
     let owner = last_owner(members, group, *lacking);
@@ -215,8 +216,19 @@ mod tests {
         let members = members_of(
             steps.into_iter().flat_map(|(action, value, at)| ["invoke", "ok"].map(|kind| (kind, action, value, at))),
         );
-        let owned = members.iter().filter_map(|(_, member)| member.had_at(Time::ZERO + Duration::from_secs(30)));
+        let owned = members.iter().filter_map(|(_, member)| member.had_before(Time::ZERO + Duration::from_secs(30)));
         assert_eq!(owned.flatten().count(), 1);
+    }
+
+    #[test]
+    fn a_member_that_gives_up_a_key_as_it_leaves_has_owned_it_until_then() {
+        let (keys, assignment) = (r#"["orders/0"]"#, r#"{"group":"g","generation":1,"keys":["orders/0"]}"#);
+        let steps = [("subscribe", keys, 0), ("assigned", assignment, 1), ("revoked", assignment, 60)];
+        let members = members_of(
+            steps.into_iter().flat_map(|(action, value, at)| ["invoke", "ok"].map(|kind| (kind, action, value, at))),
+        );
+        let owned = |seconds| members[0].1.had_before(Time::ZERO + Duration::from_secs(seconds)).map(BTreeSet::len);
+        assert_eq!([owned(60), owned(61)], [Some(1), Some(0)]);
     }
 
     #[test]
