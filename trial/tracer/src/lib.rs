@@ -1,0 +1,27 @@
+//! Runs unmodified programs on a simulated clock, on x86-64 Linux. It needs no privileges. On other systems it is empty.
+//!
+//! ```text
+//! clock      the public face: moves the time, and waits until every thread waits
+//! threads    the traced threads, their ptrace stops, and whether one can run
+//! syscalls   what happens at each system call that the seccomp filter of `calls` stops
+//! sockets    connections to the cluster, and requests to other services
+//! start      attaches to a new process, and gives each new program the `page` with the time and its vDSO
+//! tracee     the memory and the registers of a stopped thread
+//! sys        all `unsafe` code
+//! ```
+//! `docs/internals/simulated-time.md` has the design. This crate is internal and not offered as a dependency.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![allow(clippy::disallowed_methods, reason = "it controls real processes, and measures them in real time")]
+
+mod calls;
+mod clock;
+mod page;
+mod sockets;
+mod start;
+mod sys;
+mod syscalls;
+mod threads;
+mod tracee;
+
+pub use clock::Clock;
+pub use sockets::Connect;

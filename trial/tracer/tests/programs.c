@@ -1,0 +1,336 @@
+// programs NAME UNIT_MS: checks one thing that the man pages promise, and exits with 0 if it holds.
+// The tests run it on the real kernel with a short unit, and in simulated time with a unit of an hour.
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/futex.h>
+#include <mqueue.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdatomic.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/epoll.h>
+#include <sys/random.h>
+#include <sys/select.h>
+#include <sys/sem.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define CHECK(condition) \
+  if (!(condition)) { printf("line %d: %s (errno %d)\n", __LINE__, #condition, errno); exit(1); }
+#define FAILS(call, error) ((call) == -1 && errno == (error))
+// The call must return in this way after so many units.
+#define TAKES(units, condition) { int64_t from = now(CLOCK_MONOTONIC); CHECK(condition); CHECK(took(from, units)); }
+// The same for a call that an older kernel lacks.
+#define TAKES_IF_KNOWN(units, call, condition) \
+  { int64_t from = now(CLOCK_MONOTONIC); long result = (call); \
+    if (!FAILS(result, ENOSYS) && !FAILS(result, EPERM)) { CHECK(condition); CHECK(took(from, units)); } }
+
+static const int64_t MS = 1000000, SECOND = 1000000000;
+static int64_t unit;
+static char **arguments;
+static int quiet[2];  // a pipe without data
+
+static int64_t now(clockid_t clock) {
+  struct timespec time;
+  CHECK(clock_gettime(clock, &time) == 0);
+  return time.tv_sec * SECOND + time.tv_nsec;
+}
+
+static int is_simulated(void) { return unit > 60 * SECOND; }
+
+// A real kernel may be late by any time.
+static int took(int64_t from, int units) {
+  int64_t late = now(CLOCK_MONOTONIC) - from - units * unit;
+  return is_simulated() ? llabs(late) < 20 * MS : -unit / 2 < late;
+}
+
+static struct timespec span(int64_t time) { return (struct timespec){time / SECOND, time % SECOND}; }
+#define IN(units) ((struct timespec[]){span((units) * unit)})
+#define AT(clock, units) ((struct timespec[]){span(now(clock) + (units) * unit)})
+
+static void clocks(void) {
+  struct timeval fine, raw;
+  struct timespec by_call;
+  CHECK(gettimeofday(&fine, NULL) == 0 && syscall(SYS_gettimeofday, &raw, NULL) == 0);
+  CHECK(syscall(SYS_clock_gettime, CLOCK_REALTIME, &by_call) == 0);
+  int64_t seconds[] = {fine.tv_sec, raw.tv_sec, by_call.tv_sec, time(NULL), syscall(SYS_time, NULL), now(CLOCK_REALTIME_COARSE) / SECOND};
+  for (int i = 0; i < 6; i++) CHECK(llabs(seconds[i] - now(CLOCK_REALTIME) / SECOND) < 30);
+  CHECK(fine.tv_usec < 1000000 && FAILS(syscall(SYS_clock_gettime, CLOCK_MONOTONIC, 8), EFAULT));
+  clockid_t moving[] = {CLOCK_REALTIME, CLOCK_MONOTONIC_RAW, CLOCK_MONOTONIC_COARSE, CLOCK_BOOTTIME, CLOCK_TAI};
+  for (int i = 0; i < 5; i++) {
+    int64_t before = now(moving[i]);
+    nanosleep(IN(1), NULL);
+    CHECK(now(moving[i]) - before > unit / 2);
+  }
+  CHECK(0 < now(CLOCK_PROCESS_CPUTIME_ID) && now(CLOCK_THREAD_CPUTIME_ID) < 10 * SECOND);
+}
+
+static void sleeps(void) {
+  TAKES(1, syscall(SYS_nanosleep, IN(1), NULL) == 0);
+  TAKES(0, syscall(SYS_nanosleep, IN(0), NULL) == 0);
+  clockid_t each[] = {CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_BOOTTIME};
+  for (int i = 0; i < 3; i++) {
+    TAKES(1, clock_nanosleep(each[i], 0, IN(1), NULL) == 0);
+    TAKES(1, clock_nanosleep(each[i], TIMER_ABSTIME, AT(each[i], 1), NULL) == 0);
+    TAKES(0, clock_nanosleep(each[i], TIMER_ABSTIME, AT(each[i], -1), NULL) == 0);
+  }
+  CHECK(FAILS(nanosleep(&(struct timespec){0, SECOND}, NULL), EINVAL));
+  CHECK(FAILS(nanosleep(&(struct timespec){-1, 0}, NULL), EINVAL));
+  CHECK(FAILS(syscall(SYS_nanosleep, 8, NULL), EFAULT));
+}
+
+static int epoll_of(int file) {
+  int epoll = epoll_create1(0);
+  CHECK(epoll_ctl(epoll, EPOLL_CTL_ADD, file, &(struct epoll_event){EPOLLIN}) == 0);
+  return epoll;
+}
+
+static void polls(void) {
+  struct pollfd one = {quiet[0], POLLIN, POLLERR};
+  struct epoll_event event;
+  sigset_t all, mask;
+  sigfillset(&all);
+  int epoll = epoll_of(quiet[0]);
+  TAKES(1, poll(&one, 1, unit / MS) == 0 && one.revents == 0);
+  TAKES(0, poll(&one, 1, 0) == 0);
+  TAKES(1, ppoll(&one, 1, IN(1), &all) == 0);
+  TAKES(1, epoll_wait(epoll, &event, 1, unit / MS) == 0);
+  TAKES(1, epoll_pwait(epoll, &event, 1, unit / MS, &all) == 0);
+  TAKES_IF_KNOWN(1, syscall(441, epoll, &event, 1, IN(1), NULL, 0), result == 0);
+  fd_set set;
+  struct timeval left = {unit / SECOND, unit % SECOND / 1000};
+  FD_ZERO(&set);
+  FD_SET(quiet[0], &set);
+  TAKES(1, syscall(SYS_select, quiet[0] + 1, &set, NULL, NULL, &left) == 0);
+  CHECK(!FD_ISSET(quiet[0], &set) && left.tv_sec == 0 && left.tv_usec == 0);
+  FD_SET(quiet[0], &set);
+  TAKES(1, pselect(quiet[0] + 1, &set, NULL, NULL, IN(1), &all) == 0 && !FD_ISSET(quiet[0], &set));
+  CHECK(sigprocmask(SIG_BLOCK, NULL, &mask) == 0 && !sigismember(&mask, SIGUSR1));
+}
+
+static pthread_mutex_t inheriting;
+static void *lock_in_vain(void *unused) {
+  TAKES(1, pthread_mutex_timedlock(&inheriting, AT(CLOCK_REALTIME, 1)) == ETIMEDOUT);
+  return unused;
+}
+
+static void waits(void) {
+  uint32_t word = 0;
+  TAKES(1, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_PRIVATE, 0, IN(1)), ETIMEDOUT));
+  TAKES(0, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_PRIVATE, 1, IN(0)), EAGAIN));
+  TAKES(1, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_BITSET, 0, AT(CLOCK_MONOTONIC, 1), NULL, -1), ETIMEDOUT));
+  TAKES(1, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_BITSET | FUTEX_CLOCK_REALTIME, 0, AT(CLOCK_REALTIME, 1), NULL, -1), ETIMEDOUT));
+  uint64_t waiter[] = {0, (uintptr_t)&word, 2};
+  TAKES_IF_KNOWN(1, syscall(449, waiter, 1, 0, AT(CLOCK_MONOTONIC, 1), CLOCK_MONOTONIC), FAILS(result, ETIMEDOUT));
+  TAKES_IF_KNOWN(1, syscall(455, &word, 0L, 1L, 2, AT(CLOCK_REALTIME, 1), CLOCK_REALTIME), FAILS(result, ETIMEDOUT));
+
+  pthread_t thread;
+  pthread_mutexattr_t attributes;
+  pthread_mutexattr_init(&attributes), pthread_mutexattr_setprotocol(&attributes, PTHREAD_PRIO_INHERIT);
+  pthread_mutex_init(&inheriting, &attributes), pthread_mutex_lock(&inheriting);
+  CHECK(pthread_create(&thread, NULL, lock_in_vain, NULL) == 0 && pthread_join(thread, NULL) == 0);
+
+  sigset_t set;
+  sigemptyset(&set), sigaddset(&set, SIGUSR2);
+  TAKES(1, FAILS(sigtimedwait(&set, NULL, IN(1)), EAGAIN));
+  int semaphore = semget(IPC_PRIVATE, 1, 0600);
+  if (semaphore != -1) TAKES(1, FAILS(semtimedop(semaphore, &(struct sembuf){0, -1}, 1, IN(1)), EAGAIN) && semctl(semaphore, 0, IPC_RMID) == 0);
+  char name[32], events[32];
+  sprintf(name, "/trial-test-%d", getpid());
+  mqd_t queue = mq_open(name, O_CREAT | O_EXCL | O_RDWR, 0600, &(struct mq_attr){0, 1, 1});
+  if (queue != -1) {
+    mq_unlink(name);
+    TAKES(1, FAILS(mq_timedreceive(queue, name, 1, NULL, AT(CLOCK_REALTIME, 1)), ETIMEDOUT));
+    TAKES(1, mq_send(queue, "", 1, 0) == 0 && FAILS(mq_timedsend(queue, "", 1, 0, AT(CLOCK_REALTIME, 1)), ETIMEDOUT));
+  }
+  long context = 0;
+  if (syscall(SYS_io_setup, 1, &context) == 0) TAKES(1, syscall(SYS_io_getevents, context, 1L, 1L, events, IN(1)) == 0);
+}
+
+static void *write_later(void *unused) {
+  nanosleep(IN(1), NULL);
+  CHECK(write(quiet[1], "", 1) == 1);
+  return unused;
+}
+
+static void early_return(void) {
+  pthread_t thread;
+  pthread_create(&thread, NULL, write_later, NULL);
+  struct pollfd one = {quiet[0], POLLIN};
+  struct timespec left = span(500 * unit), *pointer = &left;
+  register long mask asm("r10") = 0;
+  long result = SYS_ppoll;
+  int64_t from = now(CLOCK_MONOTONIC);
+  // The kernel keeps the registers of the arguments, and compilers rely on that.
+  asm volatile("xor %%r10d, %%r10d; syscall" : "+a"(result), "+d"(pointer), "+r"(mask) : "D"(&one), "S"(1L) : "rcx", "r11", "memory");
+  CHECK(result == 1 && one.revents == POLLIN && pointer == &left && took(from, 1));
+  CHECK(0 < left.tv_sec && left.tv_sec * SECOND + left.tv_nsec < 499.5 * unit);
+}
+
+static volatile sig_atomic_t handled;
+static void handle(int number) { handled = number; }
+
+static void send_later(int first, int second) {
+  pid_t parent = getpid();
+  if (fork() == 0) {
+    nanosleep(IN(1), NULL), kill(parent, first);
+    if (second) nanosleep(IN(1), NULL), kill(parent, second);
+    _exit(0);
+  }
+}
+
+// signal(7): these calls are never restarted after a handler, whatever SA_RESTART says.
+static void signals(void) {
+  int number = SIGRTMIN + 1;
+  sigaction(number, &(struct sigaction){.sa_handler = handle, .sa_flags = SA_RESTART}, NULL);
+  struct timespec left;
+  struct epoll_event event;
+  uint32_t word = 0;
+  send_later(number, 0);
+  TAKES(1, FAILS(nanosleep(IN(500), &left), EINTR) && handled == number);
+  CHECK(0 < left.tv_sec && left.tv_sec * SECOND + left.tv_nsec < 499.5 * unit);
+  send_later(number, 0);
+  TAKES(1, FAILS(poll(NULL, 0, 500 * unit / MS), EINTR));
+  send_later(number, 0);
+  TAKES(1, FAILS(epoll_wait(epoll_of(quiet[0]), &event, 1, 500 * unit / MS), EINTR));
+  send_later(number, 0);
+  TAKES(1, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT, 0, IN(500)), EINTR));
+  // The same call again has a new deadline.
+  for (int i = 0; i < 2 && is_simulated(); i++) {
+    if (i == 0) send_later(number, 0);
+    TAKES(1 + i, poll(NULL, 0, 2 * unit / MS) == i - 1);
+  }
+}
+
+// Without a handler, a call goes on to its first deadline: after a signal that is ignored, and after a pause.
+static void restarts(void) {
+  struct epoll_event event;
+  uint32_t word = 0;
+  send_later(SIGWINCH, 0);
+  TAKES(3, epoll_wait(epoll_of(quiet[0]), &event, 1, 3 * unit / MS) == 0);
+  send_later(SIGSTOP, SIGCONT);
+  TAKES(3, nanosleep(IN(3), NULL) == 0);
+  send_later(SIGSTOP, SIGCONT);
+  TAKES(3, poll(NULL, 0, 3 * unit / MS) == 0);
+  send_later(SIGSTOP, SIGCONT);
+  TAKES(3, select(0, NULL, NULL, NULL, &(struct timeval){3 * unit / SECOND, 3 * unit % SECOND / 1000}) == 0);
+  send_later(SIGSTOP, SIGCONT);
+  TAKES(3, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT, 0, IN(3)), ETIMEDOUT));
+}
+
+static void sleep_once(void) { TAKES(1, nanosleep(IN(1), NULL) == 0); }
+
+static void *exec_sleep(void *unused) {
+  execv(arguments[0], (char *[]){arguments[0], "sleep_once", arguments[2], NULL});
+  return unused;
+}
+
+static int status_of(pid_t child) {
+  int status;
+  CHECK(waitpid(child, &status, 0) == child);
+  return status;
+}
+
+static void children(void) {
+  pid_t child;
+  pthread_t thread;
+  if ((child = fork()) == 0) sleep_once(), _exit(7);
+  TAKES(1, WEXITSTATUS(status_of(child)) == 7);
+  if ((child = fork()) == 0) {
+    for (int file = 3; file < 1024; file++) close(file);
+    exec_sleep(NULL);
+  }
+  TAKES(1, status_of(child) == 0);
+  CHECK(posix_spawn(&child, arguments[0], NULL, NULL, (char *[]){arguments[0], "sleep_once", arguments[2], NULL}, NULL) == 0);
+  TAKES(1, status_of(child) == 0);
+  TAKES(1, (child = vfork()) == 0 ? (nanosleep(IN(1), NULL), _exit(0), 0) : status_of(child) == 0);
+  if ((child = fork()) == 0) pthread_create(&thread, NULL, exec_sleep, NULL), nanosleep(IN(500), NULL), _exit(1);
+  TAKES(1, status_of(child) == 0);
+  if ((child = fork()) == 0) pthread_create(&thread, NULL, write_later, NULL), pthread_exit(NULL);
+  TAKES(1, status_of(child) == 0);
+  if ((child = fork()) == 0) nanosleep(IN(500), NULL), _exit(0);
+  sleep_once();
+  TAKES(0, kill(child, SIGKILL) == 0 && WTERMSIG(status_of(child)) == SIGKILL);
+}
+
+static atomic_int is_raised;
+static void *raise_later(void *unused) {
+  usleep(20000);
+  is_raised = 1;
+  return unused;
+}
+
+static void spins(void) {
+  int64_t end = now(CLOCK_MONOTONIC) + 20 * MS;
+  while (now(CLOCK_MONOTONIC) < end) {}
+  pthread_t thread;
+  for (int way = 0; way < 3; way++) {
+    is_raised = 0;
+    pthread_create(&thread, NULL, raise_later, NULL);
+    while (!is_raised) way == 0 ? poll(NULL, 0, 0) : way == 1 ? sched_yield() : 0;
+  }
+}
+
+// The programs below are for simulated time only.
+
+static void print_random(void) {
+  uint64_t drawn, device;
+  CHECK(getrandom(&drawn, 8, 0) == 8 && read(open("/dev/urandom", O_RDONLY), &device, 8) == 8);
+  for (int i = 0; i < 9000; i++) now(CLOCK_MONOTONIC);
+  printf("%lx %lx %lx %ld\n", drawn, device, *(uint64_t *)getauxval(AT_RANDOM), now(CLOCK_REALTIME));
+}
+
+// Prints the units that each clock has counted.
+static void print_wall_wait(void) {
+  int64_t from[] = {now(CLOCK_MONOTONIC), now(CLOCK_BOOTTIME), now(CLOCK_REALTIME)};
+  CHECK(clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, AT(CLOCK_REALTIME, 10), NULL) == 0);
+  int64_t to[] = {now(CLOCK_MONOTONIC), now(CLOCK_BOOTTIME), now(CLOCK_REALTIME)};
+  for (int i = 0; i < 3; i++) printf("%ld ", (to[i] - from[i] + unit / 2) / unit);
+}
+
+// Sends a byte to the port, and waits a unit for the response. Then it sleeps with the connection open.
+static void request(void) {
+  int file = socket(AF_INET, SOCK_STREAM, 0);
+  struct sockaddr_in address = {AF_INET, htons(atoi(arguments[3])), {htonl(INADDR_LOOPBACK)}};
+  CHECK(connect(file, (struct sockaddr *)&address, sizeof address) == 0);
+  for (char byte = 0, i = 0; i < 2; i++) {
+    CHECK(write(file, &byte, 1) == 1 && poll(&(struct pollfd){file, POLLIN}, 1, unit / MS) == 1 && read(file, &byte, 1) == 1);
+    sleep_once();
+  }
+}
+
+static void leave_daemon(void) {
+  pid_t child = fork();
+  if (child == 0) setsid(), pause();
+  printf("%d", child);
+}
+
+static void use_alarm(void) { alarm(5), pause(); }
+static void use_setitimer(void) { setitimer(ITIMER_REAL, &(struct itimerval){{0}, {5}}, NULL), pause(); }
+static void use_timer_create(void) { timer_create(CLOCK_MONOTONIC, NULL, &(timer_t){0}), pause(); }
+static void use_timerfd_settime(void) { timerfd_settime(timerfd_create(CLOCK_MONOTONIC, 0), 0, &(struct itimerspec){{0}, {5}}, NULL), pause(); }
+static void use_socket(void) { setsockopt(socket(AF_INET, SOCK_STREAM, 0), SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){5}, 16), pause(); }
+
+int main(int count, char **words) {
+  CHECK(3 <= count && pipe(quiet) == 0);
+  arguments = words, unit = atol(words[2]) * MS;
+#define PROGRAM(name) if (strcmp(words[1], #name) == 0) return name(), 0;
+  PROGRAM(clocks) PROGRAM(sleeps) PROGRAM(polls) PROGRAM(waits) PROGRAM(early_return) PROGRAM(signals) PROGRAM(restarts)
+  PROGRAM(sleep_once) PROGRAM(children) PROGRAM(spins) PROGRAM(print_random) PROGRAM(print_wall_wait) PROGRAM(request)
+  PROGRAM(leave_daemon) PROGRAM(use_alarm) PROGRAM(use_setitimer) PROGRAM(use_timer_create) PROGRAM(use_timerfd_settime)
+  PROGRAM(use_socket)
+  return 2;
+}
