@@ -31,6 +31,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("trial/conform", &["model", "compression", "host"]),
     ("trial/audit", &["model", "protocol", "evidence", "invariants", "page"]),
     ("trial/allocator", &["sim"]),
+    ("trial/tracer", &[]),
     ("trial/sim-server", &["server", "sim"]),
     (
         "trial/runner",
@@ -73,6 +74,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "reports",
             "audit",
             "runner",
+            "tracer",
         ],
     ),
     (

@@ -7,6 +7,7 @@ mod kept;
 mod misbehaving;
 mod scripted;
 mod secured;
+mod simulated_time;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,6 +1,7 @@
 """The application of test_application.py: `service.py INPUT OUTPUT MODE` writes one record for each that it reads.
 
-The mode `copy` copies them, `total` sums the field `amount` by key, and `uncommitted` also copies aborted records.
+The mode `copy` copies them, `total` sums the field `amount` by key, and `uncommitted` also copies aborted records. `latest` copies them, and
+starts at the end of a partition without an offset.
 """
 
 import json
@@ -18,6 +19,7 @@ if files := os.environ.get("TRIAL_CLIENT_FILES"):
     settings |= dict(line.split("=", 1) for line in Path(files, "alice-librdkafka.conf").read_text().splitlines())
 isolation = "read_uncommitted" if mode == "uncommitted" else "read_committed"
 group = {"group.id": target, "auto.offset.reset": "earliest", "enable.auto.commit": False, "session.timeout.ms": 6000, "isolation.level": isolation}
+group |= {"auto.offset.reset": "latest"} if mode == "latest" else {}
 consumer, producer = Consumer(settings | group), Producer(settings | {"enable.idempotence": True})
 state, stop = Path(os.environ["TRIAL_STATE_DIR"]), []
 totals = json.loads((state / "totals").read_text()) if (state / "totals").exists() else {}

@@ -32,6 +32,7 @@ macro_rules! stored_as_text {
 mod causes;
 mod checks;
 mod comparison;
+mod cycle;
 mod expectation;
 mod findings;
 mod history;
@@ -49,6 +50,7 @@ mod trigger;
 
 pub use checks::Checks;
 pub use comparison::Comparison;
+pub use cycle::{Cycle, Step};
 pub use expectation::{Expectation, ExtendedExpectation, Guarantee, Matching, topic_name};
 pub use findings::{Audit, Finding, Kind};
 pub use history::history;

@@ -26,12 +26,14 @@ pub struct Log {
     pub(crate) offsets: std::ops::Range<i64>,
     pub(crate) is_compacted: bool,
     pub(crate) records: BTreeMap<i64, Hashed>,
+    /// Records that expired before their group had committed them. The application cannot be asked to process those.
+    pub(crate) expired_unread: Vec<std::ops::Range<i64>>,
 }
 
 impl Log {
     pub fn new(offsets: std::ops::Range<i64>, records: impl IntoIterator<Item = StoredRecord>) -> Log {
         let records = records.into_iter().map(|stored| (stored.offset.0, Hashed::new(stored.record))).collect();
-        Log { offsets, is_compacted: false, records }
+        Log { offsets, is_compacted: false, records, expired_unread: Vec::new() }
     }
 
     /// Notes that the topic is compacted.
@@ -47,6 +49,25 @@ impl Log {
 }
 
 impl Logs {
+    /// Puts back the records that have expired since `earlier` was read.
+    pub fn restore_expired(&mut self, earlier: Logs) {
+        for (partition, old) in earlier.partitions {
+            let Some(log) = self.partitions.get_mut(&partition) else { continue };
+            let committed = earlier.committed.values().filter_map(|offsets| offsets.get(&partition)).min();
+            // What was written later and has expired too is not known here.
+            let end = log.offsets.start.min(old.offsets.end);
+            log.expired_unread.push(committed.copied().unwrap_or(0)..end);
+            log.records.extend(old.records.into_iter().filter(|(offset, _)| *offset < end));
+            if log.offsets.start == end {
+                log.offsets.start = old.offsets.start;
+            }
+        }
+    }
+
+    pub(crate) fn has_expired_unread(&self, partition: &Partition, offset: i64) -> bool {
+        self.partitions.get(partition).is_some_and(|log| log.expired_unread.iter().any(|range| range.contains(&offset)))
+    }
+
     /// All that was ever committed to a topic. What compaction or a deletion has removed is taken from the traffic.
     pub(crate) fn committed_records<'a>(&'a self, traffic: &'a Traffic, topic: &str) -> Records<'a> {
         let may_be_removed = |(partition, offset): &(&Partition, i64)| {

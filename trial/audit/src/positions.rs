@@ -32,6 +32,8 @@ pub(crate) struct Positions {
     pub(crate) last_work: Option<Time>,
     /// Some producer waits for its responses.
     pub(crate) has_acks: bool,
+    /// The longest rebalance timeout of a group member.
+    pub(crate) poll_interval: Option<Duration>,
     /// The indexes of the JoinGroup and SyncGroup exchanges.
     pub(crate) joins: Vec<usize>,
 }

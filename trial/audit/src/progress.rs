@@ -70,6 +70,8 @@ pub struct Usage {
     pub has_acks: bool,
     /// Its first commit or its first output may still come.
     pub is_early: bool,
+    /// The longest `max.poll.interval.ms` of its group members.
+    pub poll_interval: Option<Duration>,
 }
 
 impl Usage {
@@ -85,6 +87,7 @@ impl Usage {
             has_transactions: !traffic.transactions.is_empty(),
             has_acks: positions.has_acks,
             is_early: traffic.may_commit_yet(now),
+            poll_interval: positions.poll_interval,
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Selects a request by the application's progress: `the 100th Produce to orders`, `the next commit`.
+//! Selects a request by the application's progress: `the 100th Produce to orders`, `the next commit`,
+//! `the 2nd Produce following a commit`.
 
 use std::str::FromStr;
 
@@ -18,6 +19,8 @@ pub struct Trigger {
     topic: Option<String>,
     /// How many more requests must match, including the one that is selected.
     remaining: u32,
+    /// Counting has not begun.
+    awaits_commit: bool,
 }
 
 impl Trigger {
@@ -28,6 +31,10 @@ impl Trigger {
 
     /// Counts a request, or the response to one. Returns true if it is the selected one.
     pub fn count(&mut self, observed: &Observed) -> bool {
+        if self.awaits_commit {
+            self.awaits_commit = !observed.changes_offsets;
+            return false;
+        }
         let is_match = self.api.map_or(observed.changes_offsets, |api| api == observed.api)
             && !observed.is_empty_fetch
             && self.topic.as_ref().is_none_or(|topic| observed.topics.iter().any(|named| **named == **topic));
@@ -41,7 +48,9 @@ impl FromStr for Trigger {
 
     fn from_str(text: &str) -> Result<Trigger, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
-        let (place, name, topic) = match *words.strip_prefix(&["the"]).unwrap_or(&words) {
+        let anchored = words.strip_suffix(&["following", "a", "commit"]);
+        let (words, awaits_commit) = (anchored.unwrap_or(&words), anchored.is_some());
+        let (place, name, topic) = match *words.strip_prefix(&["the"]).unwrap_or(words) {
             [place, name] => (place, name, None),
             [place, name, "to" | "from" | "of", topic] => (place, name, Some(topic.to_owned())),
             _ => return Err(format!("{text:?} does not select a request; {EXAMPLE}")),
@@ -56,6 +65,6 @@ impl FromStr for Trigger {
         if let Some(api) = api.filter(|api| topic.is_some() && !WITH_TOPICS.contains(api)) {
             return Err(format!("{api:?} cannot be selected by topic; only Produce, Fetch and commits can"));
         }
-        Ok(Trigger { api, topic, remaining })
+        Ok(Trigger { api, topic, remaining, awaits_commit })
     }
 }

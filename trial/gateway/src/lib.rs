@@ -2,6 +2,7 @@
 //! runs the user's programs against it for `trial test`.
 //!
 //! This crate is internal. `trial` re-exports the part of it that is offered to users.
+#![cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code, reason = "for simulated time"))]
 
 pub mod application;
 pub mod serve;

@@ -11,7 +11,9 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::bail;
 use parking_lot::Mutex;
 use scenarios::{Setting, Span};
-use trial::application::{COPIES_MAX, ExtendedFeed, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, Variable};
+use trial::application::{
+    COPIES_MAX, ExtendedFeed, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
+};
 use trial::serve::{FaultProfile, ScheduledFault};
 
 use super::campaign::interrupt;
@@ -21,7 +23,7 @@ use super::{Exit, folder, parse_span, print, print_stderr, program};
 
 #[derive(Args)]
 #[command(
-    after_help = "Examples:\n  trial test --feed 'orders: 20/s' --expect 'orders -> invoices: exactly-once' -- python3 billing.py\n  trial test trial.toml --seeds 5"
+    after_help = "Examples:\n  trial test --time simulated --feed 'orders: 20/s' --expect 'orders -> invoices: exactly-once' -- python3 billing.py\n  trial test trial.toml --seeds 5"
 )]
 pub(crate) struct Arguments {
     /// A TOML file with these options, and with one or several services. Flags add to its lists, and replace its other
@@ -53,6 +55,13 @@ pub(crate) struct Arguments {
     /// Set a variable for all commands, such as 'BROKERS={bootstrap}'
     #[arg(long, value_name = "NAME=VALUE")]
     env: Vec<Variable>,
+    /// The application's clock: real, or simulated, which skips the time in which it waits and repeats a failure
+    /// [default: real]
+    #[arg(long, value_name = "CLOCK")]
+    time: Option<TimeMode>,
+    /// In simulated time, also run the seeds that pass a second time, and say whether each repeats
+    #[arg(long)]
+    twice: bool,
     /// The number of seeds. None is started after one has failed [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     seeds: Option<u64>,
@@ -68,6 +77,13 @@ pub(crate) struct Arguments {
     /// Inject this fault, such as 'at 5s: crash leader of orders/0 for 2s' or 'drop the response to the next EndTxn'
     #[arg(long = "fault", value_name = "WORDS")]
     faults: Vec<ScheduledFault>,
+    /// In simulated time, also generate a jump of the clock, a sleep past max.poll.interval.ms, an outage longer than
+    /// delivery.timeout.ms, and a sleep until offsets and records have expired
+    #[arg(long)]
+    long_faults: bool,
+    /// Instead of other faults, place a kill and a lost response at each request of one processing cycle, one per run
+    #[arg(long)]
+    explore: bool,
     /// The longest wait for the application to finish its work, once no timeout holds it up [default: 70s]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     drain: Option<Duration>,
@@ -135,9 +151,13 @@ impl Arguments {
                 bail!(help = "change the service in the file", "a command or --copies cannot apply to several services")
             }
         }
-        if self.profile.is_some() || !self.faults.is_empty() {
+        if self.profile.is_some() || !self.faults.is_empty() || self.explore {
             (options.profile, options.faults) = (self.profile, self.faults.clone());
+            (options.has_long_faults, options.explores) = (false, self.explore);
         }
+        options.has_long_faults |= self.long_faults;
+        options.runs_twice |= self.twice;
+        options.time = self.time.unwrap_or(options.time);
         options.feeds.extend_from_slice(&self.feeds);
         options.expectations.extend_from_slice(&self.expectations);
         options.comparisons.extend_from_slice(&self.comparisons);

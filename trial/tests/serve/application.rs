@@ -151,7 +151,7 @@ fn an_application_that_fails_or_never_connects_does_not_pass() {
 }
 
 /// The exit code of `trial test`, and what it prints, in a folder with these files.
-fn test_in(files: &[(&str, &[u8])], arguments: &[&str]) -> (Option<i32>, String) {
+pub(super) fn test_in(files: &[(&str, &[u8])], arguments: &[&str]) -> (Option<i32>, String) {
     let folder = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, content)| std::fs::write(folder.path().join(name), content).unwrap());
     let output = Command::new(TRIAL).current_dir(&folder).arg("test").args(arguments).output().unwrap();

@@ -183,3 +183,15 @@ fn a_producer_that_is_refused_for_good_or_never_sends_again_does_not_pass() {
     );
     assert!(produce(false).contains("incomplete: the application neither fetched nor wrote a record after the fault"));
 }
+
+#[test]
+fn a_cycle_has_the_requests_between_two_commits_and_a_fault_can_be_placed_in_one() {
+    let cycle = audit::Cycle::of(&test(Trait::Correct, FaultProfile::None, &[AT_LEAST_ONCE], &[]).traffic);
+    let steps: Vec<_> = cycle.steps.iter().map(|step| (step.request.as_str(), step.number)).collect();
+    assert_eq!((steps, cycle.has_commits), (vec![("Fetch", 1), ("Produce", 1), ("commit", 1)], true));
+
+    // The first Produce comes before any commit.
+    let audit =
+        test(Trait::Correct, FaultProfile::None, &[], &["drop the response to the next Produce following a commit"]);
+    assert!(audit.findings[0].examples[0].contains("orders-2"), "{}", audit::report::text(&audit));
+}

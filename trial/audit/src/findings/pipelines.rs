@@ -201,6 +201,9 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
     let last_fetches: BTreeMap<(&Partition, i64), &Read> =
         reads.flat_map(|read| read.records.iter().map(move |(offset, _)| ((&read.partition, *offset), read))).collect();
     for (id, place @ Place { partition, offset, .. }) in matched.missing() {
+        if logs.has_expired_unread(partition, offset) {
+            continue;
+        }
         // If several groups read the input, the slowest may be the pipeline's.
         let readers = traffic.readers(partition);
         let groups = logs

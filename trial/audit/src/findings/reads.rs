@@ -29,7 +29,8 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
             let Some((mut next, mut before)) = own.first().map(|first| (first.offsets.start, *first)) else { continue };
             for read in own {
                 let gap = next..read.offsets.start.min(*committed);
-                for (offset, record) in (!gap.is_empty()).then(|| log.records.range(gap)).into_iter().flatten() {
+                let records = (!gap.is_empty()).then(|| log.records.range(gap)).into_iter().flatten();
+                for (offset, record) in records.filter(|(offset, _)| !logs.has_expired_unread(partition, **offset)) {
                     let (client, when) = (&traffic.clients[read.client], traffic.clock(read.sent));
                     let text = format!(
                         "{} at offset {offset} of {partition}: {client} went on from offset {} at {when}, and group {} \

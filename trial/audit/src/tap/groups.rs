@@ -32,6 +32,16 @@ pub(super) fn note_session(client: &mut Client, request: &Request) {
     };
 }
 
+/// Clients send their `max.poll.interval.ms` as the rebalance timeout.
+pub(super) fn poll_interval(request: &Request) -> Option<Duration> {
+    let milliseconds = match request {
+        Request::JoinGroup(join) => join.rebalance_timeout_ms,
+        Request::ConsumerGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
+        _ => return None,
+    };
+    u64::try_from(milliseconds).ok().map(Duration::from_millis)
+}
+
 impl Tap {
     pub(super) fn commit(&mut self, pending: &mut Pending) {
         let Some((group, offsets)) = self.offsets(&pending.request) else { return };

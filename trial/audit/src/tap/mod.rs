@@ -140,6 +140,8 @@ impl Tap {
             traffic.processes.entry(origin.process).or_default().connections += usize::from(is_new);
             traffic.positions.joins.extend(is_join(api).then_some(exchange));
             groups::note_session(&mut traffic.clients[client], &pending.request);
+            traffic.positions.poll_interval =
+                traffic.positions.poll_interval.max(groups::poll_interval(&pending.request));
             let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };
             let group_timeouts_ms = match &pending.request {
                 Request::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),

@@ -34,6 +34,13 @@ struct File {
     check: Option<String>,
     faults: Text,
     fault: Texts,
+    #[serde(default)]
+    long_faults: bool,
+    #[serde(default)]
+    explore: bool,
+    time: Text,
+    #[serde(default)]
+    twice: bool,
     #[serde(rename = "for")]
     lasts: Option<Span>,
     drain: Option<Span>,
@@ -96,6 +103,10 @@ impl Options {
             comparisons: reader.all(&file.compare, FromStr::from_str)?,
             profile: reader.one(&file.faults, FromStr::from_str)?,
             faults: reader.all(&file.fault, FromStr::from_str)?,
+            has_long_faults: file.long_faults,
+            explores: file.explore,
+            time: reader.one(&file.time, FromStr::from_str)?.unwrap_or_default(),
+            runs_twice: file.twice,
             settings: reader.all(&file.set, setting)?,
             listen: reader.one(&file.listen, |text| {
                 text.parse().map_err(|_| "invalid address; write one such as 127.0.0.1:9092".into())

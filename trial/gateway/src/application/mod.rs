@@ -3,12 +3,17 @@
 //! ```text
 //! options, file, feeds   what to run, from flags or from a TOML file
 //! run                    one seed: the cluster of `serve`, the `processes`, and the user's `shell` commands
+//! machine, simulated     the loops that run the processes in real and in simulated time
+//! time                   which of the two a seed gets, and whether it repeats
+//! explore                one fault at each request of a processing cycle
 //! shrink, results        the smallest failing run, and what is printed and saved
 //! ```
-#![allow(clippy::disallowed_methods, reason = "the application runs in real time, and its results are real files")]
+#![allow(clippy::disallowed_methods, reason = "the application is real processes, and its results are real files")]
 
+mod explore;
 mod feeds;
 mod file;
+mod machine;
 mod options;
 mod owners;
 mod processes;
@@ -16,19 +21,36 @@ mod results;
 mod run;
 mod shell;
 mod shrink;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod simulated;
+mod time;
 
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+mod simulated {
+    use super::processes::Report;
+    use super::time::Attempt;
+
+    pub(super) fn run<A, C, I>(_application: A, _cluster: C, _is_interrupted: I) -> miette::Result<Attempt<Report>> {
+        Ok(Attempt::NeedsRealTime("simulated time needs Linux on x86-64".into()))
+    }
+}
+
+use std::collections::BTreeMap;
+use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use miette::miette;
+use miette::{bail, miette};
 use parking_lot::{Mutex, RwLock};
 use scenarios::ExtendedScenario;
 
+use self::explore::Exploration;
 pub use self::feeds::ExtendedFeed;
 pub use self::options::{COPIES_MAX, JOBS_MAX, Options, SEEDS_MAX, Service, Variable};
 pub use self::results::Results;
 use self::results::Run;
+pub use self::time::TimeMode;
 use crate::serve::{FaultProfile, Plan, Terminator};
 use runner::files;
 
@@ -65,8 +87,19 @@ struct Runner<'a> {
     options: &'a Options,
     scenario: ExtendedScenario,
     terminator: Option<Arc<Terminator>>,
+    /// False once a run has shown that it does not work.
+    has_simulated_time: AtomicBool,
     is_interrupted: &'a AtomicBool,
     say: &'a (dyn Fn(Message<'_>) + Sync),
+}
+
+/// One run of a test.
+struct Case {
+    seed: u64,
+    name: String,
+    /// Its name begins with a word of four letters, which [`Runner::repeat`] replaces.
+    folder: String,
+    plan: Plan,
 }
 
 impl Test {
@@ -80,20 +113,11 @@ impl Test {
     /// If the options are not valid, a command cannot be run, or a file cannot be written.
     pub fn run(&self, say: &(dyn Fn(Message<'_>) + Sync)) -> miette::Result<Results> {
         let _running = self.running.read();
-        let (runner, mut plan) = Runner::new(&self.options, &self.is_interrupted, say)?;
-        let reference = (!plan.checks.comparisons.is_empty()).then(|| runner.run_reference(&mut plan)).transpose()?;
-        if let Some(failed) = reference.flatten() {
-            return Results::write(&self.options, vec![failed]);
-        }
-        let (next, runs) = (AtomicU64::new(0), Mutex::new(Vec::new()));
-        let work =
-            || runner.run_seeds(&plan, &next, &runs).inspect_err(|_| next.store(u64::MAX / 2, Ordering::Relaxed));
+        let (runner, plan) = Runner::new(&self.options, &self.is_interrupted, say)?;
+        // In simulated time a thread collects all its children, and the caller's may have others.
         std::thread::scope(|scope| {
-            let jobs: Vec<_> = (0..self.options.jobs.min(self.options.seeds)).map(|_| scope.spawn(work)).collect();
-            jobs.into_iter().try_for_each(|job| job.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-        })?;
-        runner.check_interruption()?;
-        Results::write(&self.options, runs.into_inner())
+            scope.spawn(|| runner.run_all(plan)).join().unwrap_or_else(|panic| resume_unwind(panic))
+        })
     }
 
     /// Makes [`Test::run`] return an error, and waits until it has killed its processes. They have process groups of
@@ -126,37 +150,79 @@ impl<'a> Runner<'a> {
         let (users, terminator) =
             options.security.as_ref().map(|security| security.prepare(&hosts)).transpose()?.unzip();
         plan.users = users.unwrap_or_default();
-        Ok((Runner { options, scenario, terminator: terminator.map(Arc::new), is_interrupted, say }, plan))
+        let (terminator, has_simulated_time) = (terminator.map(Arc::new), (options.time == TimeMode::Simulated).into());
+        Ok((Runner { options, scenario, terminator, has_simulated_time, is_interrupted, say }, plan))
     }
 
-    /// Runs the application without faults, and adds its outputs to the plan. Returns that run if it fails.
-    fn run_reference(&self, plan: &mut Plan) -> miette::Result<Option<Run>> {
-        let mut calm = plan.clone();
+    fn run_all(&self, mut plan: Plan) -> miette::Result<Results> {
+        let options = self.options;
+        let needs_reference = options.explores || !plan.checks.comparisons.is_empty();
+        let mut reference = needs_reference.then(|| self.run_reference(&mut plan)).transpose()?;
+        if let Some(failed) = reference.take_if(|run| run.has_failed()) {
+            return Results::write(options, vec![failed], None);
+        }
+        let exploration = reference.and_then(|run| run.cycle).map(Exploration::new);
+        let runs = match &exploration {
+            None => self.run_each(options.seeds, &|index| {
+                let seed = options.seed.wrapping_add(index);
+                Case { seed, name: format!("seed {seed}"), folder: format!("seed-{seed}"), plan: plan.clone() }
+            })?,
+            Some(all) if all.faults.is_empty() => {
+                bail!(help = "give it input with --feed", "the application neither wrote nor fetched a record")
+            }
+            Some(all) => self.run_each(all.faults.len() as u64, &|index| {
+                let (name, plan) = (all.faults[index as usize].clone(), all.plan(index as usize, &plan));
+                Case { seed: options.seed, name, folder: format!("step-{}", index + 1), plan }
+            })?,
+        };
+        Results::write(options, runs, exploration)
+    }
+
+    /// Runs the application without faults, and adds the outputs that are to be compared to the plan.
+    fn run_reference(&self, plan: &mut Plan) -> miette::Result<Run> {
+        let mut calm = Plan { has_long_faults: false, ..plan.clone() };
         if let Some(test) = &mut calm.test {
             (test.profile, test.faults) = (FaultProfile::None, Vec::new());
         }
-        let folder = self.options.out.join("reference");
-        let run = self.run(self.options.seed, &calm, &folder, Some(&mut plan.checks))?;
-        (self.say)(Message::Run(&run.text("reference without faults")));
-        Ok(Some(run).filter(Run::has_failed))
+        let baselines = Some(&mut plan.checks).filter(|checks| !checks.comparisons.is_empty());
+        let mut run = self.run(self.options.seed, &calm, &self.options.out.join("reference"), baselines)?;
+        let name = std::mem::replace(&mut run.name, "reference without faults".into());
+        (self.say)(Message::Run(&run.text()));
+        run.name = name;
+        Ok(run)
     }
 
-    /// Takes seeds from `next` until none is left or one has failed. The first failure is shrunk.
-    fn run_seeds(&self, plan: &Plan, next: &AtomicU64, runs: &Mutex<Vec<Run>>) -> miette::Result<()> {
-        loop {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            if self.options.seeds <= index {
-                return Ok(());
+    /// Runs the cases until none is left or one has failed. Returns the runs in their order.
+    fn run_each(&self, count: u64, case: &(dyn Fn(u64) -> Case + Sync)) -> miette::Result<Vec<Run>> {
+        // No thread counts that far, so only the first failure sees a lower number.
+        const STOPPED: u64 = u64::MAX / 2;
+        let (next, runs) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
+        let run_one = |index| {
+            let Case { seed, name, folder, plan } = case(index);
+            let mut run = self.run(seed, &plan, &self.options.out.join(folder), None)?;
+            let was_first = run.has_failed() && next.swap(STOPPED, Ordering::Relaxed) < STOPPED;
+            if run.simulated_time.is_some() && (run.has_failed() || self.options.runs_twice) {
+                run = self.repeat(run, &plan)?;
             }
-            let seed = self.options.seed.wrapping_add(index);
-            let mut run = self.run(seed, plan, &self.options.out.join(format!("seed-{seed}")), None)?;
-            (self.say)(Message::Run(&run.text(&format!("seed {seed}"))));
-            // No thread counts that far, so only the first failure sees a lower number.
-            if run.has_failed() && next.swap(u64::MAX / 2, Ordering::Relaxed) < u64::MAX / 2 {
-                run.shrunk = shrink::shrink(self, plan, &run)?.map(Box::new);
+            run.name = name;
+            (self.say)(Message::Run(&run.text()));
+            let is_first = was_first || run.has_failed() && next.swap(STOPPED, Ordering::Relaxed) < STOPPED;
+            if is_first && !self.options.explores {
+                run.shrunk = shrink::shrink(self, &plan, &run)?.map(Box::new);
             }
-            runs.lock().push(run);
-        }
+            runs.lock().insert(index, run);
+            Ok::<_, miette::Report>(())
+        };
+        let work = || {
+            let mut indexes =
+                std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|index| *index < count);
+            indexes.try_for_each(run_one).inspect_err(|_| next.store(STOPPED, Ordering::Relaxed))
+        };
+        std::thread::scope(|scope| {
+            let jobs: Vec<_> = (0..self.options.jobs.min(count)).map(|_| scope.spawn(work)).collect();
+            jobs.into_iter().try_for_each(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        })?;
+        self.check_interruption().map(|()| runs.into_inner().into_values().collect())
     }
 
     fn check_interruption(&self) -> miette::Result<()> {

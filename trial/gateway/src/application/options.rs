@@ -11,7 +11,7 @@ use std::time::Duration;
 use audit::{Comparison, ExtendedExpectation};
 use scenarios::{Setting, Span};
 
-use super::ExtendedFeed;
+use super::{ExtendedFeed, TimeMode};
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
 
@@ -34,6 +34,13 @@ pub struct Options {
     /// None: `standard`, or `none` if there are `faults`.
     pub profile: Option<FaultProfile>,
     pub faults: Vec<ScheduledFault>,
+    /// Also generate the faults that last for minutes or days. They need simulated time.
+    pub has_long_faults: bool,
+    /// Instead of these faults, place one at each request of a processing cycle.
+    pub explores: bool,
+    pub time: TimeMode,
+    /// In simulated time, repeat the seeds that pass too.
+    pub runs_twice: bool,
     pub lasts: Duration,
     pub drain: Duration,
     pub seed: u64,
@@ -91,6 +98,10 @@ impl Default for Options {
             check: None,
             profile: None,
             faults: Vec::new(),
+            has_long_faults: false,
+            explores: false,
+            time: TimeMode::Real,
+            runs_twice: false,
             lasts: Duration::from_secs(40),
             drain: Duration::from_secs(70),
             seed: 1,
@@ -149,15 +160,38 @@ impl Options {
         if !self.comparisons.is_empty() && self.feeds.is_empty() {
             return refuse("compare", "two runs can be compared only on the same input".into(), "add a feed");
         }
-        if self.listen.is_some_and(|address| address.port() != 0) && 1 < self.jobs.min(self.seeds) {
+        if self.listen.is_some_and(|address| address.port() != 0) && 1 < self.jobs && (1 < self.seeds || self.explores)
+        {
             return refuse("listen", "only one seed at a time can have a fixed port".into(), "leave out --jobs");
+        }
+        if self.explores && (self.has_long_faults || self.profile.is_some() || !self.faults.is_empty()) {
+            return refuse("explore", "an exploration places its own faults".into(), "leave out the other faults");
+        }
+        let needs_simulated_time = [
+            ("long_faults", self.has_long_faults),
+            ("fault", self.plan().needs_simulated_time()),
+            ("twice", self.runs_twice),
+        ];
+        if let Some((key, _)) =
+            needs_simulated_time.into_iter().find(|(_, needs)| *needs && self.time == TimeMode::Real)
+        {
+            let what = if key == "fault" {
+                "a fault of the application's clock".into()
+            } else {
+                format!("--{}", key.replace('_', "-"))
+            };
+            return refuse(
+                key,
+                format!("{what} needs simulated time"),
+                "add --time simulated, or time = \"simulated\" to the file",
+            );
         }
         Ok(())
     }
 
     /// Without the contents of the feeds, and without users.
     pub(super) fn plan(&self) -> Plan {
-        let mut plan = Plan { is_audited: true, ..Plan::default() };
+        let mut plan = Plan { is_audited: true, has_long_faults: self.has_long_faults, ..Plan::default() };
         (plan.checks.pipelines, plan.checks.comparisons) = (self.expectations.clone(), self.comparisons.clone());
         plan.checks.has_command = self.check.is_some();
         plan.services = self.services.iter().map(|service| (service.name.clone(), service.copies)).collect();
@@ -174,7 +208,7 @@ impl Options {
     }
 
     /// The command line that runs the application again with this seed and these faults. It leaves out passwords.
-    pub(super) fn command_line(&self, seed: u64, test: &TestPlan) -> String {
+    pub(super) fn command_line(&self, seed: u64, test: &TestPlan, has_long_faults: bool) -> String {
         let (file, said) = self.file.as_ref().map(|(path, said)| (path, &**said)).unzip();
         let known = said.map_or_else(|| Options::default().flags(), Options::flags);
         let mut flags: Vec<_> = self.flags().into_iter().filter(|flag| !known.contains(flag)).collect();
@@ -185,6 +219,7 @@ impl Options {
         let mut words = vec![self.program.clone(), "test".into()];
         words.extend(file.map(|path| quoted(path.display())));
         words.extend(flags.into_iter().flat_map(|(name, value)| [name.into(), quoted(value)]));
+        words.extend(has_long_faults.then(|| "--long-faults".into()));
         if let [only] = &self.services[..]
             && said.and_then(|said| said.services.first()).is_none_or(|first| first.command != only.command)
         {
@@ -242,6 +277,7 @@ impl Options {
             all("--client-files", security.clone().map(|security| security.client_files.display())),
             all("--jwks", security.clone().flat_map(|security| &security.jwks).map(|file| file.display())),
             all("--audience", security.flat_map(|security| &security.audiences)),
+            all("--time", [self.time]),
             all("--drain", [Span(self.drain)]),
         ];
         flags.concat()

@@ -3,7 +3,6 @@
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Child;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -21,20 +20,27 @@ impl Owners {
         Owners { copies, groups: Arc::default() }
     }
 
-    /// `spawn` gets the number of the process, which is known here before it can connect.
-    pub(super) fn start(&self, spawn: impl FnOnce(usize) -> io::Result<Child>) -> io::Result<Child> {
+    /// `spawn` gets the number of the process, which is known here before it can connect, and returns its group.
+    pub(super) fn start(&self, spawn: impl FnOnce(usize) -> io::Result<u32>) -> io::Result<u32> {
         let mut groups = self.groups.lock();
-        let child = spawn(groups.len() + 1)?;
-        groups.push(child.id());
-        Ok(child)
+        spawn(groups.len() + 1).inspect(|group| groups.push(*group))
     }
 
     /// Zero if it cannot be found, as on a system without `/proc`.
     pub(super) fn process_of(&self, client: SocketAddr) -> u32 {
+        self.number(|groups| group_of(client, groups))
+    }
+
+    /// The same for a client whose process group is known.
+    pub(super) fn process_in(&self, group: u32) -> u32 {
+        self.number(|groups| groups.iter().rposition(|known| *known == group))
+    }
+
+    fn number(&self, index_in: impl FnOnce(&[u32]) -> Option<usize>) -> u32 {
         let groups = self.groups.lock().clone();
         let number = match self.copies {
             1 => groups.len(),
-            _ => group_of(client, &groups).map_or(0, |index| index + 1),
+            _ => index_in(&groups).map_or(0, |index| index + 1),
         };
         u32::try_from(number).unwrap_or(0)
     }

@@ -1,19 +1,20 @@
 //! Runs the copies of the application as an orchestrator would, and does to them what the simulation asks.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 use rustix::process::Signal as UnixSignal;
 
+use super::machine::Machine;
 use super::owners::Owners;
-use super::shell::{Environment, Group, POLL, last_lines};
+use super::shell::{Environment, last_lines};
 use super::{Options, Service};
-use crate::serve::{Served, Signal};
+use crate::serve::Signal;
 
 /// How long a process has after SIGTERM, as in Docker.
 const GRACE: Duration = Duration::from_secs(10);
@@ -27,6 +28,8 @@ pub(super) struct Application<'a> {
     is_service: bool,
     owners: Owners,
     phase: Phase,
+    /// Its machine sleeps, so nothing starts or resumes.
+    is_suspended: bool,
     report: Report,
 }
 
@@ -36,6 +39,10 @@ pub(super) struct Report {
     /// The application failed without a fault to explain it.
     pub(super) failure: Option<String>,
     pub(super) notes: Vec<String>,
+    /// None in real time.
+    pub(super) simulated_time: Option<Duration>,
+    /// The addresses of the other services that it has used in simulated time.
+    pub(super) outside_services: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -54,13 +61,13 @@ struct Copy<'a> {
     name: String,
     environment: Environment,
     log: PathBuf,
-    group: Option<Group>,
+    group: Option<u32>,
     /// The numbers of the processes that it has had.
     processes: Vec<usize>,
-    start_at: Option<Instant>,
-    resume_at: Option<Instant>,
+    start_at: Option<Duration>,
+    resume_at: Option<Duration>,
     /// It was told to stop: when it is killed, and how long it then stays down.
-    stopping: Option<(Instant, Duration)>,
+    stopping: Option<(Duration, Duration)>,
 }
 
 impl<'a> Application<'a> {
@@ -73,42 +80,49 @@ impl<'a> Application<'a> {
                 "copy {own} of {}",
                 if options.services.len() == 1 { "the application" } else { &service.name }
             );
-            let (log, start_at) = (folder.join(format!("{}-{own}.log", service.name)), Some(Instant::now()));
+            let (log, start_at) = (folder.join(format!("{}-{own}.log", service.name)), Some(Duration::ZERO));
             let (group, processes, resume_at, stopping) = Default::default();
             Copy { service, number, name, environment, log, group, processes, start_at, resume_at, stopping }
         });
         let copies: Vec<_> = copies.collect();
         let (owners, is_service) = (Owners::new(copies.len() as u32), !options.feeds.is_empty());
-        Application { copies, is_service, owners, phase: Phase::BeforeFaults, report: Report::default() }
+        Application {
+            copies,
+            is_service,
+            owners,
+            phase: Phase::BeforeFaults,
+            is_suspended: false,
+            report: Report::default(),
+        }
     }
 
-    /// Returns when every copy has ended for good.
-    pub(super) fn run(mut self, served: &Served, is_interrupted: &AtomicBool) -> miette::Result<Report> {
-        let owners = self.owners.clone();
-        served.processes().identify_with(move |client| owners.process_of(client));
-        let is_alive = |copy: &Copy<'_>| copy.group.is_some() || copy.start_at.is_some();
-        while self.copies.iter().any(is_alive)
-            && self.report.failure.is_none()
-            && served.is_running()
-            && !is_interrupted.load(Ordering::SeqCst)
-        {
-            for index in 0..self.copies.len() {
-                self.tend(index)?;
-            }
-            if let Ok(signal) = served.signals().recv_timeout(POLL) {
-                self.obey(signal);
-            }
-        }
+    pub(super) fn owners(&self) -> Owners {
+        self.owners.clone()
+    }
+
+    /// Whether every copy has ended for good, or the application has failed.
+    pub(super) fn is_over(&self) -> bool {
+        self.report.failure.is_some() || self.copies.iter().all(|copy| copy.group.is_none() && copy.start_at.is_none())
+    }
+
+    /// When a copy is to be started, resumed or killed.
+    pub(super) fn next_deadline(&self) -> Option<Duration> {
+        let each = self.copies.iter().flat_map(|one| [one.start_at, one.resume_at, one.stopping.map(|(at, _)| at)]);
+        each.flatten().min().filter(|_| !self.is_suspended)
+    }
+
+    pub(super) fn finish(mut self) -> Report {
         if 1 < self.copies.len() {
             let numbers = |copy: &Copy<'_>| copy.processes.iter().map(usize::to_string).collect::<Vec<_>>().join(", ");
             let all: Vec<_> = self.copies.iter().map(|copy| format!("{} for {}", numbers(copy), copy.name)).collect();
             self.report.notes.push(format!("the processes were {}", all.join("; ")));
         }
-        Ok(self.report)
+        self.report
     }
 
-    fn obey(&mut self, signal: Signal) {
-        let now = Instant::now();
+    pub(super) fn obey(&mut self, signal: Signal, machine: &mut dyn Machine) {
+        let now = machine.now();
+        self.is_suspended = signal == Signal::Suspend || self.is_suspended && !matches!(signal, Signal::Wake { .. });
         self.phase = match (signal, self.phase) {
             (Signal::Stop, _) => Phase::Stopping,
             (Signal::Faulted, Phase::BeforeFaults) => Phase::UnderFaults,
@@ -119,17 +133,19 @@ impl<'a> Application<'a> {
             let number = one.number;
             let is_meant = |copy: Option<u32>| copy.is_none_or(|copy| copy == number);
             match signal {
-                Signal::Kill { copy, down } if is_meant(copy) => one.stop(UnixSignal::KILL, down),
-                Signal::Restart { copy, down } if is_meant(copy) => one.stop(UnixSignal::TERM, down),
+                Signal::Kill { copy, down } if is_meant(copy) => one.stop(UnixSignal::KILL, down, machine),
+                Signal::Restart { copy, down } if is_meant(copy) => one.stop(UnixSignal::TERM, down, machine),
                 Signal::Pause { copy, lasts } if is_meant(copy) => {
-                    one.signal(UnixSignal::STOP);
+                    one.signal(UnixSignal::STOP, machine);
                     one.resume_at = one.resume_at.max(Some(now + lasts));
                 }
+                Signal::Suspend => one.signal(UnixSignal::STOP, machine),
+                Signal::Wake { .. } => one.resume_at = one.resume_at.max(Some(now)),
                 Signal::Healed => {
                     [&mut one.start_at, &mut one.resume_at].into_iter().flatten().for_each(|at| *at = now)
                 }
                 Signal::Stop => {
-                    one.stop(UnixSignal::TERM, Duration::ZERO);
+                    one.stop(UnixSignal::TERM, Duration::ZERO, machine);
                     one.start_at = None;
                 }
                 _ => {}
@@ -137,29 +153,36 @@ impl<'a> Application<'a> {
         }
     }
 
-    fn tend(&mut self, index: usize) -> miette::Result<()> {
-        let (copy, now) = (&mut self.copies[index], Instant::now());
+    /// Does what is due, and notices the processes that have ended.
+    pub(super) fn tend(&mut self, machine: &mut dyn Machine) -> miette::Result<()> {
+        let awake = if self.is_suspended { 0 } else { self.copies.len() };
+        (0..awake).try_for_each(|index| self.tend_copy(index, machine))
+    }
+
+    fn tend_copy(&mut self, index: usize, machine: &mut dyn Machine) -> miette::Result<()> {
+        let (copy, now) = (&mut self.copies[index], machine.now());
         if copy.resume_at.take_if(|at| *at <= now).is_some() {
-            copy.signal(UnixSignal::CONT);
+            copy.signal(UnixSignal::CONT, machine);
         }
         if copy.stopping.is_some_and(|(kill_at, _)| kill_at <= now) {
-            copy.signal(UnixSignal::KILL);
+            copy.signal(UnixSignal::KILL, machine);
         }
-        if let Some(group) = &mut copy.group
-            && let Some(status) = group.status()?
+        if let Some(group) = copy.group
+            && let Some(status) = machine.status(group)?
             // A wrapper such as `sh` or `npm start` may end before the service does. If it fails, the rest is killed.
-            && !((copy.stopping.is_some() || status.success()) && group.has_members())
+            && !((copy.stopping.is_some() || status.success()) && machine.has_members(group))
         {
+            machine.remove(group);
             copy.group = None;
-            self.exited(index, status);
+            self.exited(index, status, now);
         }
         if self.copies[index].start_at.take_if(|at| *at <= now).is_some() {
-            self.start(index)?;
+            self.start(index, machine)?;
         }
         Ok(())
     }
 
-    fn start(&mut self, index: usize) -> miette::Result<()> {
+    fn start(&mut self, index: usize, machine: &mut dyn Machine) -> miette::Result<()> {
         let copy = &mut self.copies[index];
         let log = File::options().create(true).append(true).open(&copy.log);
         let mut log = log.into_diagnostic().wrap_err_with(|| format!("cannot write {}", copy.log.display()))?;
@@ -168,18 +191,18 @@ impl<'a> Application<'a> {
         let started = self.owners.start(|number| {
             copy.processes.push(number);
             writeln!(log, "--- process {number} starts")?;
-            command.spawn()
+            machine.spawn(&mut command)
         });
-        let leader = started.map_err(|error| {
+        let group = started.map_err(|error| {
             let help = "the first word of a command is the program, and the others are its arguments";
             miette!(help = help, "cannot run {}: {error}", copy.service.command[0].display())
         })?;
-        copy.group = Some(Group::new(leader));
+        copy.group = Some(group);
         Ok(())
     }
 
-    fn exited(&mut self, index: usize, status: ExitStatus) {
-        let (copy, now) = (&mut self.copies[index], Instant::now());
+    fn exited(&mut self, index: usize, status: ExitStatus, now: Duration) {
+        let copy = &mut self.copies[index];
         match (copy.stopping.take(), &mut self.phase) {
             (_, Phase::Stopping) => {}
             (Some((_, down)), _) => copy.start_at = Some(now + down),
@@ -203,16 +226,16 @@ impl<'a> Application<'a> {
 }
 
 impl Copy<'_> {
-    fn stop(&mut self, signal: UnixSignal, down: Duration) {
+    fn stop(&mut self, signal: UnixSignal, down: Duration, machine: &mut dyn Machine) {
         if self.group.is_some() {
-            self.signal(signal);
-            self.signal(UnixSignal::CONT);
-            self.stopping = Some((self.stopping.map_or(Instant::now() + GRACE, |(kill_at, _)| kill_at), down));
+            self.signal(signal, machine);
+            self.signal(UnixSignal::CONT, machine);
+            self.stopping = Some((self.stopping.map_or(machine.now() + GRACE, |(kill_at, _)| kill_at), down));
         }
     }
 
-    fn signal(&self, signal: UnixSignal) {
-        self.group.iter().for_each(|group| group.signal(signal));
+    fn signal(&self, signal: UnixSignal, machine: &mut dyn Machine) {
+        self.group.into_iter().for_each(|group| machine.signal(group, signal));
     }
 
     fn failure(&self, status: ExitStatus, when: &str) -> String {

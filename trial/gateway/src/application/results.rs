@@ -1,17 +1,20 @@
 //! What `trial test` prints and saves.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use audit::report::{self, TestCase};
-use audit::{Finding, InjectedFault};
+use audit::{Cycle, Finding, InjectedFault};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use scenarios::Span;
 use serde_json::{Value, json};
 
-use super::Options;
+use super::explore::Exploration;
 use super::processes::Report;
-use crate::serve::{Judged, Plan, Recorded, ScheduledFault};
+use super::time::Repeated;
+use super::{Options, TimeMode};
+use crate::serve::{Judged, Plan, Recorded, ScheduledFault, Venue};
 use runner::driver::quoted;
 use runner::files::write_file;
 
@@ -21,18 +24,31 @@ const JUNIT: &str = "junit.xml";
 /// The runs of a test, by seed.
 pub struct Results {
     runs: Vec<Run>,
+    exploration: Option<Exploration>,
     junit: PathBuf,
 }
 
 /// What is kept of one run of the application.
 pub(super) struct Run {
     pub(super) seed: u64,
+    /// Such as "seed 3".
+    pub(super) name: String,
     pub(super) folder: PathBuf,
     pub(super) findings: Vec<Finding>,
     /// The faults that began, as a user would schedule them, and whether each ends a process.
     pub(super) faults: Vec<(ScheduledFault, bool)>,
     /// A run with fewer faults and the same kind of finding.
     pub(super) shrunk: Option<Box<Run>>,
+    /// None in real time.
+    pub(super) simulated_time: Option<Duration>,
+    pub(super) outside_services: BTreeSet<String>,
+    pub(super) has_cluster_failed: bool,
+    pub(super) venue: Venue,
+    /// A hash of the recording, in simulated time.
+    pub(super) recording: Option<u128>,
+    pub(super) repeated: Option<Repeated>,
+    /// Only for `--explore`.
+    pub(super) cycle: Option<Cycle>,
     time: Duration,
     summary: String,
     /// Empty if it passed.
@@ -47,7 +63,7 @@ pub(super) struct Run {
 impl Run {
     pub(super) fn new(
         options: &Options,
-        (seed, plan, folder): (u64, &Plan, &Path),
+        (seed, plan, folder, venue): (u64, &Plan, &Path, Venue),
         judged: &Judged,
         application: Report,
         time: Duration,
@@ -67,18 +83,32 @@ impl Run {
         (json["seed"], json["passed"], json["seconds"]) =
             (json!(seed), json!(failures.is_empty()), json!(time.as_secs_f64()));
         json["application"] = json!({ "failure": application.failure, "notes": application.notes });
+        json["time"] = json!(if plan.has_simulated_time { TimeMode::Simulated } else { TimeMode::Real }.to_string());
+        json["simulated_seconds"] = json!(application.simulated_time.map(|time| time.as_secs_f64()));
         json["cluster"] = json!(judged.finished.run.disappointments());
         Run {
             seed,
+            name: format!("seed {seed}"),
             folder: folder.into(),
             findings: audit.map(|audit| audit.findings.clone()).unwrap_or_default(),
             faults: audit.iter().flat_map(|audit| &audit.traffic.faults).map(scheduled).collect(),
             shrunk: None,
+            simulated_time: application.simulated_time,
+            outside_services: application.outside_services,
+            has_cluster_failed: !judged.finished.is_as_expected(),
+            venue,
+            recording: plan.has_simulated_time.then(|| Recorded::hash(folder)).flatten(),
+            repeated: None,
+            cycle: audit.filter(|_| options.explores).map(|audit| Cycle::of(&audit.traffic)),
             time,
             summary: audit.map(report::summary).unwrap_or_default(),
             failures,
             notes,
-            again: plan.test.as_ref().map(|test| options.command_line(seed, test)).unwrap_or_default(),
+            again: plan
+                .test
+                .as_ref()
+                .map(|test| options.command_line(seed, test, plan.has_long_faults))
+                .unwrap_or_default(),
             replay: format!("{} replay {}", options.program, quoted(folder.display())),
             json,
         }
@@ -88,10 +118,20 @@ impl Run {
         !self.failures.is_empty()
     }
 
-    pub(super) fn text(&self, name: &str) -> String {
-        let Run { summary, failures, notes, .. } = self;
+    pub(super) fn add_note(&mut self, note: &str) {
+        self.notes += &format!("note: {note}\n");
+        self.json["application"]["notes"].as_array_mut().into_iter().for_each(|notes| notes.push(note.into()));
+    }
+
+    pub(super) fn text(&self) -> String {
+        let Run { name, summary, failures, notes, .. } = self;
         let verdict = if self.has_failed() { "FAILED" } else { "passed" };
-        format!("{name}  {verdict} in {} s: {summary}\n{failures}{notes}", self.time.as_secs())
+        let time = match self.simulated_time {
+            Some(simulated) => format!("{:.1} s, {} s simulated", self.time.as_secs_f64(), simulated.as_secs()),
+            None => format!("{} s", self.time.as_secs()),
+        };
+        let repeated = self.repeated.map_or(String::new(), |repeated| format!("repeat: {}\n", repeated.sentence()));
+        format!("{name}  {verdict} in {time}: {summary}\n{failures}{notes}{repeated}")
     }
 
     /// Adds the report and the history to the recording of a failure.
@@ -113,6 +153,7 @@ impl Run {
 
     fn json(&self) -> Value {
         let mut value = self.json.clone();
+        value["repeated"] = json!(self.repeated.map(Repeated::name));
         if self.has_failed() {
             (value["folder"], value["command"]) = (json!(self.folder.to_string_lossy()), json!(self.again));
             value["shrunk"] = json!(self.shrunk.as_deref().map(Run::json));
@@ -134,15 +175,18 @@ impl Run {
 
 impl Results {
     /// Writes `junit.xml`.
-    pub(super) fn write(options: &Options, mut runs: Vec<Run>) -> miette::Result<Results> {
-        runs.sort_by_key(|run| run.seed);
+    pub(super) fn write(
+        options: &Options,
+        runs: Vec<Run>,
+        exploration: Option<Exploration>,
+    ) -> miette::Result<Results> {
         let case = |run: &Run| {
             let failure = run.has_failed().then(|| format!("{}{}", run.failures, run.pointers()));
-            TestCase { name: format!("seed {}", run.seed), time: run.time, failure }
+            TestCase { name: run.name.clone(), time: run.time, failure }
         };
         let junit = options.out.join(JUNIT);
         write_file(&junit, report::junit(&options.title(), &runs.iter().map(case).collect::<Vec<_>>()).as_bytes())?;
-        Ok(Results { runs, junit })
+        Ok(Results { runs, exploration, junit })
     }
 
     pub fn has_passed(&self) -> bool {
@@ -151,20 +195,24 @@ impl Results {
 
     /// The findings of the failed run, and the commands that repeat it. Empty if all have passed.
     pub fn failures(&self) -> String {
-        self.failed().map(|run| run.text(&format!("seed {}", run.seed)) + &run.pointers()).unwrap_or_default()
+        self.failed().map(|run| run.text() + &run.pointers()).unwrap_or_default()
     }
 
     /// What follows the lines of the runs.
     pub fn conclusion(&self) -> String {
+        let covered = self.exploration.as_ref().map_or(String::new(), |all| all.text(self.runs.len()));
         match self.failed() {
-            Some(failed) => format!("\n{}junit     {}\n", failed.pointers(), self.junit.display()),
-            None => format!("\nNo findings. {}\n", report::LIMITS),
+            Some(failed) => format!("\n{covered}{}junit     {}\n", failed.pointers(), self.junit.display()),
+            None => format!("\n{covered}No findings. {}\n", report::LIMITS),
         }
     }
 
     /// As `trial test --json` prints it.
     pub fn json(&self) -> Value {
-        json!({ "passed": self.has_passed(), "runs": self.runs.iter().map(Run::json).collect::<Value>() })
+        let mut value =
+            json!({ "passed": self.has_passed(), "runs": self.runs.iter().map(Run::json).collect::<Value>() });
+        self.exploration.iter().for_each(|all| value["explored"] = all.json(self.runs.len()));
+        value
     }
 
     fn failed(&self) -> Option<&Run> {

@@ -8,33 +8,49 @@ use std::time::Instant;
 use audit::{Checks, json_lines};
 use miette::{IntoDiagnostic, WrapErr, miette};
 
-use super::processes::Application;
+use super::machine::run_in_real_time;
+use super::processes::{Application, Report};
 use super::results::{self, Run};
 use super::shell::{Environment, Shell, last_lines};
-use super::{Message, Runner};
-use crate::serve::{Judged, Plan, Served, Site};
+use super::time::Attempt;
+use super::{Message, Runner, simulated};
+use crate::serve::{Judged, Plan, Served, Site, Venue};
 
 impl Runner<'_> {
-    /// The folder is kept only if the run fails. If it passes, its outputs become the baselines of `baselines`.
-    pub(super) fn run(
+    /// Runs in the time that the plan says, as [`Runner::run`] describes. `venue` is that of a run to repeat.
+    pub(super) fn attempt(
         &self,
         seed: u64,
         plan: &Plan,
         folder: &Path,
+        venue: Option<&Venue>,
         baselines: Option<&mut Checks>,
-    ) -> miette::Result<Run> {
+    ) -> miette::Result<Attempt<Run>> {
         let (started, options) = (Instant::now(), self.options);
         results::clear(folder)?;
-        let site = Site { listen: options.listen, terminator: self.terminator.clone(), record: Some(folder) };
-        let served = Served::open(&self.scenario, seed, plan, site).map_err(|error| miette!("{error}"))?;
+        let site = Site { listen: options.listen, terminator: self.terminator.clone(), record: Some(folder), venue };
+        let (served, frontend) = Served::open(&self.scenario, seed, plan, site).map_err(|error| miette!("{error}"))?;
         let mut environment = self.environment(&served, seed, folder)?;
-        // What it leaves running, such as a database, lives until the run has been checked.
-        let _setup = options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose()?;
-        let report = Application::new(options, &environment, folder).run(&served, self.is_interrupted);
+        let application = Application::new(options, &environment, folder);
+        let set_up = || options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose();
+        // What the setup leaves running, such as a database, lives until the run has been checked.
+        let (_setup, report) = match frontend {
+            None => (set_up()?, run_in_real_time(application, &served, self.is_interrupted).map(Attempt::Done)),
+            Some(mut frontend) => {
+                let (setup, turn) = frontend.serve_during(options.setup.as_ref().map(|_| set_up));
+                let setup = setup.transpose()?.flatten();
+                let run = |turn| simulated::run((application, seed), (&served, frontend, turn), self.is_interrupted);
+                (setup, turn.map_or_else(|| Ok(Attempt::Done(Report::default())), run))
+            }
+        };
+        let venue = served.venue().clone();
         if let Some(complaint) = served.pace().complaint().filter(|_| self.check_interruption().is_ok()) {
             (self.say)(Message::Warning(&format!("seed {seed}: {complaint}; lower --jobs or the rate of the feed")));
         }
-        let (mut judged, report) = (served.finish(), report?);
+        let (mut judged, report) = match (served.finish(), report?) {
+            (judged, Attempt::Done(report)) => (judged, report),
+            (_, Attempt::NeedsRealTime(reason)) => return Ok(Attempt::NeedsRealTime(reason)),
+        };
         if let Some(command) =
             options.check.as_deref().filter(|_| report.failure.is_none() && self.check_interruption().is_ok())
         {
@@ -43,12 +59,12 @@ impl Runner<'_> {
         if let (Some(checks), Some(audit), Some(logs)) = (baselines, &mut judged.audit, &judged.logs) {
             audit.missed.extend(checks.take_baselines(&audit.traffic, logs).err());
         }
-        let run = Run::new(options, (seed, plan, folder), &judged, report, started.elapsed());
+        let run = Run::new(options, (seed, plan, folder, venue), &judged, report, started.elapsed());
         match run.has_failed() && self.check_interruption().is_ok() {
             true => run.save(options, &judged)?,
             false => results::clear(folder)?,
         }
-        self.check_interruption().map(|()| run)
+        self.check_interruption().map(|()| Attempt::Done(run))
     }
 
     fn environment(&self, served: &Served, seed: u64, folder: &Path) -> miette::Result<Environment> {

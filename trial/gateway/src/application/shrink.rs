@@ -1,6 +1,6 @@
 //! Reduces a failure to the fewest faults that still show its first finding.
 //!
-//! Each attempt runs the application again in real time, so the likeliest come first: the fault that the finding
+//! Each attempt runs the application again, so the likeliest come first: the fault that the finding
 //! blames, alone and in a short run, or each kill if it blames none; then no fault at all; then all faults but one.
 
 use std::time::{Duration, Instant};
@@ -9,13 +9,14 @@ use audit::Kind;
 use scenarios::Span;
 
 use super::results::{self, Run};
+use super::time::Attempt;
 use super::{Message, Runner};
 use crate::serve::{FaultProfile, Plan, ScheduledFault};
 
 /// A short run has its fault after this time.
-const LEAD: Duration = Duration::from_secs(2);
+pub(super) const LEAD: Duration = Duration::from_secs(2);
 /// How long a run goes on after its last fault has begun: longer than any generated one lasts.
-const TAIL: Duration = Duration::from_secs(7);
+pub(super) const TAIL: Duration = Duration::from_secs(7);
 
 /// The run with the fewest faults, if one with fewer than `failed` shows the same kind of finding.
 pub(super) fn shrink(runner: &Runner<'_>, plan: &Plan, failed: &Run) -> miette::Result<Option<Run>> {
@@ -63,13 +64,16 @@ impl Search<'_> {
             faults.len(),
             self.faults.len()
         )));
-        let mut plan = self.plan.clone();
+        let has_simulated_time = self.failed.simulated_time.is_some();
+        let mut plan = Plan { has_simulated_time, has_long_faults: false, ..self.plan.clone() };
         if let Some(test) = &mut plan.test {
             let lasts = faults.iter().map(|fault| fault.at.0).max().unwrap_or_default() + TAIL;
             (test.profile, test.faults, test.lasts) = (FaultProfile::None, faults.clone(), Span(lasts));
         }
         let folder = self.failed.folder.join(format!("faults-{}", faults.len()));
-        let run = self.runner.run(self.failed.seed, &plan, &folder, None)?;
+        let Attempt::Done(run) = self.runner.attempt(self.failed.seed, &plan, &folder, None, None)? else {
+            return results::clear(&folder);
+        };
         let shows = run.findings.iter().any(|finding| finding.kind == self.kind);
         let discarded = if shows { self.best.replace(run) } else { Some(run) };
         if shows {

@@ -1,4 +1,4 @@
-//! Reads what the cluster holds in the end of the topics and groups that external clients have used.
+//! Reads what the cluster holds of the topics and groups that external clients have used.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,13 +18,13 @@ const READING_MAX: Duration = Duration::from_secs(300);
 const BACKOFF: Duration = Duration::from_millis(200);
 
 /// None if the cluster does not serve them.
-pub(super) async fn read(
+pub(super) fn read(
     world: &World,
     context: &WorkloadContext,
     traffic: &Traffic,
     topics: BTreeSet<Arc<str>>,
-) -> Option<Logs> {
-    let (context, groups) = (context.clone(), [traffic.groups(), traffic.share_groups()]);
+) -> impl Future<Output = Option<Logs>> + use<> {
+    let (world, context, groups) = (world.clone(), context.clone(), [traffic.groups(), traffic.share_groups()]);
     let read = move |host: SimHost| {
         let (config, topics, groups) = (context.client(&host), topics.clone(), groups.clone());
         async move {
@@ -36,7 +36,7 @@ pub(super) async fn read(
             }
         }
     };
-    tasks::run(world, tasks::AUDITOR, READING_MAX, read).await
+    async move { tasks::run(&world, tasks::AUDITOR, READING_MAX, read).await }
 }
 
 async fn read_all(

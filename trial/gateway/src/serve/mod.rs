@@ -1,12 +1,12 @@
 //! A simulated cluster for external clients (`trial serve`), and the replay of such a session (`trial replay`).
 //!
 //! ```text
-//!  client ─TCP─▶ port, connections ─▶ live ──Input──▶ gateway ─simulated connection─▶ broker
+//!  client ─TCP─▶ sockets, frontend ─▶ live ──Input──▶ gateway ─simulated connection─▶ broker
 //!                                      │  ◀─Output──     ▲
 //!                                      ▼                 │ Input
 //!                                  recording ───────▶ replay
 //! ```
-//! The simulation takes external input only at ticks, which `live` paces by real time. So the same inputs at the same
+//! The simulation takes external input only at ticks, which the `frontend` paces by real time, or the caller by the application's simulated clock. So the same inputs at the same
 //! ticks reproduce the run exactly. `session` runs the scenario and executes commands: `words` and `control` parse a
 //! fault, and the `injector` begins it, or arms it on the `wire`. Each `proxy` of the gateway shows its frames to the
 //! tap of the crate `audit`, which judges the application by them and by the `final_read`.
@@ -21,9 +21,9 @@
 //!
 //! | folder | modules |
 //! |---|---|
-//! | `network` | `port`, `connections`, `live`, `terminator`, `secure` |
+//! | `network` | `sockets`, `port`, `connections`, `frontend`, `live`, `terminator`, `secure` |
 //! | `traffic` | `gateway`, `proxy`, `wire`, `access` |
-//! | `faults` | `words`, `injector` |
+//! | `faults` | `words`, `injector`, `suspend` |
 //! | `recording` | `replay`, `frame` |
 //! | `stored` | `persistent`, `folder`, `disks`, `resume`, `migration` |
 
@@ -51,15 +51,17 @@ use sim::{Knock, Node};
 
 pub use self::feed::contents::FeedContents;
 pub(crate) use self::feed::contents::Source;
-pub use self::network::connections::Processes;
-pub use self::network::live::{Hand, Live, Pace, ServeError, listen, now};
+pub use self::network::frontend::Pace;
+pub(crate) use self::network::frontend::{Frontend, Turn};
+pub use self::network::live::{Hand, Live, ServeError, listen, now};
 pub use self::network::secure::Security;
+pub use self::network::sockets::Processes;
 pub use self::network::terminator::Terminator;
 pub use self::plan::{FaultProfile, Feed, Plan, ScheduledFault, Signal, TestPlan};
 pub use self::recording::replay::{Difference, Replay};
 pub use self::recording::{Header, Recorded, RecordingError};
-pub(crate) use self::served::Site;
 pub use self::served::{Served, with_cluster, with_recorded_cluster};
+pub(crate) use self::served::{Site, Venue};
 pub use self::session::{Judged, run, run_extended, run_with};
 pub use self::stored::disks::Stored;
 pub use self::stored::folder::Folder;
@@ -168,6 +170,9 @@ pub trait Outside: Send {
     fn until(&mut self, tick: u64) -> Vec<Input>;
 
     fn send(&mut self, tick: u64, output: Output);
+
+    /// Called once, before the first tick, with the date of the cluster.
+    fn begin(&mut self, _now: Timestamp) {}
 
     /// Only a session with a [`TestPlan`] needs to act on these.
     fn signal(&mut self, _signal: Signal) {}

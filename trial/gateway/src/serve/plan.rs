@@ -39,6 +39,12 @@ pub struct Plan {
     /// The name and the number of copies of each service. The copies are numbered in this order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<(String, u32)>,
+    /// The application runs on the simulation's clock.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_simulated_time: bool,
+    /// The test also generates the faults that last for minutes or days.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_long_faults: bool,
 }
 
 /// The course of `trial test`: wait for the application, feed it under faults, heal, and let it drain.
@@ -95,6 +101,16 @@ pub enum Signal {
         copy: Option<u32>,
         lasts: Duration,
     },
+    /// The application's wall clock jumps. Only in simulated time, as the next two.
+    JumpClock {
+        milliseconds: i64,
+    },
+    /// The application's machine goes to sleep.
+    Suspend,
+    /// It wakes up. The cluster's date has skipped so much time meanwhile.
+    Wake {
+        skipped: Duration,
+    },
     /// A fault of any kind has begun.
     Faulted,
     /// Every fault has ended: resume and start all copies.
@@ -133,6 +149,13 @@ impl Plan {
                 scenario.topics.push(Topic { name, partitions: PARTITIONS, replicas, min_insync_replicas: in_sync });
             }
         }
+    }
+
+    /// Whether it has faults that real time cannot give.
+    pub(crate) fn needs_simulated_time(&self) -> bool {
+        let mut faults =
+            self.test.iter().flat_map(|test| &test.faults).flat_map(|fault| words::parse(&fault.words, None));
+        self.has_long_faults || faults.any(|order| order.action.needs_simulated_time())
     }
 
     /// The `checks`, with the `expectations` among them.

@@ -4,14 +4,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
-use std::thread::JoinHandle;
+use std::thread::{Builder, JoinHandle};
 
+use model::Timestamp;
 use scenarios::{ExtendedScenario, Scenario};
 
-use super::network::connections::thread;
-use super::network::live::{Hand, Live, Pace, ServeError, listen, now};
+use super::network::live::{Hand, Live, ServeError, listen, now};
+use super::recording::Recorder;
 use super::session::{Judged, run_extended};
-use super::{Command, Gate, Header, Plan, Processes, Signal, Terminator};
+use super::{Command, Frontend, Gate, Header, Pace, Plan, Processes, Signal, Terminator};
 use runner::driver::{Options, quoted};
 
 const PLAIN: &str =
@@ -19,7 +20,7 @@ const PLAIN: &str =
 
 /// A running session that is checked when it ends. Dropping it stops the cluster.
 pub struct Served {
-    bootstrap: SocketAddr,
+    venue: Venue,
     hand: Hand,
     pace: Pace,
     signals: Receiver<Signal>,
@@ -34,6 +35,16 @@ pub(crate) struct Site<'a> {
     pub(crate) listen: Option<SocketAddr>,
     pub(crate) terminator: Option<Arc<Terminator>>,
     pub(crate) record: Option<&'a Path>,
+    /// That of an earlier session, which this one is to repeat.
+    pub(crate) venue: Option<&'a Venue>,
+}
+
+/// What clients see of a session that its seed does not decide.
+#[derive(Clone)]
+pub(crate) struct Venue {
+    /// The bootstrap address, and then those of the brokers.
+    pub(crate) addresses: Vec<SocketAddr>,
+    epoch: Timestamp,
 }
 
 /// Runs `test` against a simulated cluster of three brokers, and judges what its Kafka clients did.
@@ -90,42 +101,58 @@ impl Served {
         plan: &Plan,
         record: Option<&Path>,
     ) -> Result<Served, ServeError> {
-        Served::open(scenario, seed, plan, Site { record, ..Site::default() })
+        let plan = Plan { has_simulated_time: false, ..plan.clone() };
+        Ok(Served::open(scenario, seed, &plan, Site { record, ..Site::default() })?.0)
     }
 
+    /// If the plan has simulated time, it returns at once, and the caller has to run the frontend.
     pub(crate) fn open(
         scenario: &ExtendedScenario,
         seed: u64,
         plan: &Plan,
         site: Site<'_>,
-    ) -> Result<Served, ServeError> {
-        let Site { listen: first, terminator, record } = site;
+    ) -> Result<(Served, Option<Frontend>), ServeError> {
+        let Site { listen: first, terminator, record, venue } = site;
         let first = first.unwrap_or((Ipv4Addr::LOCALHOST, 0).into());
         let others = std::iter::repeat_n(SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
-        let listeners = listen(&[first].into_iter().chain(others).collect::<Vec<_>>())?;
+        let listeners = match venue.and_then(|venue| listen(&venue.addresses).ok()) {
+            Some(listeners) => listeners,
+            None => listen(&[first].into_iter().chain(others).collect::<Vec<_>>())?,
+        };
         let addresses: Result<Vec<_>, _> = listeners.iter().map(std::net::TcpListener::local_addr).collect();
-        let mut brokers = addresses.map_err(ServeError::Door)?;
-        let (bootstrap, source, epoch) = (brokers.remove(0), "the cluster".to_owned(), now());
+        // Timers that follow the wall clock then have the same phase in each run.
+        let start = if plan.has_simulated_time { Timestamp(now().0 / 1_000 * 1_000) } else { now() };
+        let epoch = venue.map_or(start, |venue| venue.epoch);
+        let venue = Venue { addresses: addresses.map_err(ServeError::Door)?, epoch };
+        let (brokers, source) = (venue.addresses[1..].to_vec(), "the cluster".to_owned());
         let mut header = Header::new(scenario.to_toml(), source.clone(), seed, brokers.clone(), true, epoch);
         header.plan = plan.clone();
-        let (mut live, hand, pace) = Live::begin(listeners, record.map(|folder| (folder, &header)))?;
+        let recorder = record.map(|folder| Recorder::begin(folder, &header)).transpose()?;
+        let (mut live, hand, frontend) = Live::with_frontend(listeners, recorder)?;
+        let (pace, frontend) = match plan.has_simulated_time {
+            true => (Pace::default(), Some(frontend)),
+            false => (live.run_in_real_time(frontend)?, None),
+        };
         terminator.into_iter().for_each(|terminator| live.secure_with(terminator));
         let (signals, processes) = (live.signals(), live.processes());
         let gate = Gate { brokers, outside: Box::new(live), is_checked: true, epoch };
         let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
-        let (scenario, plan) = (scenario.clone(), plan.clone());
-        let session =
-            thread("session").stack_size(8 << 20).spawn(move || run_extended(&scenario, seed, &options, gate, &plan));
+        let (scenario, plan, thread) = (scenario.clone(), plan.clone(), Builder::new().name("session".into()));
+        let session = thread.stack_size(8 << 20).spawn(move || run_extended(&scenario, seed, &options, gate, &plan));
         let served =
-            Served { bootstrap, hand, pace, signals, processes, session: Some(session.map_err(ServeError::Thread)?) };
+            Served { venue, hand, pace, signals, processes, session: Some(session.map_err(ServeError::Thread)?) };
         // The first response comes when the cluster has formed.
-        while served.hand.ask(Command::Status).is_err() && served.is_running() {}
-        Ok(served)
+        while frontend.is_none() && served.hand.ask(Command::Status).is_err() && served.is_running() {}
+        Ok((served, frontend))
+    }
+
+    pub(crate) fn venue(&self) -> &Venue {
+        &self.venue
     }
 
     /// For `bootstrap.servers`.
     pub fn address(&self) -> SocketAddr {
-        self.bootstrap
+        self.venue.addresses[0]
     }
 
     /// Injects a fault in the syntax of `trial fault`, and returns its id.

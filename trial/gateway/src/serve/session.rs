@@ -154,7 +154,8 @@ async fn steps(
     let Some(mut traffic) = wire.lock().tap.take_traffic() else { return Ok(None) };
     traffic.began = traffic.began.max(began);
     traffic.ended.get_or_insert(world.now());
-    let (mut audit, logs) = judge(simulation, workload, traffic, &checks, is_checked).await;
+    let before_expiry = std::mem::take(&mut wire.lock().before_expiry);
+    let (mut audit, logs) = judge(simulation, workload, (traffic, before_expiry), &checks, is_checked).await;
     audit.missed.extend(missed);
     audit.notes.extend(notes);
     Ok(Some((audit, logs)))
@@ -164,7 +165,7 @@ async fn steps(
 async fn judge(
     simulation: &mut Simulation,
     mut workload: Workload,
-    traffic: Traffic,
+    (traffic, before_expiry): (Traffic, Vec<Logs>),
     checks: &Checks,
     is_checked: bool,
 ) -> (Audit, Option<Logs>) {
@@ -197,6 +198,9 @@ async fn judge(
     }
     let is_shared = |topic: &str| has_clients && scenario.topic(topic).is_some();
     simulation.add_external_clients(audit::history(&traffic, logs.as_ref(), &is_shared), &topics);
+    if let Some(logs) = &mut logs {
+        before_expiry.into_iter().rev().for_each(|earlier| logs.restore_expired(earlier));
+    }
     (Audit::with_checks(traffic, logs.as_ref(), checks), logs)
 }
 

@@ -22,8 +22,9 @@ const REFUSED_MAX: Duration = Duration::from_secs(20);
 const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
 /// How long an application may take to resume after an error that is not retriable, before it is restarted.
 const RESUMING_MAX: Duration = Duration::from_secs(20);
-/// How long a run goes on after a fault of the user that had to wait for its request.
+/// How long a run goes on after a fault of the user that had to wait for its request, or that ended late.
 const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
+const FEEDING: Duration = Duration::from_secs(2);
 
 /// Why no more faults are generated.
 pub(super) enum Halt {
@@ -39,7 +40,7 @@ impl Director<'_> {
         let scheduled = join_all(self.test.faults.iter().map(|fault| self.inject_scheduled(fault, began)));
         let generated = async {
             let result = self.inject_generated(end).await;
-            self.state.allowance.send_modify(Allowance::release_all);
+            self.wire.allowance.send_modify(Allowance::release_all);
             result
         };
         let (scheduled, result) = join(scheduled, generated).await;
@@ -52,7 +53,11 @@ impl Director<'_> {
                 self.world.sleep(AFTER_LATE_FAULT).await;
             }
         }
-        self.state.allowance.send_modify(if matches!(result, Err(Halt::Duplicate)) {
+        if self.wire.lock().is_suspended {
+            self.wait_until_awake().await;
+            self.world.sleep(AFTER_LATE_FAULT).await;
+        }
+        self.wire.allowance.send_modify(if matches!(result, Err(Halt::Duplicate)) {
             Allowance::abandon
         } else {
             Allowance::end
@@ -76,7 +81,7 @@ impl Director<'_> {
     async fn inject_generated(&self, end: Time) -> Result<(), Halt> {
         let generator = Generator { scenario: self.scenario, plan: self.plan, test: self.test, checks: self.checks };
         let mut stream = self.world.stream("test/faults");
-        let deck = generator.deck(&mut stream);
+        let deck = [generator.deck(&mut stream), generator.long_deck()].concat();
         if deck.is_empty() {
             return Ok(());
         }
@@ -126,7 +131,13 @@ impl Director<'_> {
 
     /// Injects one fault into work in progress, and waits until the application has recovered.
     async fn play(&self, kind: Kind, generator: &Generator<'_>, stream: &mut Stream) -> Result<(), Halt> {
-        if kind.needs_commit() {
+        // A comparison or a check command would take a record that has expired unread for a lost one.
+        let must_read_all = kind == Kind::Suspend && (self.checks.has_command || !self.checks.comparisons.is_empty());
+        if must_read_all {
+            self.release_input();
+            self.hold_input(true).await;
+        }
+        if kind.needs_commit() || must_read_all {
             // The successor would process again what an earlier fault has lost, and hide that.
             let mark = self.mark();
             self.wait(PATIENCE_MIN, |traffic| {
@@ -140,14 +151,23 @@ impl Director<'_> {
         let processes = self.with_traffic(Traffic::process_count);
         let has_successor = |traffic: &Traffic| processes < Some(traffic.process_count());
         let Planned { words, lasts, .. } = self.hit(kind, generator, stream).await.map_err(Halt::Missed)?;
-        self.world.sleep(lasts).await;
+        match kind {
+            Kind::Suspend => self.wait_until_awake().await,
+            Kind::SleepPastPollInterval | Kind::Outage => {
+                let end = self.world.now() + lasts;
+                self.hold_input(true).await;
+                self.world.sleep_until(end).await;
+                self.hold_input(false).await;
+            }
+            _ => self.world.sleep(lasts).await,
+        }
         if kind.ends_process() {
             self.wait(SUCCESSOR_MAX, has_successor).await;
         }
         let mark = self.mark();
         let has_recovered = |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_fetched(traffic));
         let has_resumed = |traffic: &Traffic| has_recovered(traffic) || has_successor(traffic);
-        if kind == Kind::RefuseProduce && !self.wait(RESUMING_MAX + self.state.startup.get(), has_resumed).await {
+        if kind.fails_sends() && !self.wait(RESUMING_MAX + self.state.startup.get(), has_resumed).await {
             // To stop on such an error loses nothing, and a liveness probe or an operator would restart the process.
             let _it_stays_stopped = self.inject("restart application").await;
             self.state
@@ -188,7 +208,8 @@ impl Director<'_> {
             return Ok(planned);
         }
         self.release_input();
-        if !self.wait_for_work(since).await {
+        let is_held = self.wire.allowance.borrow().is_held;
+        if !is_held && !self.wait_for_work(since).await {
             return Err(no_work(&planned.words));
         }
         let deadline = self.world.now() + REFUSED_MAX;
@@ -205,7 +226,14 @@ impl Director<'_> {
     /// Lets each finite feed write its share for one fault, and keeps one for after the last.
     fn release_input(&self) {
         let shares = self.state.deck.lock().len() + 1;
-        self.state.allowance.send_modify(|allowance| allowance.release_one_of(shares));
+        self.wire.allowance.send_modify(|allowance| allowance.release_one_of(shares));
+    }
+
+    /// The feeds write for a moment before they are held, and after that.
+    async fn hold_input(&self, is_held: bool) {
+        self.world.sleep(if is_held { FEEDING } else { Duration::ZERO }).await;
+        self.wire.allowance.send_modify(|allowance| allowance.is_held = is_held);
+        self.world.sleep(FEEDING).await;
     }
 
     async fn inject(&self, words: &str) -> Result<u32, String> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use audit::{Checks, Partition, Usage};
-use scenarios::Scenario;
+use scenarios::{Scenario, Span};
 use sim::Stream;
 
 use crate::serve::{FaultProfile, Plan, TestPlan};
@@ -13,6 +13,15 @@ use crate::serve::{FaultProfile, Plan, TestPlan};
 const HOLD: Duration = Duration::from_secs(6);
 /// How long an application is given to react to an error that is not retriable.
 const REACTION: Duration = Duration::from_secs(3);
+/// Longer than the default of `delivery.timeout.ms`, which is two minutes in Java and five in librdkafka.
+const OUTAGE: Duration = Duration::from_secs(310);
+/// How much longer than its `max.poll.interval.ms` a consumer sleeps, and the longest such interval that is tried.
+const OVERSLEEP: Duration = Duration::from_secs(10);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(3_600);
+/// Less than the hour by which a broker lets a record's timestamp be ahead.
+const CLOCK_JUMP: &str = "-10min";
+/// Longer than the default retention of records and of offsets, which is a week.
+const SUSPEND: &str = "192h";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -32,6 +41,10 @@ pub(super) enum Kind {
     Kill,
     Restart,
     Pause,
+    JumpClock,
+    SleepPastPollInterval,
+    Outage,
+    Suspend,
 }
 
 const BROKERS: &[Kind] = &[Kind::CrashLeader, Kind::IsolateLeader, Kind::MoveLeader, Kind::SlowNetwork];
@@ -45,15 +58,23 @@ const REQUESTS: &[Kind] = &[
 ];
 const KILLS: &[Kind] = &[Kind::KillBeforeCommit, Kind::KillAfterCommit, Kind::HoldProduceAndKill, Kind::Kill];
 const SIGNALS: &[Kind] = &[Kind::Restart, Kind::Pause];
+const LONG: &[Kind] = &[Kind::JumpClock, Kind::SleepPastPollInterval, Kind::Outage, Kind::Suspend];
 
 impl Kind {
     pub(super) fn ends_process(self) -> bool {
         self == Kind::Restart || KILLS.contains(&self)
     }
 
+    /// Whether the client library gives up on a record, and reports an error to the application.
+    pub(super) fn fails_sends(self) -> bool {
+        matches!(self, Kind::RefuseProduce | Kind::Outage)
+    }
+
     /// Whether it makes the application read again what it has not committed.
     pub(super) fn needs_commit(self) -> bool {
-        self == Kind::RefuseProduce || self.ends_process() && self != Kind::KillAfterCommit
+        self.fails_sends()
+            || self == Kind::SleepPastPollInterval
+            || self.ends_process() && self != Kind::KillAfterCommit
     }
 }
 
@@ -88,14 +109,22 @@ impl Generator<'_> {
         groups.concat()
     }
 
+    /// They come once each, after the others.
+    pub(super) fn long_deck(&self) -> Vec<Kind> {
+        if self.plan.has_long_faults { LONG.to_vec() } else { Vec::new() }
+    }
+
     /// Whether such a fault can affect an application that does this, in a way that something would show.
     pub(super) fn applies(&self, kind: Kind, usage: &Usage) -> bool {
         let writes = !usage.written.is_empty();
         match kind {
-            Kind::CrashLeader | Kind::SlowNetwork | Kind::Restart | Kind::Pause => writes || !usage.read.is_empty(),
+            Kind::CrashLeader | Kind::SlowNetwork | Kind::Restart | Kind::Pause | Kind::JumpClock | Kind::Suspend => {
+                writes || !usage.read.is_empty()
+            }
             Kind::IsolateLeader | Kind::MoveLeader => !self.partitions(kind, usage).is_empty(),
             Kind::DropProduceResponse | Kind::FailProduce => writes && usage.has_acks,
-            Kind::RefuseProduce => usage.has_acks && !self.judged_outputs(usage).is_empty(),
+            Kind::SleepPastPollInterval => usage.poll_interval.is_some_and(|interval| interval <= POLL_INTERVAL_MAX),
+            Kind::RefuseProduce | Kind::Outage => usage.has_acks && !self.judged_outputs(usage).is_empty(),
             Kind::LateProduce | Kind::HoldProduceAndKill => writes,
             Kind::DropCommitResponse | Kind::KillBeforeCommit => usage.commits,
             Kind::DropEndTxnResponse => usage.has_transactions,
@@ -123,7 +152,7 @@ impl Generator<'_> {
             // Long enough for another controller, and then another leader, to be elected. Clients still reach the old one.
             Kind::IsolateLeader => 45..55,
             Kind::SlowNetwork | Kind::LateProduce => 10..20,
-            Kind::Pause => 10..40,
+            Kind::Pause | Kind::JumpClock => 10..40,
             _ => 5..15,
         };
         let milliseconds = 100 * stream.between(tenths);
@@ -160,6 +189,17 @@ impl Generator<'_> {
             Kind::Kill => at_once(format!("kill {copy} for {span}")),
             Kind::Restart => at_once(format!("restart {copy} for {span}")),
             Kind::Pause => at_once(format!("pause {copy} for {span}")),
+            Kind::JumpClock => at_once(format!("jump the clock of application by {CLOCK_JUMP} for {span}")),
+            Kind::SleepPastPollInterval => {
+                let lasts = usage.poll_interval? + OVERSLEEP;
+                Planned { lasts, ..at_once(format!("pause {copy} for {}", Span(lasts))) }
+            }
+            Kind::Outage => {
+                let cut = r#"partition { split = "all clients", from = "all brokers" }"#;
+                let words = format!("{cut} for {} before the next Produce to {}", Span(OUTAGE), output?);
+                Planned { lasts: OUTAGE, ..armed(words) }
+            }
+            Kind::Suspend => at_once(format!("suspend application for {SUSPEND}")),
         })
     }
 

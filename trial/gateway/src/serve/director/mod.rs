@@ -19,11 +19,10 @@ use model::Time;
 use parking_lot::Mutex;
 use scenarios::Scenario;
 use sim::World;
-use tokio::sync::watch;
 
 use self::faults::Halt;
 use self::generated::Kind;
-use super::feed::{self, Allowance};
+use super::feed;
 use super::traffic::gateway::Link;
 use super::traffic::wire::Wire;
 use super::{FaultProfile, Plan, ScheduledFault, Signal, TestPlan};
@@ -52,7 +51,6 @@ pub(super) struct Director<'a> {
 
 #[derive(Default)]
 pub(super) struct State {
-    allowance: watch::Sender<Allowance>,
     is_feed_over: Cell<bool>,
     /// How long the application took to start. It needs that again after each restart.
     startup: Cell<Duration>,
@@ -80,7 +78,7 @@ impl Director<'_> {
             let feeds = self.test.feeds.iter().map(|one| {
                 let contents = self.plan.feed_contents.get(&one.topic).cloned().unwrap_or_default();
                 let (context, wire, allowance) =
-                    (self.context.clone(), self.wire.clone(), self.state.allowance.subscribe());
+                    (self.context.clone(), self.wire.clone(), self.wire.allowance.subscribe());
                 feed::run(&self.world, feed::Feeder { context, wire, feed: one.clone(), contents, allowance })
             });
             let feeds = async {
@@ -120,7 +118,7 @@ impl Director<'_> {
             missed.extend(
                 self.test.faults.iter().filter(is_late).map(|fault| format!("{ended}, before the fault '{fault}'")),
             );
-            if self.test.profile != FaultProfile::None
+            if (self.test.profile != FaultProfile::None || self.plan.has_long_faults)
                 && (traffic.faults.is_empty() || !self.state.deck.lock().is_empty())
             {
                 let which = if traffic.faults.is_empty() { "first" } else { "last" };

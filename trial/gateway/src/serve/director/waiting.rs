@@ -30,6 +30,10 @@ impl Director<'_> {
         true
     }
 
+    pub(super) async fn wait_until_awake(&self) {
+        self.poll(Time(u64::MAX), || !self.wire.lock().is_suspended).await;
+    }
+
     /// False if the time passes first.
     pub(super) async fn wait(&self, time: Duration, is_met: impl Fn(&Traffic) -> bool) -> bool {
         self.poll(self.world.now() + time, || self.with_traffic(&is_met) == Some(true)).await

@@ -12,6 +12,7 @@ use scenarios::{PartitionName, Span};
 use sim::World;
 use tokio::sync::oneshot;
 
+use super::suspend;
 use super::words::{self, Action, Interception, Order};
 use crate::serve::traffic::access::AccessFault;
 use crate::serve::traffic::gateway::Link;
@@ -38,6 +39,7 @@ pub(crate) struct Injector {
     link: Link,
     /// Of the application; zero if the session does not run one.
     copies: u32,
+    has_simulated_time: bool,
     /// As in [`Plan::services`].
     services: Vec<(String, u32)>,
     /// The index of each fault in the traffic, by id.
@@ -63,6 +65,7 @@ impl Injector {
             wire,
             link,
             copies,
+            has_simulated_time: plan.has_simulated_time,
             services,
             indexes: BTreeMap::new(),
             begun_as: BTreeMap::new(),
@@ -110,7 +113,7 @@ impl Injector {
             // The process must not see the connection reset, and retry, before it is killed.
             Action::Application(Signal::Kill { .. }, _) => (SIGNAL_TIME, Some(Interception::Drop)),
             Action::HoldAndKill { holds, .. } => (holds + SIGNAL_TIME, Some(Interception::Drop)),
-            Action::Application(..) => (SIGNAL_TIME, None),
+            Action::Application(..) | Action::JumpClock { .. } | Action::Suspend(_) => (SIGNAL_TIME, None),
             Action::Cluster { .. } | Action::MoveLeader { .. } | Action::Access { .. } | Action::End(_) => {
                 (Duration::ZERO, None)
             }
@@ -144,6 +147,9 @@ impl Injector {
     /// Finds the mistakes that do not depend on the moment at which a fault begins.
     fn check(&self, action: &Action, target: &Target<'_>) -> Result<(), String> {
         match action {
+            _ if action.needs_simulated_time() && !self.has_simulated_time => {
+                Err("only `trial test --time simulated` controls the clock of an application".into())
+            }
             Action::Application(..) | Action::HoldAndKill { .. } if self.copies == 0 => {
                 Err("only `trial test` runs an application that it can stop".into())
             }
@@ -182,20 +188,27 @@ impl Injector {
                 let fault = cluster_fault(words, *lasts, target)?;
                 target.workload.inject(fault, target.view)?
             }
-            Action::Intercept(_) | Action::MoveLeader { .. } | Action::Application(..) | Action::HoldAndKill { .. } => {
+            Action::Intercept(_)
+            | Action::MoveLeader { .. }
+            | Action::Application(..)
+            | Action::HoldAndKill { .. }
+            | Action::JumpClock { .. }
+            | Action::Suspend(_) => {
                 match action {
+                    &Action::JumpClock { milliseconds, lasts } => {
+                        self.link.signal(Signal::JumpClock { milliseconds });
+                        let back = Signal::JumpClock { milliseconds: -milliseconds };
+                        lasts.into_iter().for_each(|lasts| self.signal_later(lasts.0, back));
+                    }
+                    &Action::Suspend(lasts) => {
+                        suspend::begin(&self.world, &target.workload.context, &self.wire, &self.link, lasts)?;
+                    }
                     Action::MoveLeader { partition, to } => self.move_leader(partition, *to, target).await?,
                     Action::Application(signal, None) => self.link.signal(*signal),
                     Action::Application(signal, Some(service)) => {
                         self.copies_of(service).for_each(|copy| self.link.signal(signal.to(copy)));
                     }
-                    &Action::HoldAndKill { holds, down } => {
-                        let (waiting, link) = (self.world.sleep(holds), self.link.clone());
-                        self.world.spawn(async move {
-                            waiting.await;
-                            link.signal(Signal::Kill { copy: None, down });
-                        });
-                    }
+                    &Action::HoldAndKill { holds, down } => self.signal_later(holds, Signal::Kill { copy: None, down }),
                     _ => {}
                 }
                 let id = target.workload.faults.take_id();
@@ -214,6 +227,14 @@ impl Injector {
             self.indexes.insert(id, traffic.add_fault(InjectedFault { words, armed, began, ends_process }, ends));
         }
         Ok(id)
+    }
+
+    fn signal_later(&self, delay: Duration, signal: Signal) {
+        let (waiting, link) = (self.world.sleep(delay), self.link.clone());
+        self.world.spawn(async move {
+            waiting.await;
+            link.signal(signal);
+        });
     }
 
     fn note_end(&self, index: usize) {
@@ -336,6 +357,8 @@ fn length(action: &Action) -> Option<Duration> {
             _,
         ) => Some(time),
         Action::HoldAndKill { holds, down } => Some(holds + down),
+        Action::JumpClock { lasts, .. } => Some(lasts.map_or(MOMENT, |span| span.0)),
+        Action::Suspend(lasts) => Some(lasts.min(suspend::SIMULATED_MAX)),
         Action::Intercept(_) | Action::Application(..) | Action::MoveLeader { .. } | Action::End(_) => Some(MOMENT),
     }
 }

@@ -7,13 +7,15 @@
 //! fail the next Produce with NOT_ENOUGH_REPLICAS
 //! deliver the next Produce 3s late
 //! hold the next Produce for 6s, then kill application
+//! jump the clock of application by -10min for 5s
+//! suspend application for 192h
 //! ```
 
 use std::time::Duration;
 
 use audit::{REFUSABLE, Trigger, error_by_name};
 use protocol::messages::ApiKey;
-use scenarios::{PartitionName, Selector, Span};
+use scenarios::{ClockOffset, PartitionName, Selector, Span};
 
 use crate::serve::Signal;
 use crate::serve::traffic::access::AccessFault;
@@ -21,6 +23,8 @@ use runner::faults::words::{split, without_length};
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
+/// The longest jump of a clock, and the longest suspend: ten years.
+const SKIP_MAX: Duration = Duration::from_secs(87_600 * 3_600);
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Order {
@@ -47,12 +51,24 @@ pub(crate) enum Action {
         holds: Duration,
         down: Duration,
     },
+    /// Without a length, the clock stays wrong.
+    JumpClock {
+        milliseconds: i64,
+        lasts: Option<Span>,
+    },
+    Suspend(Duration),
     Access {
         fault: AccessFault,
         lasts: Option<Span>,
     },
     /// Ends the fault with this id.
     End(u32),
+}
+
+impl Action {
+    pub(crate) fn needs_simulated_time(&self) -> bool {
+        matches!(self, Action::JumpClock { .. } | Action::Suspend(_))
+    }
 }
 
 /// What the gateway does with the selected request or response.
@@ -164,6 +180,9 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
     };
     let instant =
         |action| if lasts.is_some() { Err(format!("{words:?} takes no time; leave out `for`")) } else { Ok(action) };
+    let within_limit = |time, action| {
+        if time <= SKIP_MAX { Ok(action) } else { Err(format!("at most {} is possible", Span(SKIP_MAX))) }
+    };
     let each: Vec<&str> = words.split_whitespace().collect();
     match AccessFault::parse(&each).transpose()? {
         Some(fault @ AccessFault::ExpireLogins(_)) => return instant(Action::Access { fault, lasts }),
@@ -183,6 +202,18 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
             };
             instant(Action::MoveLeader { partition, to })
         }
+        ["jump", ref rest @ ..] => {
+            let offset = rest.strip_prefix(&["the", "clock", "of", "application", "by"]).map(|offset| offset.concat());
+            let offset = offset.and_then(|offset| offset.parse::<ClockOffset>().ok()).filter(|one| one.from == one.to);
+            let milliseconds = offset.map(|offset| offset.from / 1_000_000).filter(|milliseconds| *milliseconds != 0);
+            let milliseconds =
+                milliseconds.ok_or("write, for example: jump the clock of application by -10min for 5s")?;
+            within_limit(Duration::from_millis(milliseconds.unsigned_abs()), Action::JumpClock { milliseconds, lasts })
+        }
+        ["suspend", ref rest @ ..] => match (rest, lasts) {
+            (["application"], Some(lasts)) => within_limit(lasts.0, Action::Suspend(lasts.0)),
+            _ => Err("all copies sleep together; write, for example: suspend application for 192h".into()),
+        },
         [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
             let service =
                 copy.first().filter(|word| word.starts_with(char::is_alphabetic)).map(|name| (*name).to_owned());
@@ -237,6 +268,9 @@ mod tests {
             ("hold the next Produce for 6s", "then kill application"),
             ("deliver the next Produce late", "3s late"),
             ("fail the next EndTxn with NOT_COORDINATOR until the client gives up", "only a Produce"),
+            ("jump the clock of application by -5s..+5s", "by -10min"),
+            ("suspend application 2 for 1h", "all copies sleep together"),
+            ("suspend application for 90000h", "at most"),
             ("kill application 0", "not a number from 1"),
         ] {
             let error = parse(words, None).unwrap_err();

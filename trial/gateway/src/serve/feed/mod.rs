@@ -25,7 +25,7 @@ const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How much the feeds may write. A finite feed is written in shares, so that it has input left for the last fault.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Allowance {
+pub(crate) struct Allowance {
     /// Of a finite feed, from 0 to 1.
     fraction: f64,
     /// How many shares were released. Each has at least one record.
@@ -34,6 +34,8 @@ pub(super) struct Allowance {
     is_over: bool,
     /// Finite ones too.
     is_abandoned: bool,
+    /// The feeds wait, so that a long fault leaves no backlog of hours.
+    pub(super) is_held: bool,
 }
 
 impl Allowance {
@@ -59,9 +61,10 @@ impl Allowance {
     fn allows(self, written: u64, count: Option<u64>) -> Option<bool> {
         match count {
             _ if self.is_abandoned => None,
-            None => (!self.is_over).then_some(true),
+            None => (!self.is_over).then_some(!self.is_held),
             Some(count) => {
-                (written < count).then_some(written < self.shares || (written as f64) < self.fraction * count as f64)
+                let is_released = written < self.shares || (written as f64) < self.fraction * count as f64;
+                (written < count).then_some(is_released && !self.is_held)
             }
         }
     }

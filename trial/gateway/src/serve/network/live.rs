@@ -1,27 +1,23 @@
-//! External input from real sockets, paced by real time.
-//!
-//! A thread releases each tick when it is due, with the input that has arrived by then.
+//! The simulation's side of a session with real sockets. It records the input, and takes turns with the `frontend`.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::{Arc, OnceLock};
+use std::thread::Builder;
+use std::time::{Duration, SystemTime};
 
 use model::Timestamp;
 use parking_lot::Mutex;
 use sim::Knock;
 
-use super::connections::{Connections, Out, Processes, thread};
-use super::port::Port;
+use super::frontend::{Frontend, Pace, Reply, Turn};
+use super::sockets::{Processes, Sockets};
 use crate::serve::recording::{Header, Recorder, RecordingError, Sent};
-use crate::serve::{Command, Input, Output, Outside, Signal, TICK, Terminator};
-
-/// A world that is so late has lost the pace.
-const LATE: Duration = Duration::from_millis(250);
+use crate::serve::{Command, Input, Output, Outside, Signal, Terminator};
 
 /// Why a session cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -36,23 +32,22 @@ pub enum ServeError {
     Recording(#[from] RecordingError),
 }
 
-/// How far simulated time lags behind real time.
-#[derive(Clone, Default)]
-pub struct Pace(Arc<AtomicU64>);
-
-impl Pace {
-    pub fn behind(&self) -> Duration {
-        Duration::from_millis(self.0.load(Ordering::Relaxed))
-    }
-}
-
 /// The [`Outside`] of a live session: external clients, and commands.
 pub struct Live {
-    ticks: Sender<(u64, Vec<Knock>)>,
-    /// How the doors answer in the next tick.
+    turns: Sender<Turn>,
+    replies: Receiver<Reply>,
+    commands: Receiver<Input>,
+    /// The cluster's date at tick zero.
+    began: Timestamp,
+    tick: u64,
+    /// The tick of the next turn.
+    next_tick: u64,
+    /// For that turn.
+    outputs: Vec<Output>,
+    /// How the ports were last told to respond.
     knocks: Vec<Knock>,
-    given: Receiver<Vec<Input>>,
-    connections: Arc<Connections>,
+    terminator: Arc<OnceLock<Arc<Terminator>>>,
+    processes: Processes,
     signals: Option<Sender<Signal>>,
     shared: Arc<Shared>,
 }
@@ -101,30 +96,50 @@ impl Live {
     }
 
     pub(crate) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
-        let (inputs, come) = channel();
-        let connections = Arc::new(Connections::new(inputs.clone()));
+        let (live, hand, frontend) = Live::with_frontend(doors, recorder)?;
+        let pace = live.run_in_real_time(frontend)?;
+        Ok((live, hand, pace))
+    }
+
+    /// The session goes on only while the caller runs the frontend, or once it has dropped that.
+    pub(crate) fn with_frontend(
+        doors: Vec<TcpListener>,
+        recorder: Option<Recorder>,
+    ) -> Result<(Live, Hand, Frontend), ServeError> {
         let shared = Arc::new(Shared {
             record: Mutex::new(recorder.map_or(Record::Off, Record::On)),
             asking: Mutex::default(),
             next_question: AtomicU32::new(1),
         });
-        let mut ports: Vec<Port> =
-            doors.into_iter().map(Port::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
-        let admitting = connections.clone();
-        let update_ports = move |knocks: Vec<Knock>| {
-            for ((number, port), knock) in (0..).zip(&mut ports).zip(knocks) {
-                port.update(knock, |stream| admitting.admit(stream, number));
-            }
-        };
-        let (ticks, asked) = channel();
-        let (give, given) = channel();
-        let pace = Pace::default();
-        let own = pace.clone();
-        thread("time")
-            .spawn(move || keep_time(&asked, &come, &give, &own, update_ports))
-            .map_err(ServeError::Thread)?;
+        let ((inputs, commands), (turns, of_turns), (to_replies, replies)) = (channel(), channel(), channel());
         let hand = Hand { inputs, shared: shared.clone() };
-        Ok((Live { ticks, knocks: Vec::new(), given, connections, signals: None, shared }, hand, pace))
+        let (tick, next_tick, outputs, knocks, terminator, processes, signals) = Default::default();
+        let began = Timestamp(0);
+        let live = Live {
+            turns,
+            replies,
+            commands,
+            began,
+            tick,
+            next_tick,
+            outputs,
+            knocks,
+            terminator,
+            processes,
+            signals,
+            shared,
+        };
+        let sockets = Sockets::new(doors, live.terminator.clone()).map_err(ServeError::Door)?;
+        Ok((live, hand, Frontend { sockets, turns: of_turns, replies: to_replies }))
+    }
+
+    /// Runs the frontend in a thread, until this is dropped.
+    pub(crate) fn run_in_real_time(&self, mut frontend: Frontend) -> Result<Pace, ServeError> {
+        let (pace, processes) = (Pace::default(), self.processes());
+        let own = pace.clone();
+        let run = move || frontend.run_in_real_time(frontend.first_turn()?, (&own, &processes), || false);
+        Builder::new().name("frontend".into()).spawn(run).map_err(ServeError::Thread)?;
+        Ok(pace)
     }
 }
 
@@ -153,38 +168,17 @@ impl Shared {
     }
 }
 
-/// Gives each tick when it is due, with what has come by then.
-#[allow(clippy::disallowed_methods, reason = "a served world goes by the clock on the wall")]
-fn keep_time(
-    asked: &Receiver<(u64, Vec<Knock>)>,
-    come: &Receiver<Input>,
-    give: &Sender<Vec<Input>>,
-    pace: &Pace,
-    mut update_ports: impl FnMut(Vec<Knock>),
-) {
-    let mut first = None;
-    for (tick, knocks) in asked {
-        update_ports(knocks);
-        let (began, first) = *first.get_or_insert_with(|| (Instant::now(), tick));
-        let due = TICK * u32::try_from(tick - first).unwrap_or(u32::MAX);
-        let elapsed = began.elapsed();
-        if elapsed < due {
-            std::thread::sleep(due - elapsed);
-        }
-        let behind = elapsed.saturating_sub(due);
-        pace.0.store(u64::try_from(behind.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
-        if give.send(come.try_iter().collect()).is_err() {
-            return;
-        }
-    }
-}
-
 impl Outside for Live {
     fn until(&mut self, tick: u64) -> Vec<Input> {
         self.until_with(tick, Vec::new())
     }
 
+    fn begin(&mut self, now: Timestamp) {
+        self.began = now;
+    }
+
     fn signal(&mut self, signal: Signal) {
+        self.next_tick = 0;
         let _nobody_listens = self.signals.as_ref().map(|signals| signals.send(signal));
     }
 
@@ -194,11 +188,16 @@ impl Outside for Live {
             return;
         }
         match output {
-            Output::Bytes { connection, bytes } => self.connections.send(connection, Out::Bytes(bytes)),
-            Output::Finished { connection } => self.connections.send(connection, Out::Finished),
-            Output::Taken { connection, length } => self.connections.taken(connection, length as usize),
-            Output::Reset { connection } => self.connections.cut(connection),
-            Output::Doors(knocks) => self.knocks = knocks,
+            Output::Doors(knocks) if knocks == self.knocks => {}
+            // This alone needs no turn: while a connection waits for it, each tick has one.
+            Output::Taken { .. } => self.outputs.push(output),
+            Output::Doors(_) | Output::Bytes { .. } | Output::Finished { .. } | Output::Reset { .. } => {
+                if let Output::Doors(knocks) = &output {
+                    self.knocks.clone_from(knocks);
+                }
+                self.outputs.push(output);
+                self.next_tick = 0;
+            }
             Output::Answered { number, answer } => {
                 if let Some(asking) = self.shared.asking.lock().remove(&number) {
                     let _gone = asking.send(answer);
@@ -215,7 +214,7 @@ impl Live {
     }
 
     pub(crate) fn secure_with(&self, terminator: Arc<Terminator>) {
-        self.connections.terminator.get_or_init(|| terminator);
+        self.terminator.get_or_init(|| terminator);
     }
 
     pub(crate) fn signals(&mut self) -> Receiver<Signal> {
@@ -225,7 +224,7 @@ impl Live {
     }
 
     pub(crate) fn processes(&self) -> Processes {
-        self.connections.processes.clone()
+        self.processes.clone()
     }
 
     /// The cluster cannot be saved: nothing more is sent, the run ends, and [`Hand::end`] returns the error.
@@ -239,11 +238,29 @@ impl Live {
 
     /// What has come by this tick, behind `inputs`, which come from nobody outside.
     pub(crate) fn until_with(&mut self, tick: u64, mut inputs: Vec<Input>) -> Vec<Input> {
-        if self.ticks.send((tick, std::mem::take(&mut self.knocks))).is_ok() {
-            inputs.extend(self.given.recv().into_iter().flatten());
+        self.tick = tick;
+        if self.next_tick <= tick {
+            inputs.extend(self.take_turn());
         }
+        inputs.extend(self.commands.try_iter());
         let goes_on = self.shared.record(|recorder| inputs.iter().try_for_each(|input| recorder.input(tick, input)));
         if goes_on { inputs } else { vec![Input::STOP] }
+    }
+
+    fn take_turn(&mut self) -> Vec<Input> {
+        let turn = Turn { tick: self.tick, began: self.began, outputs: std::mem::take(&mut self.outputs) };
+        let reply = self.turns.send(turn).ok().and_then(|()| self.replies.recv().ok());
+        self.next_tick = reply.as_ref().map_or(u64::MAX, |reply| reply.next_tick);
+        reply.map(|reply| reply.inputs).unwrap_or_default()
+    }
+}
+
+impl Drop for Live {
+    /// The clients get the last responses.
+    fn drop(&mut self) {
+        if !self.outputs.is_empty() {
+            self.take_turn();
+        }
     }
 }
 
@@ -276,13 +293,5 @@ impl Hand {
             Record::Failed(error) => Err(error),
             Record::Off | Record::On(_) => Ok(()),
         }
-    }
-}
-
-impl Pace {
-    /// A warning, if the simulation has fallen behind.
-    pub fn complaint(&self) -> Option<String> {
-        let behind = self.behind();
-        (LATE < behind).then(|| format!("the simulation is {:.1} s behind real time", behind.as_secs_f64()))
     }
 }

@@ -1,7 +1,9 @@
-//! The real side of external connections: ports, sockets, TLS and SASL, and the pacing by real time.
+//! The real side of external connections: ports, sockets, TLS and SASL, and the loop that serves them.
 
-pub(super) mod connections;
+mod connections;
+pub(super) mod frontend;
 pub(super) mod live;
-pub(super) mod port;
+mod port;
 pub(super) mod secure;
+pub(super) mod sockets;
 pub(super) mod terminator;

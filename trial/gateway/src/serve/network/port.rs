@@ -4,6 +4,7 @@
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
+use rustix::event::{PollFd, PollFlags};
 use rustix::net::listen;
 use sim::Knock;
 use socket2::{Domain, Socket, Type};
@@ -17,51 +18,77 @@ pub(crate) struct Port {
     address: SocketAddr,
     /// Bound even while it does not listen, so that the system gives the port to no client.
     socket: Option<TcpListener>,
-    /// None until the world has said it.
+    /// None until the simulation has said it.
     knock: Option<Knock>,
     /// How many ticks in a row have failed.
     failures: u32,
+    /// The same for accepting, as at the limit of open files.
+    accept_failures: u32,
 }
 
 impl Port {
     pub(crate) fn new(listener: TcpListener) -> io::Result<Port> {
-        Ok(Port { address: listener.local_addr()?, socket: Some(listener), knock: None, failures: 0 })
+        Ok(Port {
+            address: listener.local_addr()?,
+            socket: Some(listener),
+            knock: None,
+            failures: 0,
+            accept_failures: 0,
+        })
     }
 
-    /// Answers like this from now on, and hands over the clients that have come. Never waits.
-    pub(crate) fn update(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
-        let result = self.set_state(knock).and_then(|()| self.accept(admit));
-        self.failures = if result.is_err() { self.failures.saturating_add(1) } else { 0 };
-        if let (Err(error), REPORTED_FAILURE) = (&result, self.failures) {
-            eprintln!("cannot accept connections at {}: {error}", self.address);
+    /// Responds to connection attempts like this from now on.
+    pub(crate) fn set(&mut self, knock: Knock) {
+        if self.knock.replace(knock) != Some(knock) {
+            self.retry();
         }
     }
 
-    fn set_state(&mut self, knock: Knock) -> io::Result<()> {
-        if self.knock == Some(knock) {
-            return Ok(());
-        }
-        self.knock = None;
+    pub(crate) fn has_failed(&self) -> bool {
+        0 < self.failures
+    }
+
+    pub(crate) fn retry(&mut self) {
+        let result = self.set_state();
+        count(&mut self.failures, result, self.address);
+    }
+
+    fn set_state(&mut self) -> io::Result<()> {
         // A socket listens until it is closed.
-        let kept = self.socket.take().filter(|_| knock != Knock::NobodyListens);
+        let kept = self.socket.take().filter(|_| self.knock != Some(Knock::NobodyListens));
         let socket = kept.map_or_else(|| bound(self.address), Ok)?;
         socket.set_nonblocking(true)?;
-        match knock {
-            Knock::Listening => listen(&socket, BACKLOG)?,
+        match self.knock {
+            Some(Knock::Listening) => listen(&socket, BACKLOG)?,
             // Linux answers nobody while the backlog is full, and this one is full with one client.
-            Knock::Silence => listen(&socket, 0)?,
-            Knock::NobodyListens => {}
+            Some(Knock::Silence) => listen(&socket, 0)?,
+            Some(Knock::NobodyListens) | None => {}
         }
-        (self.socket, self.knock) = (Some(socket), Some(knock));
+        self.socket = Some(socket);
         Ok(())
     }
 
-    fn accept(&self, admit: impl Fn(TcpStream) -> io::Result<()>) -> io::Result<()> {
-        let (Some(socket), Some(Knock::Listening)) = (&self.socket, self.knock) else { return Ok(()) };
-        match socket.incoming().take(BACKLOG as usize).try_for_each(|stream| admit(stream?)) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(()),
-            other => other,
-        }
+    /// None unless it accepts connections.
+    pub(crate) fn interest(&self) -> Option<PollFd<'_>> {
+        let socket = self.socket.as_ref().filter(|_| self.knock == Some(Knock::Listening))?;
+        Some(PollFd::new(socket, PollFlags::IN))
+    }
+
+    /// The clients that have come. Never waits.
+    pub(crate) fn accept(&mut self) -> Vec<(TcpStream, SocketAddr)> {
+        let mut clients = Vec::new();
+        let mut accepted = self.socket.iter().cycle().take(BACKLOG as usize).map(TcpListener::accept);
+        let result = accepted.try_for_each(|client| client.map(|client| clients.push(client)));
+        let result = result.or_else(|error| if error.kind() == ErrorKind::WouldBlock { Ok(()) } else { Err(error) });
+        count(&mut self.accept_failures, result, self.address);
+        clients
+    }
+}
+
+fn count(failures: &mut u32, result: io::Result<()>, address: SocketAddr) {
+    *failures = if result.is_err() { failures.saturating_add(1) } else { 0 };
+    if let (Err(error), REPORTED_FAILURE) = (result, *failures) {
+        eprintln!("cannot accept connections at {address}: {error}");
     }
 }
 

@@ -14,7 +14,6 @@ use protocol::{ErrorCode, Header, Request, Response, decode_request, frame_size}
 use security::jwt::{self, Keys, TokenRules};
 use security::{Accounts, Exchange, LoginError, Mechanism, Step, scram};
 
-use super::live::now;
 use crate::serve::traffic::access::{LENGTH_BYTES, api_of, encode, placeholder_login};
 use crate::serve::traffic::proxy::REQUEST_BYTES_MAX;
 
@@ -58,11 +57,11 @@ impl Terminator {
         Ok(Terminated { terminator: self.clone(), tls, requests, responses, for_client, stage: Stage::New, end: None })
     }
 
-    fn step(&self, exchange: Exchange, message: &[u8], random: u128) -> Result<Step, LoginError> {
+    fn step(&self, exchange: Exchange, message: &[u8], random: u128, now: Timestamp) -> Result<Step, LoginError> {
         let accounts = Accounts {
             password: &|user| self.users.iter().find(|(name, _)| name == user).map(|(_, password)| password.clone()),
             credential: &|mechanism, user| self.credentials.get(&(mechanism, user.into())).cloned(),
-            token: &|token| jwt::validate(token, &self.token_keys, &self.token_rules, now()),
+            token: &|token| jwt::validate(token, &self.token_keys, &self.token_rules, now),
             random,
             planted: Planted::NONE,
         };
@@ -108,8 +107,8 @@ fn plain_handshake(header: &Header) -> io::Result<Bytes> {
 }
 
 impl Terminated {
-    /// Takes bytes from the client, and returns those for the broker.
-    pub(crate) fn receive(&mut self, bytes: &[u8]) -> io::Result<Vec<Bytes>> {
+    /// Takes bytes from the client, and returns those for the broker. Tokens expire by `now`.
+    pub(crate) fn receive(&mut self, bytes: &[u8], now: Timestamp) -> io::Result<Vec<Bytes>> {
         match &mut self.tls {
             Some(tls) => self.requests.extend_from_slice(&tls.decrypt(bytes)?),
             None => self.requests.extend_from_slice(bytes),
@@ -119,16 +118,16 @@ impl Terminated {
             if !self.terminator.has_sasl && matches!(self.stage, Stage::New) {
                 frames.extend(self.log_in_by_certificate()?);
             }
-            frames.extend(self.request(frame)?);
+            frames.extend(self.request(frame, now)?);
         }
         Ok(frames)
     }
 
     /// Takes bytes from the broker, and returns all that is due for the client.
-    pub(crate) fn send(&mut self, bytes: &[u8], is_last: bool) -> io::Result<Vec<u8>> {
+    pub(crate) fn send(&mut self, bytes: &[u8], is_last: bool, now: Timestamp) -> io::Result<Vec<u8>> {
         self.responses.extend_from_slice(bytes);
         while let Some(frame) = next_frame(&mut self.responses, usize::MAX)? {
-            self.response(&frame)?;
+            self.response(&frame, now)?;
         }
         let plaintext = std::mem::take(&mut self.for_client);
         match &mut self.tls {
@@ -146,10 +145,10 @@ impl Terminated {
         Ok([plain_handshake(&header)?, placeholder_login(&header, user, true)?])
     }
 
-    fn request(&mut self, frame: Bytes) -> io::Result<Option<Bytes>> {
+    fn request(&mut self, frame: Bytes, now: Timestamp) -> io::Result<Option<Bytes>> {
         let api = api_of(&frame);
         if !matches!(api, Some(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)) {
-            if matches!(self.stage, Stage::Exchanging(..)) || self.end.is_some_and(|end| end <= now()) {
+            if matches!(self.stage, Stage::Exchanging(..)) || self.end.is_some_and(|end| end <= now) {
                 return Err(invalid("it sent a request during its login, or after its token had expired"));
             }
             if api != Some(ApiKey::AlterUserScramCredentials) {
@@ -172,16 +171,16 @@ impl Terminated {
                 self.stage = Stage::Exchanging(mechanism, Exchange::new(mechanism));
                 plain_handshake(&header).map(Some)
             }
-            Request::SaslAuthenticate(request) => self.authenticate(header, &request.auth_bytes),
+            Request::SaslAuthenticate(request) => self.authenticate(header, &request.auth_bytes, now),
             _ => Ok(Some(frame)),
         }
     }
 
-    fn authenticate(&mut self, header: Header, message: &[u8]) -> io::Result<Option<Bytes>> {
+    fn authenticate(&mut self, header: Header, message: &[u8], now: Timestamp) -> io::Result<Option<Bytes>> {
         let Stage::Exchanging(mechanism, exchange) = std::mem::replace(&mut self.stage, Stage::Open) else {
             return Err(invalid("it sent SaslAuthenticate without SaslHandshake"));
         };
-        let (user, outcome) = match self.terminator.step(exchange, message, tls::generate::random()?) {
+        let (user, outcome) = match self.terminator.step(exchange, message, tls::generate::random()?, now) {
             Ok(Step::Continue(next, message)) => {
                 self.stage = Stage::Exchanging(mechanism, next);
                 return self
@@ -199,7 +198,7 @@ impl Terminated {
         Ok(Some(login))
     }
 
-    fn response(&mut self, frame: &Bytes) -> io::Result<()> {
+    fn response(&mut self, frame: &Bytes, now: Timestamp) -> io::Result<()> {
         let body = frame.slice(LENGTH_BYTES..);
         match std::mem::replace(&mut self.stage, Stage::Open) {
             Stage::Hiding(left @ 1..) => self.stage = Stage::Hiding(left - 1),
@@ -215,7 +214,7 @@ impl Terminated {
                     Ok(message) => response.auth_bytes = message.into(),
                     Err(error) => response.error_message = Some(string(&error.response(mechanism))),
                 }
-                let of_token = self.end.filter(|_| 0 < header.version).map(|end| (end.0 - now().0).max(1));
+                let of_token = self.end.filter(|_| 0 < header.version).map(|end| (end.0 - now.0).max(1));
                 let of_broker = Some(response.session_lifetime_ms).filter(|lifetime| 0 < *lifetime);
                 response.session_lifetime_ms = of_token.into_iter().chain(of_broker).min().unwrap_or(0);
                 self.respond(&header, response)?;

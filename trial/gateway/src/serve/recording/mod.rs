@@ -22,7 +22,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::Timestamp;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use self::frame::{Frame, Next};
 use super::{Command, Input, Output, Plan, TICK};
@@ -251,6 +251,12 @@ impl Recorded {
     /// Whether this folder has one.
     pub fn is_in(folder: &Path) -> bool {
         folder.join(FILE).metadata().is_ok_and(|file| 0 < file.len())
+    }
+
+    /// A hash of the whole file in this folder.
+    #[allow(clippy::disallowed_methods, reason = "a recording is a real file")]
+    pub(crate) fn hash(folder: &Path) -> Option<u128> {
+        std::fs::read(folder.join(FILE)).ok().map(|content| xxh3_128(&content))
     }
 
     /// How long clients were served.

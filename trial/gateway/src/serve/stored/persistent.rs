@@ -7,10 +7,10 @@ use sim::Node;
 
 use super::disks::{self, Exports, Images};
 use super::folder::{Folder, Store};
-use crate::serve::network::live::{Hand, Live, Pace, ServeError, now};
+use crate::serve::network::live::{Hand, Live, ServeError, now};
 use crate::serve::recording::replay::Difference;
 use crate::serve::recording::{Header, Recorded, RecordingError};
-use crate::serve::{Command, Input, Output, Outside};
+use crate::serve::{Command, Input, Output, Outside, Pace};
 
 /// Ticks between two saves while no response waits for one. This bounds what a kill loses of records sent with `acks=0`.
 const SAVE_INTERVAL: u64 = 16;

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use audit::Origin;
 use bytes::Bytes;
 use host::{Host, Task};
-use model::Endpoint;
+use model::{Endpoint, Timestamp};
 use parking_lot::Mutex;
-use sim::{Knock, Network, SimHost};
+use sim::{Knock, Network, SimHost, World};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::proxy::Proxy;
@@ -27,6 +28,8 @@ pub(crate) struct Link(Arc<Shared>);
 struct Shared {
     outside: Mutex<Box<dyn Outside>>,
     tick: AtomicU64,
+    /// The cluster's date when the simulation began, plus what has been skipped.
+    epoch: Mutex<Timestamp>,
 }
 
 impl Link {
@@ -37,6 +40,13 @@ impl Link {
 
     pub(crate) fn send(&self, output: Output) {
         self.0.outside.lock().send(self.0.tick.load(Ordering::Relaxed), output);
+    }
+
+    /// Moves the date of the whole cluster forward.
+    pub(crate) fn skip(&self, world: &World, time: Duration) {
+        let epoch = &mut *self.0.epoch.lock();
+        epoch.0 = epoch.0.saturating_add(time.as_millis().try_into().unwrap_or(i64::MAX));
+        world.set_time(Timestamp(epoch.0.saturating_add((world.now().0 / 1_000_000) as i64)));
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
@@ -66,7 +76,11 @@ struct Proxied {
 /// Starts the gateway's node.
 pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: Wire, plan: &Plan) -> Link {
     let resumed = gate.outside.is_resumed().then(|| (nodes.world.clone(), gate.epoch));
-    let link = Link(Arc::new(Shared { outside: Mutex::new(gate.outside), tick: AtomicU64::new(0) }));
+    let link = Link(Arc::new(Shared {
+        outside: Mutex::new(gate.outside),
+        tick: AtomicU64::new(0),
+        epoch: Mutex::new(gate.epoch),
+    }));
     let (network, has_processes) = (nodes.world.network().clone(), plan.test.is_some());
     let gateway = Gateway { network, brokers: Arc::new(brokers), link: link.clone(), wire, has_processes };
     nodes.start_client(Role::Gateway, NODE, ClientStatus::default(), move |host| {
@@ -88,6 +102,7 @@ impl Gateway {
     async fn forward_inputs(&self, host: &SimHost) {
         let mut proxied: BTreeMap<u32, Proxied> = BTreeMap::new();
         let mut next = host.now();
+        self.link.0.outside.lock().begin(host.wall_clock());
         loop {
             next = next + TICK;
             host.sleep_until(next).await;

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use audit::{Observed, Tap, Trigger};
+use audit::{Logs, Observed, Tap, Trigger};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::access::Access;
 use crate::serve::Command;
 use crate::serve::faults::words::{Action, Interception, Moment};
+use crate::serve::feed::Allowance;
 
 /// What the session acts on.
 pub(crate) enum Event {
@@ -40,6 +41,8 @@ pub(crate) struct Armed {
 pub(crate) struct Wire {
     state: Arc<Mutex<State>>,
     pub(crate) events: mpsc::UnboundedSender<Event>,
+    /// How much the feeds may write.
+    pub(crate) allowance: watch::Sender<Allowance>,
 }
 
 pub(crate) struct State {
@@ -48,6 +51,10 @@ pub(crate) struct State {
     /// The error for each batch that fails until its client gives up, by process and [`audit::batch_identities`].
     pub(crate) failing: BTreeMap<(u32, u64), i16>,
     pub(crate) access: Access,
+    /// The application's machine is asleep.
+    pub(crate) is_suspended: bool,
+    /// What the topics held before each sleep that let records expire.
+    pub(crate) before_expiry: Vec<Logs>,
 }
 
 impl Wire {
@@ -60,8 +67,11 @@ impl Wire {
                     armed: Vec::new(),
                     failing: BTreeMap::new(),
                     access: Access { users, ..Access::default() },
+                    is_suspended: false,
+                    before_expiry: Vec::new(),
                 })),
                 events,
+                allowance: watch::Sender::default(),
             },
             received,
         )
