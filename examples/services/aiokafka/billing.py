@@ -5,8 +5,8 @@ import contextlib
 import os
 import signal
 
-from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
-from aiokafka.errors import CommitFailedError, IllegalStateError
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer  # type: ignore[import-not-found]
+from aiokafka.errors import CommitFailedError, IllegalStateError  # type: ignore[import-not-found]
 
 
 async def main() -> None:
