@@ -73,10 +73,11 @@ pub(super) struct Wanted {
 impl<H: Host> Consumer<H> {
     /// Sends pending requests and waits for a result, at most until `deadline`.
     pub(super) async fn advance(&mut self, deadline: Time) {
+        let began = self.host.now();
         self.start_refresh();
         self.start_look_ups();
         self.send_fetches().await;
-        let wake = self.wake_at().map_or(deadline, |wake| wake.min(deadline));
+        let wake = self.wake_at(began).map_or(deadline, |wake| wake.min(deadline));
         let host = self.host.clone();
         let mut next = tokio::select! {
             biased;
@@ -94,10 +95,9 @@ impl<H: Host> Consumer<H> {
         self.drop_overdue();
     }
 
-    /// The next timer deadline.
-    fn wake_at(&self) -> Option<Time> {
-        let now = self.host.now();
-        let retries = self.assigned.values().map(|assigned| assigned.retry_at).filter(|at| now < *at);
+    /// The next timer deadline. A retry that fell due after this round `began` may not have been sent, so it counts.
+    fn wake_at(&self, began: Time) -> Option<Time> {
+        let retries = self.assigned.values().map(|assigned| assigned.retry_at).filter(|at| began < *at);
         let fetches = self.links.values().filter_map(|link| link.fetch.as_ref().map(|fetch| fetch.deadline));
         let refresh = (self.refresh_needed && !self.background.is_refreshing()).then_some(self.refresh_at);
         retries.chain(fetches).chain(refresh).min()

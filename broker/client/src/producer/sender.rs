@@ -132,8 +132,8 @@ impl<H: Host> Sender<H> {
             Time,
         }
 
+        let mut wake: Option<Time> = None;
         loop {
-            let wake = self.wake_at();
             let input = tokio::select! {
                 biased;
                 Some(done) = self.done.1.recv() => Input::Done(done),
@@ -163,13 +163,13 @@ impl<H: Host> Sender<H> {
                 let Ok(command) = commands.try_recv() else { break };
                 self.take(command);
             }
-            self.advance();
+            wake = self.advance(self.cluster.host().now());
         }
     }
 
-    /// The next timer deadline.
-    fn wake_at(&self) -> Option<Time> {
-        let now = self.cluster.host().now();
+    /// The next timer deadline, given that the work due at `now` is done. A later reading of the clock would skip a
+    /// retry that fell due in between.
+    fn wake_at(&self, now: Time) -> Option<Time> {
         let queues = self.queues.iter().flat_map(|(_, _, queue)| {
             let open = queue.open.as_ref().map(|open| open.linger_until.min(open.deadline));
             let ready = queue.ready.front().map(|batch| batch.deadline);
@@ -248,9 +248,8 @@ impl<H: Host> Sender<H> {
         }
     }
 
-    /// Does all work that is now due or unblocked.
-    fn advance(&mut self) {
-        let now = self.cluster.host().now();
+    /// Does all work that is due or unblocked at `now`. Returns the next timer deadline.
+    fn advance(&mut self, now: Time) -> Option<Time> {
         self.give_up(now);
         self.close_lingering(now);
         self.give_up_transaction();
@@ -270,6 +269,7 @@ impl<H: Host> Sender<H> {
                 let _ = flush.send(());
             }
         }
+        self.wake_at(now)
     }
 
     /// Fails records whose delivery timeout has expired.
@@ -593,4 +593,34 @@ fn fail_unplaced(submitted: Submitted, reason: Reason, buffer: &Buffer) {
     buffer.failed(submitted.size);
     // The caller may have dropped the future.
     let _ = submitted.reply.send(Err(super::SendError::NotWritten(reason)));
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "what does not hold here fails the test, as it should")]
+
+    use std::time::Duration;
+
+    use host::real::RealHost;
+    use protocol::records::Compression;
+
+    use super::*;
+    use crate::ClientConfig;
+
+    #[tokio::test]
+    async fn a_retry_that_falls_due_while_the_sender_works_gets_a_timer() {
+        let host = RealHost::new(std::env::temp_dir().join("client-sender")).unwrap();
+        let config = ProducerConfig::new(ClientConfig::new(Vec::new()));
+        let mut sender = Sender::new(Cluster::new(host.clone(), config.client.clone()), config, None, Arc::default());
+        let (began, orders) = (host.now(), TopicPartition::new("orders", 0));
+        let mut open = OpenBatch::new(began, began + Duration::from_secs(120));
+        open.push(Record::default(), 10, oneshot::channel().0);
+        let retry_at = began + Duration::from_millis(1);
+        let queue = sender.queues.of(&orders);
+        queue.ready.push_back(open.close(orders, 0, Compression::None));
+        queue.retry_at = retry_at;
+
+        host.sleep_until(retry_at).await;
+        assert_eq!(sender.advance(began), Some(retry_at));
+    }
 }
