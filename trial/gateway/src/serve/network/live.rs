@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
@@ -64,6 +64,7 @@ struct Shared {
     /// Who waits for an answer.
     asking: Mutex<BTreeMap<u32, Sender<Result<String, String>>>>,
     next_question: AtomicU32,
+    has_sent_stop: AtomicBool,
 }
 
 enum Record {
@@ -110,6 +111,7 @@ impl Live {
             record: Mutex::new(recorder.map_or(Record::Off, Record::On)),
             asking: Mutex::default(),
             next_question: AtomicU32::new(1),
+            has_sent_stop: AtomicBool::new(false),
         });
         let ((inputs, commands), (turns, of_turns), (to_replies, replies)) = (channel(), channel(), channel());
         let hand = Hand { inputs, shared: shared.clone() };
@@ -280,7 +282,10 @@ impl Hand {
 
     /// Ends the run, and does not wait for that.
     pub fn stop(&self) {
-        let _it_has_ended = self.inputs.send(Input::STOP);
+        // A second stop would be recorded at a tick that depends on the machine, and two runs of a seed would differ.
+        if !self.shared.has_sent_stop.swap(true, Ordering::Relaxed) {
+            let _it_has_ended = self.inputs.send(Input::STOP);
+        }
     }
 
     /// The run is over, with this digest: nothing more is written down.
@@ -293,5 +298,20 @@ impl Hand {
             Record::Failed(error) => Err(error),
             Record::Off | Record::On(_) => Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_stop_reaches_the_simulation() {
+        let (mut live, hand, frontend) = Live::with_frontend(Vec::new(), None).unwrap();
+        drop(frontend);
+        hand.stop();
+        assert_eq!(live.until(0), [Input::STOP]);
+        hand.clone().stop();
+        assert_eq!(live.until(1), []);
     }
 }
