@@ -23,8 +23,6 @@ use runner::faults::words::{split, without_length};
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
-/// The longest jump of a clock, and the longest suspend: ten years.
-const SKIP_MAX: Duration = Duration::from_secs(87_600 * 3_600);
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Order {
@@ -180,9 +178,6 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
     };
     let instant =
         |action| if lasts.is_some() { Err(format!("{words:?} takes no time; leave out `for`")) } else { Ok(action) };
-    let within_limit = |time, action| {
-        if time <= SKIP_MAX { Ok(action) } else { Err(format!("at most {} is possible", Span(SKIP_MAX))) }
-    };
     let each: Vec<&str> = words.split_whitespace().collect();
     match AccessFault::parse(&each).transpose()? {
         Some(fault @ AccessFault::ExpireLogins(_)) => return instant(Action::Access { fault, lasts }),
@@ -206,12 +201,14 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
             let offset = rest.strip_prefix(&["the", "clock", "of", "application", "by"]).map(|offset| offset.concat());
             let offset = offset.and_then(|offset| offset.parse::<ClockOffset>().ok()).filter(|one| one.from == one.to);
             let milliseconds = offset.map(|offset| offset.from / 1_000_000).filter(|milliseconds| *milliseconds != 0);
-            let milliseconds =
-                milliseconds.ok_or("write, for example: jump the clock of application by -10min for 5s")?;
-            within_limit(Duration::from_millis(milliseconds.unsigned_abs()), Action::JumpClock { milliseconds, lasts })
+            let help = "a jump is 1ms to 10000h; write, for example: jump the clock of application by -10min for 5s";
+            Ok(Action::JumpClock { milliseconds: milliseconds.ok_or(help)?, lasts })
         }
         ["suspend", ref rest @ ..] => match (rest, lasts) {
-            (["application"], Some(lasts)) => within_limit(lasts.0, Action::Suspend(lasts.0)),
+            (["application"], Some(lasts)) => Ok(Action::Suspend(lasts.0)),
+            (["application"] | ["application", "for", _], None) => {
+                Err("a suspend lasts at most 10000h; write, for example: suspend application for 192h".into())
+            }
             _ => Err("all copies sleep together; write, for example: suspend application for 192h".into()),
         },
         [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
@@ -270,7 +267,8 @@ mod tests {
             ("fail the next EndTxn with NOT_COORDINATOR until the client gives up", "only a Produce"),
             ("jump the clock of application by -5s..+5s", "by -10min"),
             ("suspend application 2 for 1h", "all copies sleep together"),
-            ("suspend application for 90000h", "at most"),
+            ("suspend application for 10001h", "at most 10000h"),
+            ("jump the clock of application by +10001h", "to 10000h"),
             ("kill application 0", "not a number from 1"),
         ] {
             let error = parse(words, None).unwrap_err();
