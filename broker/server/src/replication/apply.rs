@@ -55,7 +55,7 @@ impl<H: Host> ReplicaManager<H> {
             .collect();
         let is_elsewhere = |state: &roles::controller::Partition| !state.replicas.contains(&self.config.node_id);
         self.remove_all(changed.iter().flat_map(|(topic, _)| replicas(topic, is_elsewhere))).await;
-        let opened = self.open_new(image, &changed, is_first).await;
+        let opened = self.open_new(before, image, &changed, is_first).await;
         for (topic, settings) in changed {
             let known = before.topics.get(&topic.id);
             for (index, state) in (0..).zip(&topic.partitions) {

@@ -29,6 +29,7 @@ use tokio::sync::{Notify, watch};
 
 use super::ReplicaManager;
 use super::isr_updates::{self, ALTER_PARTITION_VERSION};
+use super::opening::Origin;
 use super::partition::PartitionError;
 use crate::disks::partition_directories;
 use crate::topic_settings::TopicSettings;
@@ -360,7 +361,7 @@ impl<H: Host> ReplicaManager<H> {
         let renewed = partition_directories::renew_claim(&log.disk, &path, id.topic).await;
         renewed.map_err(|error| StorageError::of(&path, &error))?;
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
-        let partition = self.open(directory, id, &topic.name, settings).await?;
+        let partition = self.open(directory, id, &topic.name, settings, Origin::Disk).await?;
         model::reached!("a damaged log began anew, and its replica follows");
         self.resume(partition, image, settings).map(|()| true)
     }

@@ -17,6 +17,7 @@ use storage::StorageError;
 use storage::repair::{BadSectors, Survey};
 
 use super::ReplicaManager;
+use super::opening::Origin;
 use super::partition::{Partition, PartitionError};
 use crate::disks::log_repair::ClosedLog;
 use crate::topic_settings::TopicSettings;
@@ -76,15 +77,15 @@ impl<H: Host> ReplicaManager<H> {
             let Some(end) = self.close_damaged(&partition).await else { return Ok(()) };
             // Even if this fails, the log is opened again and serves what it can.
             if let Err(error) = self.repair(log.clone(), state, end).await {
-                self.resume(self.open(directory, id, &topic.name, settings).await?, image, settings)?;
+                self.resume(self.open(directory, id, &topic.name, settings, Origin::Disk).await?, image, settings)?;
                 self.on_log_damaged(directory, id, &error);
                 return Err(error.into());
             }
         }
-        let partition = match self.open(directory, id, &topic.name, settings).await {
+        let partition = match self.open(directory, id, &topic.name, settings, Origin::Disk).await {
             Err(StorageError::Corrupt { .. }) => {
                 self.repair(log, state, Offset::ZERO).await?;
-                self.open(directory, id, &topic.name, settings).await?
+                self.open(directory, id, &topic.name, settings, Origin::Disk).await?
             }
             opened => opened?,
         };

@@ -37,6 +37,15 @@ struct Opening<'a> {
     settings: TopicSettings,
     /// No other replica is known to have the records that an earlier process wrote here.
     is_last_copy: bool,
+    origin: Origin,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// The log may have been rolled back or repaired, so it may lack committed records.
+    Disk,
+    /// The partition was created after this process registered, so no earlier process has acknowledged a record of it.
+    NewPartition,
 }
 
 impl<H: Host> ReplicaManager<H> {
@@ -44,6 +53,7 @@ impl<H: Host> ReplicaManager<H> {
     /// before this start. Those that are open now.
     pub(super) async fn open_new(
         self: &Arc<Self>,
+        before: &Image,
         image: &Image,
         changed: &[Changed<'_>],
         is_first: bool,
@@ -65,7 +75,10 @@ impl<H: Host> ReplicaManager<H> {
                     self.directories.add_replica(directory);
                     let is_old = is_first || self.unopened.lock().contains(&id);
                     let is_last_copy = is_old && state.in_sync == [self.config.node_id];
-                    opening.push(Opening { directory, id, topic: &topic.name, settings: *settings, is_last_copy });
+                    let origin =
+                        if is_first || before.partition(id).is_some() { Origin::Disk } else { Origin::NewPartition };
+                    let (topic, settings) = (&topic.name, *settings);
+                    opening.push(Opening { directory, id, topic, settings, is_last_copy, origin });
                 }
             }
         }
@@ -153,7 +166,7 @@ impl<H: Host> ReplicaManager<H> {
     /// Opens a log on its disk's threads. That continues if this future is dropped, and a clean shutdown waits for it.
     async fn open_on_disk_thread(
         self: &Arc<Self>,
-        Opening { directory, id, topic, settings, is_last_copy }: Opening<'_>,
+        Opening { directory, id, topic, settings, is_last_copy, origin }: Opening<'_>,
     ) -> (PartitionId, usize, Result<Partition<H>, StorageError>) {
         let (replicas, topic) = (self.clone(), topic.to_owned());
         let open = self.opening.clone().read_owned().await;
@@ -170,10 +183,10 @@ impl<H: Host> ReplicaManager<H> {
             if is_last_copy && replicas.cluster.clean_shutdown_epoch.is_none() && log.disk.list(&log.path()).is_ok() {
                 log.save_torn_tail().await?;
             }
-            match replicas.open(directory, id, &topic, settings).await {
+            match replicas.open(directory, id, &topic, settings, origin).await {
                 Err(StorageError::Full { .. }) => {
                     replicas.free_space[directory].mark_full();
-                    replicas.open(directory, id, &topic, settings).await
+                    replicas.open(directory, id, &topic, settings, origin).await
                 }
                 opened => opened,
             }
@@ -265,12 +278,13 @@ impl<H: Host> ReplicaManager<H> {
         self.directories.choose_directory(state.directories.get(&self.config.node_id).copied())
     }
 
-    pub(crate) async fn open(
+    pub(super) async fn open(
         &self,
         directory_number: usize,
         id: PartitionId,
         topic: &str,
         settings: TopicSettings,
+        origin: Origin,
     ) -> Result<Partition<H>, StorageError> {
         let directory = partition_directories::directory_of(self.directories.path(directory_number), topic, id.index);
         self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
@@ -305,7 +319,10 @@ impl<H: Host> ReplicaManager<H> {
         {
             self.host.witness(Event::IndexesCompared { partition: id, are_equal });
         }
-        let replica = Replica::new(id, self.config.node_id, self.config.replica_lag_time_max, planted, log.start());
+        let mut replica = Replica::new(id, self.config.node_id, self.config.replica_lag_time_max, planted, log.start());
+        if origin == Origin::Disk {
+            replica.distrust_log();
+        }
         let shared = Shared {
             host: self.host.clone(),
             flush_policy: self.config.flush_policy,

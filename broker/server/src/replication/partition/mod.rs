@@ -191,10 +191,9 @@ impl<H: Host> Partition<H> {
         directory: usize,
         shared: Shared<H>,
         settings: TopicSettings,
-        mut replica: Replica,
+        replica: Replica,
         log: Log<H::Disk>,
     ) -> Partition<H> {
-        replica.distrust_log();
         let Shared { host, flush_policy, background, counters, free_space, internal_topic } = shared;
         let state = State {
             unknown_producers: UnknownProducers::new(&host, log.start()),
