@@ -119,6 +119,7 @@ async fn recover_from<D: Disk>(
         disk.remove(&segment_path(directory, base)).map_err(failed)?;
     }
     let point = RecoveryPoint::read(disk, directory).map_err(|error| unreadable(recovery_point::FILE_NAME, error))?;
+    let is_point_damaged = point.is_none() && names.iter().any(|name| name == recovery_point::FILE_NAME);
     let ignores_marker = model::planted!(config.planted, "damage-cut-as-torn-write",
         missing: "Recovery takes all damage above the recovery point for a torn write, even in bytes that were synced.",
         had: "Trial's broker", breaks: "the intact records after the damage are cut, and their offsets are reused");
@@ -164,6 +165,11 @@ async fn recover_from<D: Disk>(
     recovered.kept_epochs = kept_epochs;
     // Before truncating, so that the log stays unchanged if this finds damage.
     find_producers(disk, directory, config, names, &mut recovered)?;
+    if is_point_damaged {
+        // A later read may succeed, and the point would then vouch for bytes that were cut and written again.
+        disk.remove(&format!("{directory}/{}", recovery_point::FILE_NAME)).map_err(failed)?;
+        disk.sync_directory(directory).await.map_err(failed)?;
+    }
     recovered.recovery.cut_bytes = cut(disk, directory, &bases, &mut recovered)?;
     if recovered.segments.last().is_none_or(|last| last.end < start) {
         begin_at(disk, directory, config, start, &mut recovered)?;

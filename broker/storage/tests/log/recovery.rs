@@ -316,6 +316,23 @@ fn a_damaged_recovery_point_only_costs_a_check() {
 }
 
 #[test]
+fn a_recovery_point_that_was_misread_once_does_not_outlive_the_bytes_that_it_covered() {
+    const POINT: &str = "orders-0/recovery-point-checkpoint";
+    let disk = MemoryDisk::default();
+    let (mut bytes, ends) = five(&disk);
+    close(&disk);
+    let point = disk.content(POINT);
+    disk.overwrite(POINT, vec![0; point.len()]);
+    bytes[ends[5] - 1] ^= 1;
+    disk.overwrite(FIRST_SEGMENT, bytes);
+    assert_eq!(try_open(&disk, large()).unwrap().0.end(), Offset(8));
+    if disk.names().iter().any(|name| name == POINT) {
+        disk.overwrite(POINT, point);
+    }
+    assert_eq!(try_open(&disk, large()).unwrap().0.end(), Offset(8));
+}
+
+#[test]
 fn a_log_that_is_damaged_stays_as_it_is_though_its_tail_is_torn() {
     const KEPT: [&str; 2] = ["orders-0/recovery-point-checkpoint", "orders-0/00000000000000000000.index"];
     let disk = MemoryDisk::default();
