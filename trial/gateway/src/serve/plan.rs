@@ -101,6 +101,12 @@ pub enum Signal {
         copy: Option<u32>,
         lasts: Duration,
     },
+    /// A fault of any kind has begun.
+    Faulted,
+    /// Every fault has ended: resume and start all copies.
+    Healed,
+    /// Stop the application, and then the session.
+    Stop,
     /// The application's wall clock jumps. Only in simulated time, as the next two.
     JumpClock {
         milliseconds: i64,
@@ -111,12 +117,6 @@ pub enum Signal {
     Wake {
         skipped: Duration,
     },
-    /// A fault of any kind has begun.
-    Faulted,
-    /// Every fault has ended: resume and start all copies.
-    Healed,
-    /// Stop the application, and then the session.
-    Stop,
 }
 
 impl Signal {
