@@ -36,6 +36,14 @@ consumer.on(consumer.events.CRASH, ({ payload }) => {
   if (!payload.restart) process.exit(1);
 });
 
+// KafkaJS 2.2.4 loses a batch that is queued just as its worker finishes, and the consumer then never sends a request again.
+// A healthy consumer waits at most for a request timeout or a dead member's session, 30 s each.
+const watchdog = setTimeout(() => {
+  console.error("the consumer has had no response for 45 s");
+  process.exit(1);
+}, 45_000);
+consumer.on(consumer.events.REQUEST, () => watchdog.refresh());
+
 // The signal can arrive twice: sent to the process group, and forwarded by npm.
 let stopping;
 process.on("SIGTERM", () => (stopping ??= stop()));
