@@ -49,8 +49,8 @@ pub use model::AcknowledgeType;
 pub use partition::{TopicPartition, partition_of_key};
 pub use placement::{Election, Move, Target};
 pub use producer::{
-    Acks, Message, Producer, ProducerConfig, Reason, SendError, Sent, TransactionError, TransactionVersion,
-    TransactionalProducer,
+    Acks, EncodedBatch, Message, Producer, ProducerConfig, Reason, SendError, Sent, TransactionError,
+    TransactionVersion, TransactionalProducer,
 };
 pub use protocol::records::{Compression, Record, RecordHeader, StoredRecord};
 pub use quorum::{QuorumInfo, QuorumReplica};

@@ -13,6 +13,27 @@ use crate::{CallError, TopicPartition};
 
 pub(super) type Reply = oneshot::Sender<Result<Sent, SendError>>;
 
+/// Records that are encoded once, for [`Producer::send_batch`](super::Producer::send_batch). Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct EncodedBatch {
+    bytes: Bytes,
+    record_count: usize,
+}
+
+impl EncodedBatch {
+    /// # Panics
+    /// If there are no records.
+    pub fn new(records: &[Record], compression: Compression) -> EncodedBatch {
+        let bytes = encode_batch(records, compression, ProducerFields::default());
+        EncodedBatch { bytes, record_count: records.len() }
+    }
+
+    /// In bytes.
+    pub fn size(&self) -> usize {
+        self.bytes.len()
+    }
+}
+
 /// A batch that still takes records.
 pub(super) struct OpenBatch {
     records: Vec<Record>,
@@ -36,17 +57,8 @@ impl OpenBatch {
     }
 
     pub(super) fn close(self, partition: TopicPartition, sequence: u64, compression: Compression) -> Batch {
-        Batch {
-            partition,
-            sequence,
-            bytes: encode_batch(&self.records, compression, ProducerFields::default()),
-            replies: self.replies,
-            size: self.size,
-            deadline: self.deadline,
-            failed_attempts: 0,
-            in_doubt: false,
-            stamp: None,
-        }
+        let encoded = EncodedBatch::new(&self.records, compression);
+        Batch { sequence, size: self.size, ..Batch::new(partition, encoded, self.replies, self.deadline) }
     }
 }
 
@@ -56,6 +68,8 @@ pub(super) struct Batch {
     /// Its position in the producer's send order.
     pub(super) sequence: u64,
     pub(super) bytes: Bytes,
+    record_count: usize,
+    /// For its first records: all of them, or only one if the batch was submitted as a whole.
     replies: Vec<Reply>,
     size: usize,
     pub(super) deadline: Time,
@@ -73,8 +87,23 @@ pub(super) enum Outcome {
 }
 
 impl Batch {
+    pub(super) fn new(partition: TopicPartition, encoded: EncodedBatch, replies: Vec<Reply>, deadline: Time) -> Batch {
+        Batch {
+            partition,
+            sequence: 0,
+            size: encoded.size(),
+            bytes: encoded.bytes,
+            record_count: encoded.record_count,
+            replies,
+            deadline,
+            failed_attempts: 0,
+            in_doubt: false,
+            stamp: None,
+        }
+    }
+
     pub(super) fn record_count(&self) -> usize {
-        self.replies.len()
+        self.record_count
     }
 
     /// Writes the producer id, epoch and sequence number into the header.

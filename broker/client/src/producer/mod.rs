@@ -22,13 +22,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Host, Task};
-use model::{Offset, Timestamp};
+use model::{Offset, Time, Timestamp};
 use protocol::ErrorCode;
 use protocol::records::{Compression, Record, RecordHeader, record_size};
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::{CallError, ClientConfig, ClientError, Cluster};
+use crate::{CallError, ClientConfig, ClientError, Cluster, TopicPartition};
+pub use batch::EncodedBatch;
+use batch::{Batch, Reply};
 use buffer::Buffer;
 use sender::{Command, Sender, Submitted};
 use sequences::Identity;
@@ -217,19 +219,29 @@ impl<H: Host> Producer<H> {
         partition: Option<i32>,
         message: Message,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
-        let (reply, answer) = oneshot::channel();
-        let refused = self.submit(topic, partition, message, reply).inspect_err(|_| self.buffer.note_failure()).err();
-        async move {
-            match refused {
-                Some(reason) => Err(SendError::NotWritten(reason)),
-                None => answer.await.unwrap_or(Err(SendError::InDoubt(Reason::Closed))),
-            }
-        }
+        let Message { key, value, headers, timestamp } = message;
+        let record = Record { timestamp: timestamp.unwrap_or_else(|| self.host.wall_clock()), key, value, headers };
+        let (topic, size) = (Arc::clone(topic), record_size(&record));
+        self.submit(size, move |deadline, reply| {
+            Command::Submit(Submitted { topic, partition, record, size, deadline, reply })
+        })
+    }
+
+    /// Queues a whole batch, which costs much less than its records do, and returns a future of its first record's
+    /// result. Batches keep their order, but may overtake records of [`Producer::send`].
+    pub fn send_batch(
+        &self,
+        partition: TopicPartition,
+        batch: EncodedBatch,
+    ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
+        self.submit(batch.size(), move |deadline, reply| {
+            Command::SubmitBatch(Box::new(Batch::new(partition, batch, vec![reply], deadline)))
+        })
     }
 
     /// Continues an idempotent producer that has written before, with the next sequence number of each of its partitions. Call it before
     /// the first record.
-    pub fn resume(&self, id: model::ProducerId, epoch: i16, next_sequences: Vec<(crate::TopicPartition, i32)>) {
+    pub fn resume(&self, id: model::ProducerId, epoch: i16, next_sequences: Vec<(TopicPartition, i32)>) {
         let _ = self.commands.send(Command::Resume(Identity { id, epoch }, next_sequences));
     }
 
@@ -244,17 +256,27 @@ impl<H: Host> Producer<H> {
         let _ = self.commands.send(Command::GoOn);
     }
 
-    fn submit(
+    /// Queues `size` bytes. `command` gets their delivery deadline, and the sender for their result.
+    fn submit<C: FnOnce(Time, Reply) -> Command>(
         &self,
-        topic: &Arc<str>,
-        partition: Option<i32>,
-        message: Message,
-        reply: oneshot::Sender<Result<Sent, SendError>>,
-    ) -> Result<(), Reason> {
-        let Message { key, value, headers, timestamp } = message;
-        let timestamp = timestamp.unwrap_or_else(|| self.host.wall_clock());
-        let record = Record { timestamp, key, value, headers };
-        let size = record_size(&record);
+        size: usize,
+        command: C,
+    ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H, C> {
+        let (reply, answer) = oneshot::channel();
+        let queued = self.reserve(size).and_then(|()| {
+            let deadline = self.host.now() + self.delivery_timeout;
+            self.commands.send(command(deadline, reply)).map_err(|_| Reason::Closed)
+        });
+        let refused = queued.inspect_err(|_| self.buffer.note_failure()).err();
+        async move {
+            match refused {
+                Some(reason) => Err(SendError::NotWritten(reason)),
+                None => answer.await.unwrap_or(Err(SendError::InDoubt(Reason::Closed))),
+            }
+        }
+    }
+
+    fn reserve(&self, size: usize) -> Result<(), Reason> {
         if size > self.request_bytes_max {
             return Err(Reason::TooLarge(size));
         }
@@ -262,9 +284,7 @@ impl<H: Host> Producer<H> {
             return Err(Reason::BufferFull);
         }
         self.buffer.add(size);
-        let deadline = self.host.now() + self.delivery_timeout;
-        let submitted = Submitted { topic: Arc::clone(topic), partition, record, size, deadline, reply };
-        self.commands.send(Command::Submit(submitted)).map_err(|_| Reason::Closed)
+        Ok(())
     }
 
     /// Sends lingering batches at once, and waits until every queued record has a result.

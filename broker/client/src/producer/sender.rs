@@ -26,6 +26,8 @@ const COMMANDS_AT_ONCE: usize = 1024;
 
 pub(super) enum Command {
     Submit(Submitted),
+    /// The sender gives it its place in the send order.
+    SubmitBatch(Box<Batch>),
     GoOnAs(Identity),
     Resume(Identity, Vec<(TopicPartition, i32)>),
     /// The next transaction begins.
@@ -184,6 +186,11 @@ impl<H: Host> Sender<H> {
     fn take(&mut self, command: Command) {
         match command {
             Command::Submit(submitted) => self.place(submitted),
+            Command::SubmitBatch(mut batch) => {
+                batch.sequence = self.next_place;
+                self.next_place += 1;
+                self.queues.of(&batch.partition).ready.push_back(*batch);
+            }
             Command::GoOnAs(identity) => {
                 if let Some(sequences) = &mut self.sequences {
                     sequences.go_on_as(identity);
@@ -214,20 +221,20 @@ impl<H: Host> Sender<H> {
             self.unplaced.entry(Arc::clone(&submitted.topic)).or_default().push_back(submitted);
             return;
         };
-        let Submitted { topic, partition, record, size, deadline, reply } = submitted;
-        let partition = match (partition, &record.key) {
-            (Some(partition), _) => partition,
-            (None, Some(key)) => partition_of_key(key, count),
-            (None, None) => {
-                let entropy = self.cluster.host().entropy();
-                *self.sticky.entry(Arc::clone(&topic)).or_insert((entropy % count as u64) as i32)
-            }
-        };
-        let partition = TopicPartition { topic, partition };
+        self.place_among(submitted, count);
+    }
+
+    /// `count` is the number of the topic's partitions.
+    fn place_among(&mut self, submitted: Submitted, count: i32) {
+        let Submitted { topic, partition: chosen, record, size, deadline, reply } = submitted;
+        let chosen = chosen.or_else(|| Some(partition_of_key(record.key.as_ref()?, count)));
+        let mut partition = TopicPartition { partition: chosen.unwrap_or_else(|| self.sticky(&topic, count)), topic };
         let linger_until = self.cluster.host().now() + self.config.linger;
         let mut queue = self.queues.of(&partition);
-        if queue.open.as_ref().is_some_and(|open| open.size + size > self.config.batch_bytes) {
+        while queue.open.as_ref().is_some_and(|open| open.size + size > self.config.batch_bytes) {
             self.close(&partition, count);
+            // In the partition that was just left, a record without a key would linger alone.
+            partition.partition = chosen.unwrap_or_else(|| self.sticky(&partition.topic, count));
             queue = self.queues.of(&partition);
         }
         let open = queue.open.get_or_insert_with(|| OpenBatch::new(linger_until, deadline));
@@ -235,6 +242,12 @@ impl<H: Host> Sender<H> {
         if open.size >= self.config.batch_bytes {
             self.close(&partition, count);
         }
+    }
+
+    /// The partition for records without a key.
+    fn sticky(&mut self, topic: &Arc<str>, count: i32) -> i32 {
+        let first = || (self.cluster.host().entropy() % count as u64) as i32;
+        *self.sticky.entry(Arc::clone(topic)).or_insert_with(first)
     }
 
     /// Closes the open batch of a partition; records without a key go on to the next partition.
@@ -606,6 +619,22 @@ mod tests {
 
     use super::*;
     use crate::ClientConfig;
+
+    #[tokio::test]
+    async fn a_record_without_a_key_that_does_not_fit_goes_to_the_next_partition() {
+        let host = RealHost::new(std::env::temp_dir().join("client-sender")).unwrap();
+        let config = ProducerConfig { batch_bytes: 35, ..ProducerConfig::new(ClientConfig::new(Vec::new())) };
+        let mut sender = Sender::new(Cluster::new(host.clone(), config.client.clone()), config, None, Arc::default());
+        sender.sticky.insert("orders".into(), 0);
+        for _ in 0..8 {
+            let (topic, record, reply) = ("orders".into(), Record::default(), oneshot::channel().0);
+            sender.place_among(Submitted { topic, partition: None, record, size: 10, deadline: host.now(), reply }, 4);
+        }
+        let batches = sender.queues.iter().map(|(_, _, queue)| {
+            (queue.ready.iter().map(Batch::record_count).collect(), queue.open.as_ref().map(|open| open.size))
+        });
+        assert_eq!(batches.collect::<Vec<_>>(), [(vec![3], None), (vec![3], None), (vec![], Some(20))]);
+    }
 
     #[tokio::test]
     async fn a_retry_that_falls_due_while_the_sender_works_gets_a_timer() {

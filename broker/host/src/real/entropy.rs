@@ -1,4 +1,4 @@
-//! Random numbers of the kernel, some at a time: a producer draws one for each record.
+//! Random numbers of the kernel, drawn several at a time to save system calls.
 
 use std::cell::RefCell;
 
