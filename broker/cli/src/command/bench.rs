@@ -1,5 +1,6 @@
 //! `broker bench`: how much a cluster takes and gives, and how long it takes to answer. It speaks Kafka's protocol, and so to any cluster.
 
+mod batches;
 mod consume;
 mod counted;
 mod produce;

@@ -13,6 +13,7 @@ use host::Host;
 use host::real::RealHost;
 use model::Time;
 
+use super::batches::Batches;
 use super::counted::Counted;
 use super::rounds::{Load, Rounds};
 use crate::command::cluster_access::ClusterAccess;
@@ -53,7 +54,8 @@ struct Writing {
     /// Write this many records first as a warm-up, without measuring them.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     warmup: u64,
-    /// Write for this many seconds instead of a fixed number of records, after a warm-up that is at least as long.
+    /// Write for this many seconds instead of a fixed number of records, after a warm-up that is at least as long. Without
+    /// --rate, full batches are encoded in advance, so that the producer needs little CPU.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..), conflicts_with_all = ["records", "warmup"])]
     seconds: Option<u32>,
     /// The size of each record's value.
@@ -136,8 +138,9 @@ impl Load for Writing {
         let send = || Box::pin(producer.send(&topic, self.partition, Message::new(value.clone()))) as Answer;
         match (self.seconds, self.rate) {
             (Some(seconds), None) => {
-                let partitions = if self.partition.is_some() { 1 } else { count };
-                self.measure_for(seconds, partitions, host, send).await
+                let partitions = self.partition.map_or(0..count as i32, |only| only..only + 1);
+                let batches = Batches::new(topic.clone(), partitions, value.clone(), self.batch_bytes as usize);
+                self.measure_for(seconds, host, &producer, batches).await
             }
             // So many are due in that time.
             (Some(seconds), Some(rate)) => {
@@ -210,24 +213,26 @@ impl Writing {
     /// Writes as fast as possible for so many seconds, after a warm-up that is as long, and counts until the last answer.
     ///
     /// A slow cluster answers thousands of records at once, every few seconds. So nothing that was sent is left out, and the warm-up goes
-    /// on until as many records are acknowledged as wait at a time: by then each partition has been written to.
+    /// on until as many batches are acknowledged as wait at a time: by then each partition has been written to.
     async fn measure_for(
         &self,
         seconds: u32,
-        partitions: usize,
         host: &RealHost,
-        send: impl Fn() -> Answer,
+        producer: &Producer<RealHost>,
+        mut batches: Batches,
     ) -> Result<Counted, Failure> {
         let span = Duration::from_secs(u64::from(seconds));
-        let bytes_max = (partitions * PARTITION_BATCHES_WAITING * self.batch_bytes as usize).min(WAITING_BYTES_MAX);
-        let waiting_max = (bytes_max / (self.size as usize + RECORD_OVERHEAD)).max(1);
+        let waiting_max =
+            (batches.partition_count() * PARTITION_BATCHES_WAITING).min(WAITING_BYTES_MAX / batches.size());
         let mut waiting = VecDeque::<Answer>::with_capacity(waiting_max);
         let (mut answered, mut warmup, mut counted_since) = (0, 0, None);
         let mut now = host.now();
         let mut until = now + span;
         loop {
             if counted_since.is_none() || now < until {
-                waiting.extend(std::iter::repeat_with(&send).take(waiting_max - waiting.len()));
+                let next = batches.next(host).take(waiting_max - waiting.len());
+                waiting
+                    .extend(next.map(|(partition, batch)| Box::pin(producer.send_batch(partition, batch)) as Answer));
             }
             let Some(oldest) = waiting.front_mut() else { break };
             let mut answer = Some(oldest.await);
@@ -254,10 +259,10 @@ impl Writing {
                 (warmup, counted_since, until) = (answered, Some(now), now + span);
             }
         }
-        let records = (answered - warmup) as u64;
+        let [records, warmup] = [answered - warmup, warmup].map(|count| (count * batches.record_count()) as u64);
         let bytes = records * u64::from(self.size);
         let time = now.since(counted_since.unwrap_or(now));
-        Ok(Counted { records, warmup: warmup as u64, bytes, time, latencies: Vec::new() })
+        Ok(Counted { records, warmup, bytes, time, latencies: Vec::new() })
     }
 }
 
