@@ -6,6 +6,7 @@ use std::fmt;
 use std::future::Future;
 use std::io;
 
+use bytes::Bytes;
 use model::Timestamp;
 
 use crate::FileRange;
@@ -142,4 +143,27 @@ pub trait File: Clone + Send + Sync + 'static {
     /// # Errors
     /// Final: what was not synced before may be lost, and a later sync that succeeds proves nothing about it.
     fn sync(&self) -> impl Future<Output = io::Result<()>> + Send;
+
+    /// Writes `bytes` at `position` and syncs the file, without queueing behind the syncs of other files. It is meant
+    /// for the journal: on each disk one call runs at a time, and nothing else uses the file meanwhile. It is cheapest
+    /// if the position, the length and the address of the bytes are multiples of [`BLOCK_BYTES`].
+    ///
+    /// # Errors
+    /// Those of [`File::write_at`] and [`File::sync`].
+    fn write_and_sync(&self, position: u64, bytes: Bytes) -> impl Future<Output = Result<(), NotDurable>> + Send {
+        async move {
+            self.write_at(position, &bytes).map_err(NotDurable::Write)?;
+            self.sync().await.map_err(NotDurable::Sync)
+        }
+    }
+}
+
+/// The unit in which the bytes of [`File::write_and_sync`] can go straight to the device.
+pub const BLOCK_BYTES: usize = 4 << 10;
+
+/// The step of [`File::write_and_sync`] that failed.
+#[derive(Debug)]
+pub enum NotDurable {
+    Write(io::Error),
+    Sync(io::Error),
 }

@@ -24,7 +24,7 @@ mod task;
 mod tls;
 mod usage;
 
-pub use disk::{Disk, File, OpenFiles, Space, TooManyFiles};
+pub use disk::{BLOCK_BYTES, Disk, File, NotDurable, OpenFiles, Space, TooManyFiles};
 pub use file_range::FileRange;
 use std::future::Future;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use std::time::Duration;
 
 use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp, TlsSettings};
 pub use network::{Connection, Listener, Reader, Writer};
-pub use task::{Elapsed, Task, on_disk, spawn, timeout};
+pub use task::{Elapsed, Task, on_disk, spawn, timeout, yield_now};
 pub use tls::{EMPTY_TRUST_STORE, Handshake, Tls, TlsStream};
 pub use usage::Usage;
 

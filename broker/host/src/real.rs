@@ -23,6 +23,7 @@ mod open_files;
 mod sync;
 mod usage;
 mod witness;
+mod write_ahead;
 
 use std::future::Future;
 use std::io::{self, Read};

@@ -114,6 +114,19 @@ pub async fn on_disk<H: Host, T: Send + 'static>(
     }
 }
 
+/// Lets the tasks run that are ready.
+pub async fn yield_now() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
 /// The time given to [`timeout`] ran out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Elapsed;

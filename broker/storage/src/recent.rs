@@ -1,9 +1,10 @@
-//! A cache of recently appended batches, which serves caught-up followers and consumers without disk reads.
+//! A cache of recently appended batches, which serves the journal and caught-up readers without disk reads.
 //!
 //! All logs of a node share one FIFO cache, so idle logs soon hold nothing and memory does not grow with the number of
 //! logs. Batches were verified on append and are not verified again.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -50,6 +51,23 @@ impl RecentBatches {
         let kept = self.kept.lock();
         let at = usize::try_from(ticket.0.checked_sub(kept.gone)?).ok()?;
         kept.batches.get(at).cloned()
+    }
+}
+
+/// Consecutive appends to one segment. It does not keep them in memory.
+pub(crate) struct CachedAppends {
+    pub(crate) recent: Arc<RecentBatches>,
+    pub(crate) tickets: Vec<Ticket>,
+}
+
+impl CachedAppends {
+    /// False if they have been evicted, or do not fill `buffer` exactly.
+    pub(crate) fn copy_to(&self, mut buffer: &mut [u8]) -> bool {
+        let copied = self.tickets.iter().try_for_each(|ticket| {
+            let append = self.recent.get(*ticket)?;
+            buffer.split_off_mut(..append.len()).map(|part| part.copy_from_slice(&append))
+        });
+        copied.is_some() && buffer.is_empty()
     }
 }
 

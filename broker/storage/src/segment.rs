@@ -1,13 +1,14 @@
 //! One file of a log, and how batches are found in it.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use host::{Disk, File, FileRange};
 use model::{BatchError, BatchHeader, Offset, Timestamp, batches};
 
 use crate::index::{Index, Place};
-use crate::recent::{RecentBatches, Ticket};
+use crate::recent::{CachedAppends, RecentBatches, Ticket};
 use crate::walk::{HEADER_CHUNK, WHOLE_CHUNK, Walk, WalkError, refused};
 use crate::{LogConfig, StorageError};
 
@@ -173,6 +174,20 @@ impl<F: File> Segment<F> {
         for batch in self.tail.iter_mut().rev().take_while(|batch| begin <= batch.position) {
             batch.kept = Some((ticket, (batch.position - begin) as usize));
         }
+    }
+
+    /// The appends from `position` to the segment's end, if one begins there and all were cached.
+    pub(crate) fn cached_from(&self, recent: &Arc<RecentBatches>, position: u64) -> Option<CachedAppends> {
+        let first = self.tail.iter().rposition(|batch| batch.position == position)?;
+        let mut tickets = Vec::new();
+        for batch in self.tail.range(first..) {
+            match batch.kept? {
+                (ticket, 0) => tickets.push(ticket),
+                _ if tickets.is_empty() => return None,
+                _ => {}
+            }
+        }
+        Some(CachedAppends { recent: recent.clone(), tickets })
     }
 
     /// What [`Segment::read`] would give, if all of it is still in memory.

@@ -1,4 +1,7 @@
 //! Syncs a log. A sync begins and finishes under the owner's lock, with the I/O outside it.
+//!
+//! A *flush* only makes the records durable, through the journal if it can. A *checkpoint* syncs the log's own files and
+//! advances the recovery point, which takes several syncs. The two may overlap, and finish in either order.
 
 use std::borrow::Cow;
 
@@ -57,6 +60,11 @@ impl SyncedTo {
     /// False if the sync was begun by another log, which `log` has replaced.
     pub fn is_of<D: Disk>(&self, log: &Log<D>) -> bool {
         self.failure.is(&log.failure)
+    }
+
+    /// True if `log` was truncated or compacted meanwhile, so that its checkpoint will be discarded.
+    pub fn is_outdated<D: Disk>(&self, log: &Log<D>) -> bool {
+        (self.truncations, self.rewrites) != (log.truncations, log.rewrites)
     }
 }
 
@@ -119,23 +127,39 @@ impl Checkpoint {
 }
 
 impl<D: Disk> Log<D> {
-    /// Begins to make all appends so far durable. `None` if they already are.
+    /// Begins to make all appends so far durable, with a checkpoint if one is due. `None` if they already are.
     pub fn begin_sync(&mut self) -> Option<PendingSync<D>> {
+        if self.has_unsynced() { self.begin_checkpoint().or_else(|| self.begin_flush()) } else { None }
+    }
+
+    /// Begins to make all appends so far durable, and nothing else. `None` if they already are. Only one flush may run
+    /// at a time.
+    pub fn begin_flush(&mut self) -> Option<PendingSync<D>> {
         self.has_unsynced().then(|| {
-            let point = self.current_point();
-            let before = self.recovery_point.unwrap_or(RecoveryPoint { segment: self.segments[0].base, position: 0 });
-            let lag_max = (before.position / 4).max(self.config.checkpoint_bytes).min(RECOVERY_POINT_LAG_MAX);
-            let is_due = before.segment != point.segment || before.position + lag_max <= point.position;
-            let checkpoint = is_due.then(|| {
-                if self.snapshot_position + BYTES_A_PRODUCER * self.producers.iter().count() as u64 <= point.position {
-                    self.take_snapshot();
-                }
-                self.checkpoint(point)
-            });
-            let checkpoint = checkpoint.flatten();
-            let entry = self.journal_entry().filter(|_| checkpoint.is_none());
-            PendingSync { entry, ..self.pending(checkpoint) }
+            let entry = self.journal_entry();
+            PendingSync { entry, ..self.pending(None) }
         })
+    }
+
+    /// True if the recovery point lags far enough for a checkpoint.
+    pub fn needs_checkpoint(&self) -> bool {
+        let (before, point) = (self.last_point(), self.current_point());
+        let lag_max = (before.position / 4).max(self.config.checkpoint_bytes).clamp(1, RECOVERY_POINT_LAG_MAX);
+        let is_due = before.segment != point.segment || before.position + lag_max <= point.position;
+        is_due && self.is_settled && self.may_change().is_ok()
+    }
+
+    /// Begins to sync the log's own files and to advance the recovery point. `None` if that is not due.
+    pub fn begin_checkpoint(&mut self) -> Option<PendingSync<D>> {
+        if !self.needs_checkpoint() {
+            return None;
+        }
+        let point = self.current_point();
+        if self.snapshot_position + BYTES_A_PRODUCER * self.producers.iter().count() as u64 <= point.position {
+            self.take_snapshot();
+        }
+        let checkpoint = self.checkpoint(point)?;
+        Some(self.pending(Some(checkpoint)))
     }
 
     /// True if any append or directory change is not yet durable.
@@ -156,7 +180,7 @@ impl<D: Disk> Log<D> {
         self.is_closed = true;
         let point = self.current_point();
         // A log that was always empty needs no checkpoint.
-        let before = self.recovery_point.unwrap_or(RecoveryPoint { segment: self.segments[0].base, position: 0 });
+        let before = self.last_point();
         let has_unwritten = self.active().index.has_unwritten();
         let is_due = before != point || has_unwritten || self.unkept_snapshots().next().is_some();
         let checkpoint = is_due.then(|| self.checkpoint(point)).flatten();
@@ -213,6 +237,11 @@ impl<D: Disk> Log<D> {
     /// The offset below which all records are durable.
     pub fn synced(&self) -> Offset {
         self.synced.max(self.journaled)
+    }
+
+    /// Where recovery would begin to scan.
+    fn last_point(&self) -> RecoveryPoint {
+        self.recovery_point.unwrap_or(RecoveryPoint { segment: self.segments[0].base, position: 0 })
     }
 
     fn current_point(&self) -> RecoveryPoint {

@@ -8,15 +8,16 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use bytes::Bytes;
 use model::Timestamp;
 use rustix::fs::{FlockOperation, flock, statvfs};
 use rustix::io::Errno;
 
 use super::disk_threads::DiskThreads;
 use super::open_files;
-use super::sync::{self, FILES_MAX, Kind, LastSync};
+use super::sync::{self, FILES_MAX, History, Kind};
 use crate::file_range::{FileRange, Source};
-use crate::{OpenFiles, TooManyFiles, disk};
+use crate::{NotDurable, OpenFiles, TooManyFiles, disk};
 
 /// What a file system has in its first directory for itself, and none but root may read.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -44,7 +45,7 @@ struct Root {
 pub struct RealFile {
     file: Arc<File>,
     threads: DiskThreads,
-    last_sync: LastSync,
+    history: Arc<History>,
 }
 
 impl Root {
@@ -93,7 +94,7 @@ impl Root {
     }
 
     fn opened(&self, file: File) -> RealFile {
-        RealFile { file: Arc::new(file), threads: self.threads.clone(), last_sync: LastSync::default() }
+        RealFile { file: Arc::new(file), threads: self.threads.clone(), history: Arc::default() }
     }
 }
 
@@ -345,7 +346,11 @@ impl disk::File for RealFile {
     }
 
     async fn sync(&self) -> io::Result<()> {
-        self.threads.sync_data(&self.file, &self.last_sync).await
+        self.threads.sync_data(&self.file, &self.history).await
+    }
+
+    async fn write_and_sync(&self, position: u64, bytes: Bytes) -> Result<(), NotDurable> {
+        self.threads.write_and_sync((&self.file, &self.history), position, bytes).await
     }
 }
 

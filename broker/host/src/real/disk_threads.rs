@@ -1,8 +1,8 @@
 //! The threads of one disk: those on which whatever may wait long for it runs, as opening, making and removing many files does, and those
 //! that sync. None of them serves a connection, so a disk that stands still holds up nobody who needs another, or none.
 //!
-//! Syncs that such work asks for come by the hundred. They have a line of their own: a record that is to be acknowledged waits behind none
-//! of them.
+//! Three threads sync. One is for that work, whose syncs come by the hundred; one for the files that responses wait for; and one for
+//! the journal, which nearly all responses wait for.
 
 use std::cell::Cell;
 use std::fmt;
@@ -11,9 +11,12 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
 
-use super::sync::{LastSync, Syncer};
+use super::sync::{History, Syncer};
+use super::write_ahead::WriteAhead;
+use crate::NotDurable;
 
 /// As much as is done at once to the files of one disk. More would only stand in line there.
 const WORKERS: usize = 4;
@@ -37,6 +40,7 @@ struct Threads {
     runtime: Option<Runtime>,
     /// Everything that runs there has it.
     work: Arc<()>,
+    journal: WriteAhead,
     serving: Syncer,
     aside: Syncer,
 }
@@ -55,10 +59,12 @@ impl DiskThreads {
             .enable_time()
             .build()?;
         let syncer = || Syncer::start(File::open(directory)?);
+        let serving = syncer()?;
         Ok(DiskThreads(Arc::new(Threads {
             runtime: Some(runtime),
             work: Arc::default(),
-            serving: syncer()?,
+            journal: WriteAhead::start(serving.device.clone())?,
+            serving,
             aside: syncer()?,
         })))
     }
@@ -80,10 +86,22 @@ impl DiskThreads {
     }
 
     /// Answers once everything written to `file` before the call is on the device.
-    pub(super) async fn sync_data(&self, file: &Arc<File>, last: &LastSync) -> io::Result<()> {
-        // The device has more to do than this file: its writer is not to stand still for that.
-        let is_busy = 1 < Arc::strong_count(&self.0.work);
-        self.syncer().sync_data(file, last, !is_busy).await
+    pub(super) async fn sync_data(&self, file: &Arc<File>, history: &Arc<History>) -> io::Result<()> {
+        self.syncer().sync_data(file, history, self.is_idle()).await
+    }
+
+    pub(super) async fn write_and_sync(
+        &self,
+        file: (&Arc<File>, &Arc<History>),
+        position: u64,
+        bytes: Bytes,
+    ) -> Result<(), NotDurable> {
+        self.0.journal.write_and_sync(file, position, bytes, self.is_idle()).await
+    }
+
+    /// Otherwise a sync may take long, and must not block its caller's thread.
+    fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.0.work) == 1
     }
 }
 
@@ -115,7 +133,7 @@ mod tests {
         });
         let file = Arc::new(tempfile::tempfile_in(directory.path()).unwrap());
         for _ in 0..3 {
-            threads.sync_data(&file, &LastSync::default()).await.unwrap();
+            threads.sync_data(&file, &Arc::default()).await.unwrap();
         }
         assert!(ended.try_recv().is_err());
         go_on.send(()).unwrap();

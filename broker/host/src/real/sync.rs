@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::fs::{File, Metadata};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -30,14 +30,31 @@ const QUICK: Duration = Duration::from_millis(1);
 /// A file that was synced so long ago is not synced again and again.
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// When a file was last synced; clones are of the same file.
-#[derive(Clone, Default)]
-pub(super) struct LastSync(Arc<AtomicU64>);
+/// The earlier syncs of an open file.
+#[derive(Default)]
+pub(super) struct History {
+    last_began: AtomicU64,
+    /// Locked during a sync.
+    failure: Mutex<Option<io::Error>>,
+}
+
+impl History {
+    /// The kernel reports a failed write to only one sync of an open file. So those of different threads take turns,
+    /// and all fail once one has failed.
+    pub(super) fn sync(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let mut failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        if failure.is_none() {
+            *failure = sync().err();
+        }
+        failure.as_ref().map_or(Ok(()), |error| Err(copy(error)))
+    }
+}
 
 /// A file or a directory whose bytes shall outlive a loss of power.
 struct Request {
     file: Arc<File>,
     kind: Kind,
+    history: Arc<History>,
     answer: oneshot::Sender<io::Result<()>>,
 }
 
@@ -56,11 +73,11 @@ pub(super) enum Kind {
 pub(super) struct Syncer {
     requests: mpsc::Sender<Request>,
     file_system: Option<Arc<FileSystem>>,
-    device: Arc<Device>,
+    pub(super) device: Arc<Device>,
 }
 
 /// What is known of the device.
-struct Device {
+pub(super) struct Device {
     known_since: Instant,
     /// Nanoseconds that the last sync took.
     last_took: AtomicU64,
@@ -70,7 +87,7 @@ struct Device {
 
 impl Device {
     #[allow(clippy::disallowed_methods, reason = "how quick this machine's device is")]
-    fn new() -> Device {
+    pub(super) fn new() -> Device {
         Device { known_since: Instant::now(), last_took: AtomicU64::new(0), is_taken: AtomicBool::new(false) }
     }
 
@@ -78,25 +95,38 @@ impl Device {
         u64::try_from(self.known_since.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    fn sync(&self, file: &File) -> io::Result<()> {
+    /// Runs a sync, and notes how long it took.
+    pub(super) fn timed<T>(&self, sync: impl FnOnce() -> T) -> T {
         let began = self.now();
-        let result = or_plain_fsync(file, file.sync_data());
+        let result = sync();
         self.last_took.store(self.now() - began, Ordering::Relaxed);
         result
     }
 
-    /// Syncs a file here and now, if that is often done with it, the device is quick, and nobody else does so.
-    fn sync_here(&self, file: &File, last: &LastSync) -> Option<io::Result<()>> {
+    fn sync(&self, file: &File) -> io::Result<()> {
+        self.timed(|| sync_data(file))
+    }
+
+    /// Permits a sync on the caller's thread if the file is synced often, the device is quick, and nobody else does so.
+    pub(super) fn turn_to_block(&self, history: &History) -> Option<Turn<'_>> {
         let now = self.now();
-        let before = last.0.swap(now, Ordering::Relaxed);
+        let before = history.last_began.swap(now, Ordering::Relaxed);
         let is_again = before != 0 && now.saturating_sub(before) < AGAIN.as_nanos() as u64;
         let is_quick = self.last_took.load(Ordering::Relaxed) < QUICK.as_nanos() as u64;
-        if !is_again || !is_quick || self.is_taken.swap(true, Ordering::Acquire) {
-            return None;
-        }
-        let result = self.sync(file);
-        self.is_taken.store(false, Ordering::Release);
-        Some(result)
+        (is_again && is_quick && !self.is_taken.swap(true, Ordering::Acquire)).then(|| Turn(self))
+    }
+
+    fn sync_here(&self, file: &File, history: &History) -> Option<io::Result<()>> {
+        self.turn_to_block(history).map(|_turn| history.sync(|| self.sync(file)))
+    }
+}
+
+/// While it exists, no other caller syncs on its own thread.
+pub(super) struct Turn<'a>(&'a Device);
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.0.is_taken.store(false, Ordering::Release);
     }
 }
 
@@ -141,20 +171,34 @@ impl Syncer {
 
     /// Answers once everything written to `file` before the call is on the device; the caller may stand still meanwhile, if
     /// `may_be_here`.
-    pub(super) async fn sync_data(&self, file: &Arc<File>, last: &LastSync, may_be_here: bool) -> io::Result<()> {
-        match may_be_here.then(|| self.device.sync_here(file, last)).flatten() {
+    pub(super) async fn sync_data(
+        &self,
+        file: &Arc<File>,
+        history: &Arc<History>,
+        may_be_here: bool,
+    ) -> io::Result<()> {
+        match may_be_here.then(|| self.device.sync_here(file, history)).flatten() {
             Some(result) => result,
-            None => self.sync(Arc::clone(file), Kind::Data).await,
+            None => self.request(Arc::clone(file), Kind::Data, Arc::clone(history)).await,
         }
     }
 
     /// Answers once everything written to `file` before the call is on the device.
     pub(super) async fn sync(&self, file: Arc<File>, kind: Kind) -> io::Result<()> {
+        self.request(file, kind, Arc::default()).await
+    }
+
+    async fn request(&self, file: Arc<File>, kind: Kind, history: Arc<History>) -> io::Result<()> {
         let (answer, answered) = oneshot::channel();
         let gone = || io::Error::other("the file sync thread has stopped");
-        self.requests.send(Request { file, kind, answer }).map_err(|_| gone())?;
+        self.requests.send(Request { file, kind, history, answer }).map_err(|_| gone())?;
         answered.await.map_err(|_| gone())?
     }
+}
+
+/// Makes the bytes of a file durable.
+pub(super) fn sync_data(file: &File) -> io::Result<()> {
+    or_plain_fsync(file, file.sync_data())
 }
 
 /// Makes the entries of a directory durable.
@@ -195,9 +239,9 @@ fn sync_together(
         return;
     }
     // Some file systems leave to a file's own sync what the device still has in its cache. Its error is reported only once.
-    let result = sync(&covered[0].file, covered[0].kind);
+    let result = covered[0].history.sync(|| sync(&covered[0].file, covered[0].kind));
     for request in waiting.extract_if(.., |request| files.contains(&Arc::as_ptr(&request.file))) {
-        let _gone = request.answer.send(copy(&result));
+        let _gone = request.answer.send(result.as_ref().copied().map_err(copy));
     }
 }
 
@@ -220,23 +264,20 @@ fn run(
             sync_together(&mut waiting, file_system, &mut sync);
         }
         while let Some(file) = waiting.first().map(|request| Arc::clone(&request.file)) {
-            let result = sync(&file, waiting[0].kind);
+            let result = waiting[0].history.sync(|| sync(&file, waiting[0].kind));
             for request in waiting.extract_if(.., |request| Arc::ptr_eq(&request.file, &file)) {
                 // A caller that went away no longer asks.
-                let _gone = request.answer.send(copy(&result));
+                let _gone = request.answer.send(result.as_ref().copied().map_err(copy));
             }
         }
     }
 }
 
-/// The same result for every caller, which `io::Error` does not copy by itself.
-fn copy(result: &io::Result<()>) -> io::Result<()> {
-    match result {
-        Ok(()) => Ok(()),
-        Err(error) => Err(match error.raw_os_error() {
-            Some(code) => io::Error::from_raw_os_error(code),
-            None => io::Error::new(error.kind(), error.to_string()),
-        }),
+/// `io::Error` is not `Clone`.
+fn copy(error: &io::Error) -> io::Error {
+    match error.raw_os_error() {
+        Some(code) => io::Error::from_raw_os_error(code),
+        None => io::Error::new(error.kind(), error.to_string()),
     }
 }
 
@@ -308,7 +349,7 @@ mod tests {
         let (sender, requests) = mpsc::channel();
         let ask = |file: &Arc<File>| {
             let (answer, answered) = oneshot::channel();
-            sender.send(Request { file: file.clone(), kind: Kind::Data, answer }).unwrap();
+            sender.send(Request { file: file.clone(), kind: Kind::Data, history: Arc::default(), answer }).unwrap();
             answered
         };
         let answers: Vec<_> = files.iter().map(ask).collect();
@@ -380,14 +421,26 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn after_a_failed_sync_of_a_file_its_syncs_on_other_threads_fail_too() {
+        let (failing, healthy) = (device(), device());
+        let (file, history) = (file(), Arc::default());
+        failing.finish.send(Err(Errno::IO.into())).unwrap();
+        healthy.finish.send(Ok(())).unwrap();
+        for device in [&failing, &healthy] {
+            let error = device.syncer.sync_data(&file, &history, false).await.unwrap_err();
+            assert_eq!(Errno::from_io_error(&error), Some(Errno::IO));
+        }
+    }
+
     #[test]
     fn a_file_that_is_synced_again_and_again_on_a_quick_device_is_synced_where_its_writer_is() {
-        let (device, last, file) = (Device::new(), LastSync::default(), file());
-        let is_here = |last: &LastSync| device.sync_here(&file, last).map(Result::unwrap).is_some();
+        let (device, last, file) = (Device::new(), History::default(), file());
+        let is_here = |last: &History| device.sync_here(&file, last).map(Result::unwrap).is_some();
         assert!(!is_here(&last), "perhaps it never comes again, as when ten thousand logs are closed");
         // On a machine that is busy elsewhere a moment may be long, but not each time.
         assert!((0..100).any(|_| is_here(&last)));
-        assert!(!is_here(&LastSync::default()), "another file");
+        assert!(!is_here(&History::default()), "another file");
 
         device.is_taken.store(true, Ordering::Relaxed);
         assert!(!is_here(&last), "one at a time");

@@ -31,8 +31,8 @@ use crate::network::limits::{self, Connections};
 use crate::network::listener;
 use crate::replication::producer_expiry::ProducerExpiry;
 use crate::replication::{
-    ReplicaManager, background, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks, journal,
-    retention,
+    ReplicaManager, background, checkpoints, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks,
+    journal, retention,
 };
 use crate::{LATE, metrics};
 
@@ -158,6 +158,7 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, background::run(replicas.clone(), background_tasks, on_leadership_change)));
         for directory in replicas.directories.online() {
             tasks.push(spawn(&host, journal::run(replicas.clone(), directory)));
+            tasks.push(spawn(&host, checkpoints::run(replicas.clone(), directory)));
         }
         tasks.push(spawn(&host, background::tick(replicas.clone(), memory)));
         tasks.push(spawn(&host, producer_expiry.clone().run()));

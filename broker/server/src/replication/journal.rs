@@ -22,6 +22,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>, directory: us
             biased;
             error = journal.write() => break error,
             error = sync_segments(&replicas, directory, journal) => break error,
+            error = write_back(&replicas, directory, journal) => break error,
             () = until_enabled(false) => {}
         }
         model::reached!("the journal was removed because metadata.version was lowered");
@@ -38,6 +39,21 @@ impl<H: Host> ReplicaManager<H> {
         let Some(journal) = self.journals.get(directory) else { return true };
         let cleared = journal.clear().await;
         cleared.inspect_err(|error| tracing::error!(%error, "cannot remove the journal at shutdown")).is_ok()
+    }
+}
+
+async fn write_back<H: Host>(
+    replicas: &ReplicaManager<H>,
+    directory: usize,
+    journal: &Arc<Journal<H::Disk>>,
+) -> StorageError {
+    loop {
+        journal.until_segments_lag().await;
+        let journal = journal.clone();
+        let sync = async move { journal.write_back().await };
+        if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), sync).await {
+            return error;
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use storage::RecentBatches;
 use storage::journal::Journal;
 use tokio::sync::{Mutex as AsyncMutex, RwLock as AsyncRwLock, mpsc};
 
+use super::checkpoints::DueCheckpoints;
 use super::failed_replicas::FailedReplicas;
 use super::high_watermarks::HighWatermarks;
 use super::partition::{BackgroundTask, Partition};
@@ -48,6 +49,8 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(crate) free_space: Vec<Arc<FreeSpace<H::Disk>>>,
     /// By the number of the log directory. Empty if no response waits for a sync.
     pub(crate) journals: Vec<Arc<Journal<H::Disk>>>,
+    /// By the number of the log directory.
+    pub(super) due_checkpoints: Vec<Arc<DueCheckpoints>>,
     pub(crate) throttles: Throttles,
     pub(super) high_watermarks: HighWatermarks,
     pub(super) recent: Arc<RecentBatches>,
@@ -89,6 +92,7 @@ impl<H: Host> ReplicaManager<H> {
         let journaled = logs.clone().zip(&free_space).filter(|_| config.flush_policy == FlushPolicy::Commit);
         ReplicaManager {
             journals: journaled.map(journal_of).collect(),
+            due_checkpoints: directories.logs.iter().map(|_| Arc::default()).collect(),
             free_space,
             config: config.clone(),
             host: host.clone(),

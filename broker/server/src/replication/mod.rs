@@ -2,6 +2,7 @@
 
 mod apply;
 pub(crate) mod background;
+pub(crate) mod checkpoints;
 pub(crate) mod cleaner;
 pub(crate) mod directory_assignments;
 mod disk_errors;

@@ -327,6 +327,7 @@ impl<H: Host> ReplicaManager<H> {
             host: self.host.clone(),
             flush_policy: self.config.flush_policy,
             background: self.background.clone(),
+            due_checkpoints: self.due_checkpoints[directory_number].clone(),
             counters: self.counters.clone(),
             free_space: self.free_space[directory_number].clone(),
             internal_topic: self.internal_topics.iter().copied().find(|internal| *internal == topic),

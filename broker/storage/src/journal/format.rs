@@ -9,7 +9,7 @@
 //! A *lap* is one pass over a file, and has a new number each time. A path is that of a segment file, relative to the
 //! log directory.
 
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::DIRECTORY;
 use crate::checkpoint::{seal, unseal};
@@ -89,13 +89,15 @@ pub(super) fn entry_length(path: &str, bytes: u64) -> u64 {
 /// A frame that is being assembled. Its buffer is reused, and never cleared.
 #[derive(Default)]
 pub(super) struct Frame {
-    buffer: Vec<u8>,
+    /// Begins at a multiple of [`host::BLOCK_BYTES`] in memory.
+    buffer: BytesMut,
     entry_bytes: usize,
 }
 
 impl Frame {
-    pub(super) fn clear(&mut self) {
-        self.entry_bytes = 0;
+    /// An empty frame, with the buffer of a finished one if nobody else holds that.
+    pub(super) fn reusing(buffer: Bytes) -> Frame {
+        Frame { buffer: buffer.try_into_mut().unwrap_or_default(), entry_bytes: 0 }
     }
 
     /// Without padding.
@@ -124,8 +126,8 @@ impl Frame {
         is_read
     }
 
-    /// The frame, padded with zeros to `padded` bytes.
-    pub(super) fn finish(&mut self, lap: u64, padded: u64) -> &[u8] {
+    /// The buffer. Its first `padded` bytes are the frame, followed by zeros.
+    pub(super) fn finish(mut self, lap: u64, padded: u64) -> Bytes {
         let (length, entry_bytes) = (self.length() as usize, self.entry_bytes as u32);
         let frame = self.grow_to(padded as usize);
         frame[length..].fill(0);
@@ -133,12 +135,17 @@ impl Frame {
         frame[12..16].copy_from_slice(&entry_bytes.to_be_bytes());
         let checksum = crc32c::crc32c(&frame[4..length]);
         frame[..4].copy_from_slice(&checksum.to_be_bytes());
-        frame
+        self.buffer.freeze()
     }
 
     fn grow_to(&mut self, length: usize) -> &mut [u8] {
         if self.buffer.len() < length {
-            self.buffer.resize(length, 0);
+            let capacity = length.next_power_of_two();
+            let mut larger = BytesMut::zeroed(capacity + host::BLOCK_BYTES);
+            larger.advance(larger.as_ptr().align_offset(host::BLOCK_BYTES));
+            larger.truncate(capacity);
+            larger[..self.buffer.len()].copy_from_slice(&self.buffer);
+            self.buffer = larger;
         }
         &mut self.buffer[..length]
     }

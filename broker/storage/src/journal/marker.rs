@@ -23,8 +23,6 @@ const TWIN_SUFFIX: &str = ".journal";
 
 /// More new bytes go straight to the segment: writing them twice would take longer than a sync of their own.
 const ENTRY_BYTES_MAX: u64 = 256 << 10;
-/// A segment is synced when it lacks this much. Larger syncs would keep the disk from the journal for longer.
-const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
 
 /// The marker of one segment.
 pub(crate) struct Marker<D: Disk> {
@@ -82,8 +80,10 @@ impl<D: Disk> Log<D> {
             return None;
         };
         let is_enough = self.directory_synced == self.directory_changes && active.base <= self.synced;
-        let is_file_behind = UNSYNCED_BYTES_MAX < active.length - active.synced_length;
-        (is_enough && !is_file_behind).then(|| Entry { journal, source: Arc::clone(&marker.source), bytes })
+        is_enough.then(|| {
+            let cached = self.recent.as_ref().and_then(|recent| active.cached_from(recent, bytes.start));
+            Entry { journal, source: Arc::clone(&marker.source), bytes, cached }
+        })
     }
 
     /// The journal has the segment at `base` up to `length`, and so the log up to `end`.

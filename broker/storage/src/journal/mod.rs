@@ -28,7 +28,7 @@ mod scan;
 mod view;
 mod writer;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -45,12 +45,17 @@ pub use self::scan::for_each_entry;
 pub use self::view::{ReplayedDisk, ReplayedFile};
 use crate::StorageError;
 use crate::error::Failure;
+use crate::recent::CachedAppends;
 
 /// The name of the journal's directory in a log directory.
 pub const DIRECTORY: &str = "journal";
 
 /// The journal uses at most this fraction of its disk.
 const DISK_SHARE: u64 = 32;
+/// A segment is synced once this much of it is only in the journal. A frame may have to wait for that sync on the device.
+const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
+/// A segment that lacks this much is synced alone. One sync of many such would hold up the frames for a long time.
+const ALONE_BYTES_MIN: u64 = 256 << 10;
 /// Enough for the host to sync the whole file system instead.
 const SYNCS_AT_ONCE: usize = 4_096;
 
@@ -66,6 +71,7 @@ pub struct Journal<D: Disk> {
     state: Mutex<State<D::File>>,
     has_requests: Notify,
     has_segments_to_sync: Notify,
+    has_lagging_segments: Notify,
 }
 
 struct State<F> {
@@ -77,6 +83,8 @@ struct State<F> {
     previous: Segments<F>,
     /// The segments of logs that were dropped. They are synced at once, because an open file keeps its disk space.
     dropped: Segments<F>,
+    /// The ids of those in `current` that are to be written back.
+    lagging: BTreeSet<u64>,
 }
 
 /// Segments by their marker's id, each with the length that its entries reach.
@@ -96,6 +104,7 @@ struct Source<F> {
 struct Request<F> {
     source: Arc<Source<F>>,
     bytes: Range<u64>,
+    cached: Option<CachedAppends>,
     /// Dropped if the journal does not take the bytes.
     durable: oneshot::Sender<Result<(), StorageError>>,
 }
@@ -105,6 +114,8 @@ pub(crate) struct Entry<D: Disk> {
     journal: Arc<Journal<D>>,
     source: Arc<Source<D::File>>,
     bytes: Range<u64>,
+    /// Saves reading them from the segment.
+    cached: Option<CachedAppends>,
 }
 
 impl<D: Disk> Journal<D> {
@@ -117,6 +128,7 @@ impl<D: Disk> Journal<D> {
             current: Segments::new(),
             previous: Segments::new(),
             dropped: Segments::new(),
+            lagging: BTreeSet::new(),
         };
         Journal {
             disk: disk.clone(),
@@ -128,6 +140,7 @@ impl<D: Disk> Journal<D> {
             state: Mutex::new(state),
             has_requests: Notify::new(),
             has_segments_to_sync: Notify::new(),
+            has_lagging_segments: Notify::new(),
         }
     }
 
@@ -140,12 +153,36 @@ impl<D: Disk> Journal<D> {
 
     /// Returns when [`Journal::sync_segments`] has work.
     pub async fn until_segments_need_sync(&self) {
-        loop {
-            if !self.state.lock().is_other_file_free() {
-                return;
-            }
+        while self.state.lock().is_other_file_free() {
             self.has_segments_to_sync.notified().await;
         }
+    }
+
+    /// Returns when [`Journal::write_back`] has work.
+    pub async fn until_segments_lag(&self) {
+        while self.state.lock().lagging.is_empty() {
+            self.has_lagging_segments.notified().await;
+        }
+    }
+
+    /// Syncs the segments that lack much of what the journal has, one at a time, so that no sync gets large.
+    ///
+    /// # Errors
+    /// Final for the log directory.
+    pub async fn write_back(&self) -> Result<(), StorageError> {
+        let lagging = std::mem::take(&mut self.state.lock().lagging);
+        for id in lagging {
+            let segment = {
+                let state = self.state.lock();
+                // Freeing the older file comes first. The next frame of the segment lists it again.
+                state.current.get(&id).filter(|_| state.is_other_file_free()).cloned()
+            };
+            if let Some((source, length)) = segment.filter(|(source, length)| source.lags(*length)) {
+                model::reached!("a segment was synced because much of it was only in the journal");
+                source.sync_up_to(length).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Syncs the segments that keep the journal from reusing its older file.
@@ -158,8 +195,15 @@ impl<D: Disk> Journal<D> {
             (state.previous.clone(), state.dropped.clone())
         };
         let count = if self.planted.has(Bug::JournalReusedEarly) { 1 } else { usize::MAX };
-        let segments = previous.values().chain(dropped.values()).take(count);
-        let syncs: Vec<_> = segments.map(|(source, length)| source.sync_up_to(*length)).collect();
+        let segments: Vec<_> = previous.values().chain(dropped.values()).take(count).collect();
+        for (source, length) in &segments {
+            if ALONE_BYTES_MIN <= source.lacking(*length) {
+                // The sync covers its entries in the newer file too.
+                let latest = self.state.lock().current.get(&source.id).map_or(*length, |(_, latest)| *latest);
+                source.sync_up_to(latest).await?;
+            }
+        }
+        let syncs: Vec<_> = segments.iter().map(|(source, length)| source.sync_up_to(*length)).collect();
         stream::iter(syncs).buffer_unordered(SYNCS_AT_ONCE).try_collect::<()>().await?;
 
         let state = &mut *self.state.lock();
@@ -212,7 +256,15 @@ impl<F> State<F> {
 impl<F: File> Source<F> {
     /// True if a power loss could take bytes below `length` from the file.
     fn lacks(&self, length: u64) -> bool {
-        self.synced_length.load(Ordering::Acquire) < length
+        0 < self.lacking(length)
+    }
+
+    fn lags(&self, length: u64) -> bool {
+        UNSYNCED_BYTES_MAX <= self.lacking(length)
+    }
+
+    fn lacking(&self, length: u64) -> u64 {
+        length.saturating_sub(self.synced_length.load(Ordering::Acquire))
     }
 
     async fn sync_up_to(&self, length: u64) -> Result<(), StorageError> {
@@ -224,7 +276,9 @@ impl<F: File> Source<F> {
             return Err(failed(&self.path, &error));
         }
         // Damage concerns only its log, not the directory.
-        self.failure.check().or_else(|error| if error.is_damage() { Ok(()) } else { Err(error) })
+        self.failure.check().or_else(|error| if error.is_damage() { Ok(()) } else { Err(error) })?;
+        self.synced_length.fetch_max(length, Ordering::Release);
+        Ok(())
     }
 }
 
@@ -232,14 +286,14 @@ impl<D: Disk> Entry<D> {
     /// Returns true once the bytes are durable, and false if the journal does not take them: the log must then sync
     /// its own file.
     pub(crate) async fn write(self) -> Result<bool, StorageError> {
-        let Entry { journal, source, bytes } = self;
+        let Entry { journal, source, bytes, cached } = self;
         let (durable, is_durable) = oneshot::channel();
         {
             let mut state = journal.state.lock();
             if !state.is_writing {
                 return Ok(false);
             }
-            state.requests.push_back(Request { source, bytes, durable });
+            state.requests.push_back(Request { source, bytes, cached, durable });
         }
         journal.has_requests.notify_one();
         is_durable.await.map_or(Ok(false), |written| written.map(|()| true))

@@ -1,14 +1,15 @@
 //! Writes the waiting entries as one frame, syncs it, and begins again. There is no timer: the slower the disk, the
-//! larger the frames.
+//! larger the frames. The next frame is assembled during the sync, but written only after it.
 //!
 //! No log waits for space. A log whose entry does not fit, because the older file is still needed or the disk is full,
 //! syncs its own file.
 
-use std::future::poll_fn;
+use std::mem::take;
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 
-use host::{Disk, File};
+use futures_util::future::{Either, select};
+use host::{Disk, File, NotDurable, yield_now};
 use model::Bug;
 
 use super::format::{self, BLOCK, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, Frame};
@@ -31,7 +32,11 @@ struct Writer<'a, D: Disk> {
     lap: u64,
     /// Where the next frame begins.
     position: u64,
+    /// The next frame, and the requests whose entries it has.
     frame: Frame,
+    requests: Vec<Request<D::File>>,
+    /// Takes its place while it is written.
+    spare: Frame,
 }
 
 struct JournalFile<F> {
@@ -52,8 +57,16 @@ impl<D: Disk> Journal<D> {
         }
         // As if the second file were full, so that the first frame begins a lap in the first.
         let position = self.file_bytes_max;
-        let mut writer =
-            Writer { journal: self, files: [None, None], number: 1, lap: 0, position, frame: Frame::default() };
+        let mut writer = Writer {
+            journal: self,
+            files: [None, None],
+            number: 1,
+            lap: 0,
+            position,
+            frame: Frame::default(),
+            requests: Vec::new(),
+            spare: Frame::default(),
+        };
         self.state.lock().is_writing = true;
         loop {
             if let Err(error) = writer.step().await {
@@ -65,6 +78,9 @@ impl<D: Disk> Journal<D> {
 
 impl<D: Disk> Writer<'_, D> {
     async fn step(&mut self) -> Result<(), StorageError> {
+        if !self.requests.is_empty() {
+            return self.write_frame().await;
+        }
         let journal = self.journal;
         let (next, count) = {
             let state = journal.state.lock();
@@ -82,7 +98,7 @@ impl<D: Disk> Writer<'_, D> {
         }
         let needed = FRAME_HEADER_BYTES as u64 + entry_length;
         let fits_a_new_lap = needed <= journal.file_bytes_max - BLOCK;
-        if needed <= self.frame_bytes_max() || fits_a_new_lap && self.begin_lap().await? {
+        if needed <= self.frame_bytes_max(self.position) || fits_a_new_lap && self.begin_lap().await? {
             return self.write_frame().await;
         }
         model::reached!("the journal had no space, and a log synced its own file");
@@ -90,8 +106,8 @@ impl<D: Disk> Writer<'_, D> {
         Ok(())
     }
 
-    fn frame_bytes_max(&self) -> u64 {
-        FRAME_BYTES_MAX.min(self.journal.file_bytes_max - self.position)
+    fn frame_bytes_max(&self, position: u64) -> u64 {
+        FRAME_BYTES_MAX.min(self.journal.file_bytes_max - position)
     }
 
     fn entry_length(&self, request: &Request<D::File>) -> u64 {
@@ -129,13 +145,14 @@ impl<D: Disk> Writer<'_, D> {
             }
             none => none.insert(create(self.journal, number).await?),
         };
-        file.write_at(0, &format::encode_header(lap)).map_err(|error| StorageError::of(path, &error))?;
+        file.write_and_sync(0, format::encode_header(lap).into()).await.map_err(|error| not_durable(path, error))?;
         *length = BLOCK.max(*length);
-        file.sync().await.map_err(|error| failed(path, &error))
+        Ok(())
     }
 
     async fn write_frame(&mut self) -> Result<(), StorageError> {
-        let requests = self.assemble_frame();
+        self.assemble_frame(self.position);
+        let requests = take(&mut self.requests);
         if requests.is_empty() {
             return Ok(());
         }
@@ -151,6 +168,9 @@ impl<D: Disk> Writer<'_, D> {
         let mut state = self.journal.state.lock();
         for Request { source, bytes, .. } in &requests {
             state.current.insert(source.id, (Arc::clone(source), bytes.end));
+            if source.lags(bytes.end) && state.lagging.insert(source.id) {
+                self.journal.has_lagging_segments.notify_one();
+            }
         }
         drop(state);
         for request in requests {
@@ -159,44 +179,67 @@ impl<D: Disk> Writer<'_, D> {
         written
     }
 
-    /// Takes the requests that fit, and reads their bytes from the page cache.
-    fn assemble_frame(&mut self) -> Vec<Request<D::File>> {
-        let mut space = self.frame_bytes_max() - FRAME_HEADER_BYTES as u64;
-        let mut state = self.journal.state.lock();
+    /// Adds the waiting requests that fit to the next frame, which will begin at or before `position`.
+    fn assemble_frame(&mut self, position: u64) {
+        let journal = self.journal;
+        let mut space = self.frame_bytes_max(position).saturating_sub(self.frame.length());
+        let mut state = journal.state.lock();
         let fitting = state.requests.iter().take_while(|request| {
             space.checked_sub(self.entry_length(request)).inspect(|left| space = *left).is_some()
         });
         let count = fitting.count();
-        let mut requests: Vec<_> = state.requests.drain(..count).collect();
+        let requests: Vec<_> = state.requests.drain(..count).collect();
         drop(state);
 
-        self.frame.clear();
-        requests.retain(|Request { source, bytes, .. }| {
-            let read =
-                |buffer: &mut [u8]| source.file.read_at(bytes.start, buffer).is_ok_and(|read| read == buffer.len());
-            source.lacks(bytes.end) && self.frame.push(source.id, self.relative_path(source), bytes.clone(), read)
-        });
-        requests
+        for request in requests {
+            let Request { source, bytes, cached, .. } = &request;
+            let read = |buffer: &mut [u8]| {
+                cached.as_ref().is_some_and(|cached| cached.copy_to(buffer))
+                    || source.file.read_at(bytes.start, buffer).is_ok_and(|read| read == buffer.len())
+            };
+            if source.lacks(bytes.end) && self.frame.push(source.id, self.relative_path(source), bytes.clone(), read) {
+                self.requests.push(request);
+            }
+        }
     }
 
     async fn write_and_sync(&mut self) -> Result<(), StorageError> {
-        let Some(JournalFile { path, file, length, recorded_length }) = &mut self.files[self.number] else {
-            unreachable!("a frame is written only after a lap has begun");
-        };
-        let end = self.position + self.frame.length().next_multiple_of(BLOCK);
-        if *length < end && *self.journal.is_disk_full.borrow() {
+        let journal = self.journal;
+        let frame = std::mem::replace(&mut self.frame, take(&mut self.spare));
+        let (start, end) = (self.position, self.position + frame.length().next_multiple_of(BLOCK));
+        let JournalFile { path, file, length, .. } = self.file();
+        if *length < end && *journal.is_disk_full.borrow() {
             return Err(StorageError::Full { file: path.clone() });
         }
-        let grown = (*length + GROWTH_BYTES_MAX.min(*length)).min(self.journal.file_bytes_max);
+        let grown = (*length + GROWTH_BYTES_MAX.min(*length)).min(journal.file_bytes_max);
         let written_end = if end <= *length { end } else { end.max(grown) };
-        let bytes = self.frame.finish(self.lap, written_end - self.position);
-        file.write_at(self.position, bytes).map_err(|error| StorageError::of(path, &error))?;
-        match file.sync().await {
-            Err(error) if !self.journal.planted.has(Bug::JournalSyncErrorIgnored) => return Err(failed(path, &error)),
-            _ => {}
+        let file = file.clone();
+        let buffer = frame.finish(self.lap, written_end - start);
+
+        let mut writing = pin!(file.write_and_sync(start, buffer.slice(..(written_end - start) as usize)));
+        let written = loop {
+            match select(writing.as_mut(), pin!(journal.has_requests.notified())).await {
+                Either::Left((written, _)) => break written,
+                Either::Right(_) => self.assemble_frame(end),
+            }
+        };
+        self.spare = Frame::reusing(buffer);
+        match written {
+            Err(NotDurable::Sync(_)) if journal.planted.has(Bug::JournalSyncErrorIgnored) => {}
+            written => written.map_err(|error| not_durable(&self.file().path, error))?,
         }
-        (self.position, *length) = (end, written_end.max(*length));
-        lengths::raise(&self.journal.disk, &self.journal.log_directory, self.number, recorded_length, *length).await
+        self.position = end;
+        let number = self.number;
+        let JournalFile { length, recorded_length, .. } = self.file();
+        *length = written_end.max(*length);
+        lengths::raise(&journal.disk, &journal.log_directory, number, recorded_length, *length).await
+    }
+
+    fn file(&mut self) -> &mut JournalFile<D::File> {
+        let Some(file) = &mut self.files[self.number] else {
+            unreachable!("a frame is written only after a lap has begun")
+        };
+        file
     }
 }
 
@@ -205,6 +248,13 @@ impl<D: Disk> Drop for Writer<'_, D> {
         let mut state = self.journal.state.lock();
         state.is_writing = false;
         state.requests.clear();
+    }
+}
+
+fn not_durable(path: &str, error: NotDurable) -> StorageError {
+    match error {
+        NotDurable::Write(error) => StorageError::of(path, &error),
+        NotDurable::Sync(error) => failed(path, &error),
     }
 }
 
@@ -219,17 +269,4 @@ async fn create<D: Disk>(journal: &Journal<D>, number: usize) -> Result<JournalF
         }
     }
     Ok(JournalFile { path, file, length: 0, recorded_length: 0 })
-}
-
-/// Lets the tasks run that are ready.
-async fn yield_now() {
-    let mut has_yielded = false;
-    poll_fn(|context| {
-        if std::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }

@@ -4,12 +4,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use futures_util::future::Either;
 use host::Disk;
 use model::{Offset, Planted};
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use storage::journal::{self, Journal, Replayed};
-use storage::{Log, LogConfig, StorageError, SyncedTo};
+use storage::{Log, LogConfig, RecentBatches, StorageError, SyncedTo};
 use tokio::sync::watch;
 
 use crate::batch::batch;
@@ -44,11 +45,14 @@ impl Node {
         let is_disk_full = watch::Sender::new(false);
         let journal = Journal::new(disk, "data", journal_bytes, random, Planted::NONE);
         let journal = Arc::new(journal.not_growing_while(is_disk_full.subscribe()));
+        // Some entries are still in it when their frame is assembled, and others are read from their segment.
+        let recent = Arc::new(RecentBatches::new(300));
         let mut logs = Vec::new();
         for index in 0..LOGS {
-            let config = LogConfig { segment_bytes, ..LogConfig::default() };
+            let config = LogConfig { segment_bytes, checkpoint_bytes: 300, ..LogConfig::default() };
             let (mut log, _) = now(Log::open(disk, &format!("data/orders-{index}"), config))?;
             log.use_journal(journal.clone());
+            log.keep_in(recent.clone());
             logs.push(log);
         }
         let shared = journal.clone();
@@ -67,16 +71,16 @@ impl Node {
 
     fn append(&mut self, index: usize, epoch: i32, value_bytes: usize) -> Result<(), StorageError> {
         let log = &mut self.logs[index];
-        log.append(&batch(log.end().0, epoch, 1, value_bytes))
+        log.append_and_keep(&batch(log.end().0, epoch, 1, value_bytes).into())
     }
 
     fn append_to_all(&mut self) {
         (0..LOGS).for_each(|index| self.append(index, 1, 20).unwrap());
     }
 
-    /// Runs a sync of each log at once, without telling the logs the results.
+    /// Runs a flush of each log at once, without telling the logs the results.
     fn run_syncs(&mut self) -> Result<Vec<(usize, SyncedTo)>, StorageError> {
-        let pending = self.logs.iter_mut().enumerate().filter_map(|(index, log)| Some((index, log.begin_sync()?)));
+        let pending = self.logs.iter_mut().enumerate().filter_map(|(index, log)| Some((index, log.begin_flush()?)));
         let mut running: Vec<_> = pending.map(|(index, sync)| (index, Box::pin(sync.run()), None)).collect();
         running.iter_mut().for_each(|(_, sync, done)| *done = sync.as_mut().now_or_never());
         // It yields once.
@@ -124,6 +128,57 @@ fn one_sync_makes_all_logs_durable() {
     let node = node.after_power_loss();
     assert_eq!((node.synced(), node.replayed.segments), (vec![3; LOGS], LOGS));
     assert!(node.disk.names().iter().all(|name| !name.contains("journal")), "{:?}", node.disk.names());
+}
+
+#[test]
+fn a_flush_takes_one_sync_however_far_the_segment_and_the_recovery_point_lag() {
+    let mut node = Node::in_use(64 << 20);
+    for _ in 0..60 {
+        node.append(0, 1, 50_000).unwrap();
+        node.sync().unwrap();
+    }
+    assert!(node.logs[0].needs_checkpoint());
+    let checkpoint = node.logs[0].begin_checkpoint().unwrap();
+
+    let syncs = node.disk.syncs();
+    node.append(0, 1, 20).unwrap();
+    node.sync().unwrap();
+    assert_eq!((node.disk.syncs() - syncs, node.synced()[0]), (1, 62));
+
+    assert_eq!(node.logs[0].finish_sync(now(checkpoint.run()).unwrap()), Offset(62));
+    assert!(!node.logs[0].needs_checkpoint());
+    assert_eq!(node.after_power_loss().synced()[0], 62);
+}
+
+#[test]
+fn an_entry_has_the_bytes_that_were_appended_even_if_the_segment_has_lost_them() {
+    const SEGMENT: &str = "data/orders-0/00000000000000000000.log";
+    let mut node = Node::in_use(SMALL);
+    node.append(0, 1, 20).unwrap();
+    node.append(0, 1, 20).unwrap();
+    let mut bytes = node.disk.content(SEGMENT);
+    *bytes.last_mut().unwrap() ^= 1;
+    node.disk.overwrite(SEGMENT, bytes);
+    node.sync().unwrap();
+    assert_eq!(node.after_power_loss().synced()[0], 3);
+}
+
+#[test]
+fn a_segment_is_written_back_once_a_mebibyte_of_it_is_only_in_the_journal() {
+    let mut node = Node::in_use(64 << 20);
+    for _ in 0..21 {
+        assert!(node.journal.until_segments_lag().now_or_never().is_none());
+        node.append(0, 1, 50_000).unwrap();
+        node.append(1, 1, 20).unwrap();
+        node.sync().unwrap();
+    }
+    now(node.journal.until_segments_lag());
+    now(node.journal.write_back()).unwrap();
+    assert!(node.journal.until_segments_lag().now_or_never().is_none());
+
+    now(journal::remove(&node.disk, "data")).unwrap();
+    now(node.disk.sync_names_below("data")).unwrap();
+    assert_eq!(node.after_power_loss().synced(), [22, 1, 1]);
 }
 
 #[test]
@@ -319,6 +374,10 @@ enum Step {
     BeginSync,
     Sync,
     SyncSegments,
+    /// Begins a checkpoint of the log, runs the one that was begun, or finishes the one that has run.
+    Checkpoint {
+        log: usize,
+    },
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -330,6 +389,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => Just(Step::BeginSync),
         8 => Just(Step::Sync),
         2 => Just(Step::SyncSegments),
+        8 => (0..LOGS).prop_map(|log| Step::Checkpoint { log }),
     ]
 }
 
@@ -346,6 +406,7 @@ struct Expected {
 
 fn run(node: &mut Node, expected: &mut [Expected], steps: &[Step]) -> Result<(), StorageError> {
     let mut begun: Vec<(usize, SyncedTo)> = Vec::new();
+    let mut checkpoints: [_; LOGS] = std::array::from_fn(|_| None);
     for step in steps {
         match *step {
             Step::Append { log, value_bytes } => {
@@ -377,6 +438,16 @@ fn run(node: &mut Node, expected: &mut [Expected], steps: &[Step]) -> Result<(),
                 }
             }
             Step::SyncSegments => now(node.journal.sync_segments())?,
+            Step::Checkpoint { log } => {
+                checkpoints[log] = match checkpoints[log].take() {
+                    None => node.logs[log].begin_checkpoint().map(Either::Left),
+                    Some(Either::Left(pending)) => Some(Either::Right(now(pending.run())?)),
+                    Some(Either::Right(done)) => {
+                        node.logs[log].finish_sync(done);
+                        None
+                    }
+                };
+            }
         }
         for (log, expected) in node.logs.iter().zip(&mut *expected) {
             expected.durable = log.synced();

@@ -39,6 +39,10 @@ const BACKLOG_POLL: Duration = Duration::from_millis(10);
 /// Responses that become ready together are written together, up to this size.
 const JOINED_BYTES_MAX: usize = 16 << 10;
 
+/// After a request of this size the connection lets other tasks run. The flush of its records then overlaps with the
+/// next requests, instead of waiting until the socket is empty.
+const YIELD_BYTES_MIN: usize = 256 << 10;
+
 /// Why a connection ends.
 #[derive(Debug, Error)]
 pub(super) enum CloseReason {
@@ -190,7 +194,11 @@ pub(super) async fn serve<H: Host>(
             } else if host.planted().has(Bug::ReorderAppends) {
                 in_flight.start_after_next(dispatcher, activity, accepted, received, &mut link.inbox)?;
             } else {
+                let is_large = YIELD_BYTES_MIN <= received.frame.bytes.len();
                 in_flight.start(dispatcher, activity, accepted, received);
+                if is_large {
+                    host::yield_now().await;
+                }
             }
         }
         let ready = match in_flight.take_ready() {

@@ -47,6 +47,7 @@ pub(crate) use self::transactions::{MarkerRequest, Transaction};
 use self::unknown_producers::UnknownProducers;
 use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
+use super::checkpoints::DueCheckpoints;
 use super::throttle::Throttled;
 use crate::counters::{Counters, Traffic};
 use crate::disks::free_space::FreeSpace;
@@ -106,6 +107,7 @@ pub(crate) struct Shared<H: Host> {
     pub(crate) host: H,
     pub(crate) flush_policy: FlushPolicy,
     pub(crate) background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
+    pub(crate) due_checkpoints: Arc<DueCheckpoints>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) free_space: Arc<FreeSpace<H::Disk>>,
     pub(crate) internal_topic: Option<&'static str>,
@@ -119,6 +121,7 @@ pub(crate) struct Partition<H: Host> {
     host: H,
     flush_policy: FlushPolicy,
     background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
+    due_checkpoints: Arc<DueCheckpoints>,
     counters: Arc<Counters>,
     free_space: Arc<FreeSpace<H::Disk>>,
     /// The name of its topic, if a coordinator writes it.
@@ -128,6 +131,8 @@ pub(crate) struct Partition<H: Host> {
     throttled: RwLock<Throttled>,
     /// Held during a sync.
     syncing: Arc<tokio::sync::Mutex<()>>,
+    /// Held during a checkpoint.
+    checkpointing: tokio::sync::Mutex<()>,
     /// Held during a compaction.
     compacting: Arc<tokio::sync::Mutex<()>>,
     /// Held during each step of a log start change or a reset.
@@ -150,6 +155,7 @@ struct State<H: Host> {
     responses: BTreeMap<Ticket, oneshot::Sender<Result<Offset, Refusal>>>,
     next_ticket: u64,
     sync: SyncStage,
+    is_checkpoint_queued: bool,
     /// The replica is removed: no new work may start on the log's files.
     is_removed: bool,
     /// The log is damaged or the disk is full.
@@ -194,7 +200,7 @@ impl<H: Host> Partition<H> {
         replica: Replica,
         log: Log<H::Disk>,
     ) -> Partition<H> {
-        let Shared { host, flush_policy, background, counters, free_space, internal_topic } = shared;
+        let Shared { host, flush_policy, background, due_checkpoints, counters, free_space, internal_topic } = shared;
         let state = State {
             unknown_producers: UnknownProducers::new(&host, log.start()),
             replica,
@@ -202,6 +208,7 @@ impl<H: Host> Partition<H> {
             responses: BTreeMap::new(),
             next_ticket: 0,
             sync: SyncStage::Idle,
+            is_checkpoint_queued: false,
             is_removed: false,
             is_fetching_paused: false,
             leader_high_watermark: Offset::ZERO,
@@ -219,6 +226,7 @@ impl<H: Host> Partition<H> {
             host,
             flush_policy,
             background,
+            due_checkpoints,
             counters,
             free_space,
             internal_topic,
@@ -226,6 +234,7 @@ impl<H: Host> Partition<H> {
             settings: RwLock::new(settings),
             throttled: RwLock::default(),
             syncing: Arc::default(),
+            checkpointing: tokio::sync::Mutex::default(),
             compacting: Arc::default(),
             starting: Arc::default(),
             state: Mutex::new(state),
@@ -393,6 +402,8 @@ impl<H: Host> Partition<H> {
         state.fetches.notify(Change::Leader);
         watchers::wake(&mut state.start_watchers);
         self.sync_if_needed(state);
+        // A crash may have come between the last flush and its checkpoint.
+        self.checkpoint_if_needed(state);
         Ok(())
     }
 
@@ -428,6 +439,7 @@ impl<H: Host> Partition<H> {
     pub(crate) async fn remove(&self) {
         self.abandon();
         let _nobody_syncs = self.syncing.lock().await;
+        let _nobody_checkpoints = self.checkpointing.lock().await;
         let _nobody_compacts = self.compacting.lock().await;
         let _nobody_moves_its_start = self.starting.lock().await;
     }

@@ -1,13 +1,15 @@
-//! Syncs of a partition's log. One runs at a time, outside the partition's lock.
+//! Syncs of a partition's log, which run outside the partition's lock. If responses wait for syncs, one flush runs at a
+//! time, and checkpoints run beside it (`replication/checkpoints`). Otherwise one sync does both.
 
 use config::FlushPolicy;
-use host::Host;
+use host::{Host, buggify};
 use model::Event;
 use parking_lot::MutexGuard;
 use roles::replica::Input;
 use storage::{Log, StorageError, SyncedTo};
 
 use super::{BackgroundTask, Partition, PartitionError, State, SyncStage, Syncing};
+use crate::LATE;
 
 impl<H: Host> Partition<H> {
     /// Has a sync begin as soon as the task that appends has nothing more to do: then it takes all of that.
@@ -43,7 +45,10 @@ impl<H: Host> Partition<H> {
         if state.sync != SyncStage::Idle || !self.is_sync_due(&state.log) {
             return None;
         }
-        let pending = state.log.begin_sync()?;
+        let pending = match self.flush_policy {
+            FlushPolicy::Commit => state.log.begin_flush()?,
+            FlushPolicy::Os => state.log.begin_sync()?,
+        };
         state.sync = SyncStage::Running;
         let turn = self.syncing.clone().try_lock_owned();
         let (host, metrics) = (self.host.clone(), self.counters.clone());
@@ -72,10 +77,50 @@ impl<H: Host> Partition<H> {
             return Ok(None);
         }
         state.sync = SyncStage::Idle;
+        self.finish_sync(&mut state, done)?;
+        self.checkpoint_if_needed(&mut state);
+        Ok(self.begin_sync(&mut state))
+    }
+
+    fn finish_sync(&self, state: &mut MutexGuard<'_, State<H>>, done: SyncedTo) -> Result<(), PartitionError> {
         let end = state.log.finish_sync(done);
         self.host.witness(Event::Synced { partition: self.id, end });
-        self.step(&mut state, Input::Synced)?;
-        Ok(self.begin_sync(&mut state))
+        self.step(state, Input::Synced).map(drop)
+    }
+
+    pub(super) fn checkpoint_if_needed(&self, state: &mut State<H>) {
+        if self.flush_policy == FlushPolicy::Commit && !state.is_checkpoint_queued && state.log.needs_checkpoint() {
+            state.is_checkpoint_queued = true;
+            self.due_checkpoints.add(self.id);
+        }
+    }
+
+    /// Writes a checkpoint, if the log still needs one.
+    ///
+    /// # Errors
+    /// Those of the disk. It is then unknown which records are durable.
+    pub(crate) async fn checkpoint(&self) -> Result<(), PartitionError> {
+        let _turn = self.checkpointing.lock().await;
+        let pending = {
+            let mut state = self.state.lock();
+            state.is_checkpoint_queued = false;
+            if state.is_removed { None } else { state.log.begin_checkpoint() }
+        };
+        let Some(pending) = pending else { return Ok(()) };
+        let done = pending.run().await?;
+        if buggify!(self.host, "a checkpoint finished late", 0.1) {
+            self.host.sleep(LATE).await;
+        }
+        let mut state = self.state.lock();
+        if state.is_removed || !done.is_of(&state.log) {
+            return Ok(());
+        }
+        let is_outdated = done.is_outdated(&state.log);
+        self.finish_sync(&mut state, done)?;
+        if is_outdated {
+            self.checkpoint_if_needed(&mut state);
+        }
+        Ok(())
     }
 
     /// See [`Log::mark_journaled`].
