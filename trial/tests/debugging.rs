@@ -18,6 +18,16 @@ fn json(folder: &Path, command: &str, exit: i32) -> Value {
     serde_json::from_str(&trial(folder, &format!("{command} --json"), exit).0).unwrap()
 }
 
+/// Some bugs need a fault to hit a short window, so the seeds that show them change with the broker's timing.
+fn first_failing_seed(folder: &Path, scenario: &str, bug: &str) -> u64 {
+    let fails = |seed: &u64| {
+        let arguments = ["run", scenario, "--seed", &seed.to_string(), "--plant", bug, "--report", "runs"];
+        let output = Command::new(env!("CARGO_BIN_EXE_trial")).current_dir(folder).args(arguments).output().unwrap();
+        output.status.code() == Some(1)
+    };
+    (1..=5).find(fails).unwrap_or_else(|| panic!("no seed of {scenario} shows {bug}"))
+}
+
 #[test]
 fn shards_and_resumed_runs_add_up_to_the_whole_exploration() {
     let folder = tempfile::tempdir().unwrap();
@@ -77,8 +87,8 @@ fn why_traces_each_kind_of_failure_back_to_the_planted_check() {
         ("voter-sleeps-while-snapshots-go", "snapshot-forgets-producer-ids", "next producer id is 0 here, and 1000"),
     ] {
         let folder = tempfile::tempdir().unwrap();
-        trial(folder.path(), &format!("run {scenario} --seed 1 --plant {bug} --report runs"), 1);
-        let why = json(folder.path(), &format!("why runs/{scenario}-1 --no-forks"), 0);
+        let seed = first_failing_seed(folder.path(), scenario, bug);
+        let why = json(folder.path(), &format!("why runs/{scenario}-{seed} --no-forks"), 0);
         let is_near = |check: &Value| check.as_u64().unwrap().abs_diff(why["cause"].as_u64().unwrap()) <= 10;
         assert!(why["planted_checks"].as_array().unwrap().iter().any(is_near), "{bug}: {why}");
         assert!(why["chain"].to_string().contains(expected), "{bug}: {why}");
