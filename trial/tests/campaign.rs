@@ -271,6 +271,11 @@ fn a_hunt_of_several_bugs_together_blames_only_those_that_fail_alone() {
     assert_eq!([0, 1, 2].map(|index| hunted["bugs"][index]["found"] == true), [true, false, true]);
     assert_eq!((&hunted["bugs"][0]["promise"], &hunted["bugs"][1]["seeds"]), (&PROMISE.into(), &2.into()));
     assert_eq!(hunted["bugs"][2]["promise"], "epochs never fall");
+    let found_after = [0, 1].map(|index| hunted["bugs"][index]["found_after_cpu_ms"].as_u64());
+    assert!(
+        Some(0) < found_after[0] && found_after[0] < hunted["cpu_ms"].as_u64() && found_after[1].is_none(),
+        "{hunted}"
+    );
     let enough = json(&[&hunt[..], &["--at-least", "66", "--jobs", "1"]].concat(), 0);
     assert_eq!(enough["not_run"][0]["why"], "enough bugs were found");
 }

@@ -58,6 +58,8 @@ pub struct BugResult {
     /// Seeds that were run.
     pub seeds: u64,
     pub wall_ms: u64,
+    /// The CPU time of the whole hunt when this bug was found.
+    pub found_after_cpu_ms: Option<u64>,
     /// The violated invariant, or the missed expectation.
     pub promise: Option<String>,
     /// The seed that shows it.
@@ -86,6 +88,7 @@ pub struct Hunt<'a> {
     next: Mutex<Range<usize>>,
     /// The results so far.
     hunted: Mutex<Vec<BugResult>>,
+    cpu: Mutex<Duration>,
     error: Mutex<Option<miette::Report>>,
 }
 
@@ -114,13 +117,24 @@ impl<'a> Hunt<'a> {
                 (None, None) if settings.known.is_some() => continue,
                 (None, None) => (settings.from, settings.seeds),
             };
-            hunted.push(BugResult { bug, found: false, seeds: 0, wall_ms: 0, promise: None, seed: None, from, of });
+            hunted.push(BugResult {
+                bug,
+                found: false,
+                seeds: 0,
+                wall_ms: 0,
+                found_after_cpu_ms: None,
+                promise: None,
+                seed: None,
+                from,
+                of,
+            });
         }
         Ok(Hunt {
             stored,
             corpus,
             next: Mutex::new(0..if settings.together { settings.seeds as usize } else { hunted.len() }),
             hunted: Mutex::new(hunted),
+            cpu: Mutex::default(),
             error: Mutex::default(),
             settings,
         })
@@ -129,6 +143,11 @@ impl<'a> Hunt<'a> {
     /// The result for each bug so far.
     pub fn results(&self) -> Vec<BugResult> {
         self.hunted.lock().clone()
+    }
+
+    /// The CPU time of all runs so far, with and without bugs. Storing scenarios does not count.
+    pub fn cpu_ms(&self) -> u64 {
+        u64::try_from(self.cpu.lock().as_millis()).unwrap_or(u64::MAX)
     }
 
     pub fn has_found_enough(&self) -> bool {
@@ -172,7 +191,7 @@ impl<'a> Hunt<'a> {
                 (None, Some(scenario)) => (scenario.clone(), seed),
                 (None, None) => (ExtendedScenario::random(seed, Profile::Standard), seed),
             };
-            let response = worker.probe(&scenario, seed, &[bug])?;
+            let response = self.probe(&mut worker, &scenario, seed, &[bug])?;
             if let Response::Completed(result) = &response {
                 wall += result.wall;
                 if let Some(guide) = &mut guide {
@@ -181,16 +200,30 @@ impl<'a> Hunt<'a> {
             }
             // What fails without the bug too does not show the bug.
             if let Some(reason) = first_reason(&response)
-                && worker.probe(&scenario, seed, &[])?.reasons().is_empty()
+                && self.probe(&mut worker, &scenario, seed, &[])?.reasons().is_empty()
                 && self.store(&mut worker, bug, &reason, &scenario)?
             {
-                hunted.set_found(reason, seed);
+                hunted.set_found(reason, seed, self.cpu_ms());
             }
             hunted.seeds += 1;
             hunted.wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
             self.hunted.lock()[place] = hunted.clone();
         }
         Ok(hunted)
+    }
+
+    fn probe(
+        &self,
+        worker: &mut Worker,
+        scenario: &ExtendedScenario,
+        seed: u64,
+        bugs: &[Bug],
+    ) -> miette::Result<Response> {
+        let response = worker.probe(scenario, seed, bugs)?;
+        if let Response::Completed(result) = &response {
+            *self.cpu.lock() += result.cpu;
+        }
+        Ok(response)
     }
 
     /// Stores a scenario that has shown a bug, if that is requested. False if the hunt must find a better one.
@@ -212,7 +245,8 @@ impl<'a> Hunt<'a> {
 }
 
 impl BugResult {
-    fn set_found(&mut self, reason: Reason, seed: u64) {
+    fn set_found(&mut self, reason: Reason, seed: u64, cpu_ms: u64) {
+        self.found_after_cpu_ms = Some(cpu_ms);
         (self.found, self.promise, self.seed) = (true, reason.promise.or(Some(reason.shape)), Some(seed));
     }
 

@@ -66,7 +66,7 @@ impl Search<'_> {
 
     /// Also removes the bugs that had no effect from `group`: the run is exactly the same without them.
     fn run(&mut self, group: &mut Vec<Bug>) -> miette::Result<Option<Reason>> {
-        let response = self.worker.probe(&self.scenario, self.seed, group)?;
+        let response = self.hunt.probe(self.worker, &self.scenario, self.seed, group)?;
         if let Response::Completed(result) = &response {
             let share_ms = result.wall.as_millis() as u64 / group.len() as u64;
             let mut hunted = self.hunt.hunted.lock();
@@ -78,7 +78,7 @@ impl Search<'_> {
 
     fn passes_without_bugs(&mut self) -> miette::Result<bool> {
         if self.sound_seed != Some(self.seed) {
-            if let Some(reason) = first_reason(&self.worker.probe(&self.scenario, self.seed, &[])?) {
+            if let Some(reason) = first_reason(&self.hunt.probe(self.worker, &self.scenario, self.seed, &[])?) {
                 let Search { own_seed, seed, .. } = self;
                 (self.hunt.settings.warn)(&format!(
                     "warning: scenario {own_seed} fails with seed {seed} and no planted bug: {reason}"
@@ -101,7 +101,7 @@ impl Search<'_> {
             return Ok(());
         }
         for hunted in self.hunt.hunted.lock().iter_mut().filter(|hunted| hunted.bug == bug && !hunted.found) {
-            hunted.set_found(reason.clone(), self.own_seed);
+            hunted.set_found(reason.clone(), self.own_seed, self.hunt.cpu_ms());
             hunted.seeds = self.own_seed - hunted.from + 1;
             (self.hunt.settings.on_result)(hunted);
         }

@@ -24,6 +24,7 @@ use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use runner::{Branch, Finished, Options, Reason};
+use rustix::time::{ClockId, clock_gettime};
 use scenarios::{ExtendedScenario, Happened, Profile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,11 @@ pub fn note_interrupt() -> bool {
 /// How many runs this machine can do at once.
 pub fn cores() -> u64 {
     std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64)
+}
+
+/// The CPU time of this process so far.
+pub fn cpu_time() -> Duration {
+    clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
 
 #[derive(Serialize, Deserialize)]
@@ -97,6 +103,9 @@ pub(crate) struct RunResult {
     pub(crate) digest: String,
     pub(crate) simulated: Duration,
     pub(crate) wall: Duration,
+    /// The worker's CPU time. Only a probe has it.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub(crate) cpu: Duration,
     /// Why it failed, with details; empty if it went as expected.
     pub(crate) reasons: Vec<(Reason, String)>,
     /// The invariants that it did not exercise.
@@ -148,6 +157,7 @@ impl RunResult {
             digest: run.digest.clone(),
             simulated: run.stats.simulated,
             wall: run.stats.wall,
+            cpu: Duration::ZERO,
             reasons: finished.reasons(),
             excuses: finished.branch.excuses.iter().map(|used| used.excuse).collect(),
             unchecked_bugs: finished.branch.unchecked_bugs.clone(),
@@ -171,7 +181,11 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
                 result.excuses.extend(exclusions);
                 serde_json::to_string(&result)
             }
-            Request::Probe(job) => serde_json::to_string(&RunResult::of(&run_branch(&job)?)),
+            Request::Probe(job) => {
+                let before = cpu_time();
+                let result = RunResult::of(&run_branch(&job)?);
+                serde_json::to_string(&RunResult { cpu: cpu_time().saturating_sub(before), ..result })
+            }
             Request::Branch(job) => serde_json::to_string(&BranchResult::of(run_branch(&job)?)),
         };
         print(&format!("{}\n", result.into_diagnostic()?));

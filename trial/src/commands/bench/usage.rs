@@ -4,8 +4,8 @@ use std::ops::Range;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use campaigns::workers::cpu_time;
 use miette::{IntoDiagnostic, WrapErr};
-use rustix::time::{ClockId, clock_gettime};
 
 /// The time that some work took. On a busy machine only the CPU time is meaningful.
 #[derive(Clone, Copy, Default)]
@@ -17,20 +17,15 @@ pub(super) struct Usage {
 /// Does `work` and says what it took. Nothing else may happen in the process meanwhile.
 #[allow(clippy::disallowed_methods, reason = "it measures the real machine, outside every world")]
 pub(super) fn measured<T>(work: impl FnOnce() -> T) -> (T, Usage) {
-    let (began, cpu) = (Instant::now(), cpu());
+    let (began, cpu) = (Instant::now(), cpu_time());
     let value = work();
-    (value, Usage { wall: began.elapsed(), cpu: self::cpu().saturating_sub(cpu) })
+    (value, Usage { wall: began.elapsed(), cpu: cpu_time().saturating_sub(cpu) })
 }
 
 /// Seconds since 1970.
 #[allow(clippy::disallowed_methods, reason = "a report has the real date, outside every world")]
 pub(super) fn today() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
-
-fn cpu() -> Duration {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    Duration::new(u64::try_from(time.tv_sec).unwrap_or(0), u32::try_from(time.tv_nsec).unwrap_or(0))
 }
 
 /// The peak of this process's memory after `work`, in bytes. None where the system does not say.

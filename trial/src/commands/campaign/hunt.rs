@@ -81,27 +81,33 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
         on_result,
         warn: print_stderr,
     })?;
-    let interrupted = || print_results(arguments, &hunt.results(), "it was interrupted");
+    let interrupted = || print_results(arguments, &hunt, "it was interrupted");
     interrupt::work(arguments.jobs.unwrap_or_else(cores), || hunt.work(), interrupted)?;
     let is_enough = hunt.has_found_enough();
     let why = if is_enough && together { "enough bugs were found" } else { "an error ended it" };
-    print_results(arguments, &hunt.results(), why);
+    print_results(arguments, &hunt, why);
     hunt.finish()?;
     Ok(if is_enough { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
 /// `why` is the reason for any seeds that did not run.
-fn print_results(arguments: &Arguments, hunted: &[BugResult], why: &str) {
+fn print_results(arguments: &Arguments, hunt: &Hunt, why: &str) {
+    let hunted = hunt.results();
     let (over, left): (Vec<&BugResult>, Vec<&BugResult>) = hunted.iter().partition(|hunted| hunted.is_over());
     if arguments.json {
         let left = left.iter().map(|hunted| {
             let (from, to) = hunted.left();
             json!({ "bug": hunted.bug, "count": to - from + 1, "from": from, "to": to, "why": why })
         });
-        print(&format!("{}\n", json!({ "bugs": over, "not_run": left.collect::<Vec<_>>() })));
+        print(&format!("{}\n", json!({ "bugs": over, "not_run": left.collect::<Vec<_>>(), "cpu_ms": hunt.cpu_ms() })));
         return;
     }
     let mut text = table(&over);
+    text.push_str(&format!("CPU time: {:.1} s", hunt.cpu_ms() as f64 / 1_000.0));
+    if arguments.together {
+        text.push_str(&milestones(&hunted));
+    }
+    text.push('\n');
     for hunted in left {
         let ((from, to), bug, of) = (hunted.left(), hunted.bug.name(), hunted.of);
         text.push_str(&format!("not run   {} of {of} seeds with {bug} ({from} to {to}): {why}\n", to - from + 1));
@@ -132,6 +138,17 @@ fn table(hunted: &[&BugResult]) -> String {
         median(hunted.iter().map(|hunted| hunted.wall_ms)) as f64 / 1_000.0
     ));
     text
+}
+
+/// The CPU time that it took to find a half, three quarters and nine tenths of the bugs, as far as the hunt has got.
+fn milestones(hunted: &[BugResult]) -> String {
+    let mut times: Vec<u64> = hunted.iter().filter_map(|hunted| hunted.found_after_cpu_ms).collect();
+    times.sort_unstable();
+    let milestone = |percent: usize| {
+        let ms = times.get((hunted.len() * percent).div_ceil(100).checked_sub(1)?)?;
+        Some(format!("; {percent}% found after {:.1} s", *ms as f64 / 1_000.0))
+    };
+    [50, 75, 90].into_iter().filter_map(milestone).collect()
 }
 
 fn median(numbers: impl Iterator<Item = u64>) -> u64 {
