@@ -8,11 +8,13 @@
 //! ```
 //! Costs are in CPU time. Speed relative to real time is in wall-clock time.
 
+mod counts;
 mod fault_free;
 mod random_runs;
 mod report;
 mod usage;
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -49,6 +51,14 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     report: report::Arguments,
 
+    /// Print, as JSON, only what does not depend on the machine: allocations, polls and other work for each request
+    #[arg(long, conflicts_with_all = ["rounds", "report"])]
+    counts: bool,
+
+    /// Fail if a count is more than a tenth above the one in this file, which an earlier --counts printed
+    #[arg(long, value_name = "FILE", requires = "counts")]
+    baseline: Option<PathBuf>,
+
     /// Run only this seed of the standard fuzz profile, and print the peak memory in bytes
     #[arg(long, hide = true, value_name = "S")]
     peak_of: Option<u64>,
@@ -81,6 +91,9 @@ impl Part {
 }
 
 pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
+    if arguments.counts {
+        return counts::run(arguments.baseline.as_deref());
+    }
     if let Some(seed) = arguments.peak_of {
         let peak = usage::peak_of(|| random_runs::run(seed, false));
         print(&format!("{}\n", peak.map_or_else(|| "unknown".to_owned(), |bytes| bytes.to_string())));
