@@ -34,10 +34,11 @@ class Client:
             raise Failed(f"{' '.join(command)}: {done.stderr[-2000:]}")
         return done.stdout
 
-    def make_topic(self, topic: str, partitions: int, replicas: int) -> None:
+    def make_topic(self, topic: str, partitions: int, replicas: int, configs: Sequence[str] = ()) -> None:
         """Returns once every partition has all its replicas in sync."""
         settings = ["--partitions", str(partitions), "--replicas", str(replicas)]
-        settings += ["--config", "file.delete.delay.ms=100", "--config", f"max.message.bytes={2 * MIB}"]
+        for config in ("file.delete.delay.ms=100", f"max.message.bytes={2 * MIB}", *configs):
+            settings += ["--config", config]
         deadline = time.monotonic() + TIMEOUT_SECONDS
         is_created, problem = False, "some replicas are not in sync"
         while time.monotonic() < deadline:

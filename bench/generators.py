@@ -48,15 +48,18 @@ def producer_settings(row: Row) -> list[str]:
 
 
 def broker_bench(client: Client, topic: str, row: Row, seconds: int) -> Transfer:
+    # The ramp-up is as long as the window.
+    seconds = row.seconds // 2 if row.seconds else seconds
     options = ["--size", str(RECORD_BYTES), "--seconds", str(seconds), "--batch-bytes", str(row.batch_bytes), "--linger-ms", str(LINGER_MS)]
-    if row.producers == 1:
+    if row.producers == 1 and not row.seconds:
         figures = client.bench("produce", topic, *options)
         return Transfer.of(figures["records_per_second"], figures["records"] + figures["warmup_records"])
     # The windows of separate processes do not line up, and the sum of their rates would be too high. So the whole run counts.
     command = client.command("bench", "produce", topic, *options, "--json")
     began, records = time.monotonic(), 0
     with contextlib.ExitStack() as stack:
-        for process in [stack.enter_context(running([*command, "--partition", str(number)])) for number in range(row.producers)]:
+        commands = [[*command, "--partition", str(number)] for number in range(row.producers)] if row.producers > 1 else [command]
+        for process in [stack.enter_context(running(each)) for each in commands]:
             output, _ = process.communicate()
             if process.returncode != 0:
                 raise Failed(f"{' '.join(command)}: {output[-2000:]}")

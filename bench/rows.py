@@ -62,6 +62,9 @@ class Row:
     producers: int = 1
     rate: int | None = None
     """Records per second of a latency row. None: half of Kafka's peak."""
+    seconds: int | None = None
+    """The length of a load that counts as a whole. None: the run's window, after a ramp-up."""
+    topic_configs: tuple[str, ...] = ()
 
     @property
     def unit(self) -> str:
@@ -91,12 +94,14 @@ PEAK = produce_row(1)
 """Kafka's throughput in this row is its peak for `HALF_PEAK`."""
 HALF_PEAK = Row("latency-half", "end-to-end p99 at half of Kafka's peak", Kind.LATENCY, JAVA)
 MEMORY = Row("memory", "peak memory with 10,000 partitions", Kind.MEMORY, partitions=10_000)
+RETENTION = (f"segment.bytes={128 * MIB}", f"retention.bytes={256 * MIB}")
 ROWS = (
     PEAK,
     produce_row(100),
     produce_row(1000),
     Row("big-batches", "1 partition, 1 MiB batches", batch_bytes=MIB),
     Row("producers-32", "32 producers, 32 partitions", partitions=32, producers=32),
+    Row("retention", "10 partitions, one minute under retention", partitions=10, seconds=60, topic_configs=RETENTION),
     Row("java-p1", "kafka-producer-perf-test, 1 partition", client=JAVA),
     Row("java-p100", "kafka-producer-perf-test, 100 partitions", client=JAVA, partitions=100),
     Row("rdkafka-p1", "rdkafka_performance, 1 partition", client=LIBRDKAFKA),
@@ -122,7 +127,7 @@ GROUPS = {
     "latency": [name for name in BY_NAME if name.startswith("latency-")],
 }
 OPTIONAL = ("java-p1", "rdkafka-p100", "txn-rdkafka-10", "txn-java-1", "txn-latency", "latency-10000")
-"""Rows that only --only selects, which keeps a full run under 45 minutes."""
+"""Rows that only --only selects, which keeps a full run at about an hour."""
 REPLICATED = ("p1", "p100", "txn-rdkafka-1")
 """The default rows for more than one node."""
 OVER_TLS = ("p1", "p100", "read-cache")

@@ -98,7 +98,7 @@ class Schedule:
 
     def warm_up(self, testbed: Testbed, warm_up: WarmUp, rows: Sequence[Row], seconds: tuple[int, int]) -> None:
         """Runs windows until the watched rates are level, within the minimum and the cap of `seconds`."""
-        rows = [row for row in rows if row.partitions <= WARM_UP_PARTITIONS_MAX]
+        rows = [row for row in rows if row.partitions <= WARM_UP_PARTITIONS_MAX and not row.seconds]
         watched = [row for row in rows if row.name in WATCHED] or [row for row in rows if row.is_more_better][:1] or [PEAK]
         # Latency first: no other load makes the broker serve a waiting consumer.
         others = itertools.cycle(sorted((row for row in rows if row not in watched), key=lambda row: row.kind != Kind.LATENCY))

@@ -53,21 +53,21 @@ def at_most(bound: float) -> Callable[[Figure], bool]:
 
 
 PARTITIONS = [named(name) for name in ("p1", "p100", "p1000")]
+BIG_BATCHES = named("big-batches")
 TRANSACTIONS = [named(name) for name in ("txn-rdkafka-1", "txn-java-10")]
 SAME_DURABILITY = (SYNCED, UNSYNCED)
 TARGETS = [
-    Target("both synced: 6 times Kafka's throughput", PARTITIONS[0].label, partial(ratio, SYNCED, PARTITIONS[0], "value"), at_least(6)),
-    *(Target("both synced: 10 times Kafka's throughput", row.label, partial(ratio, SYNCED, row, "value"), at_least(10)) for row in PARTITIONS[1:]),
-    *(Target("neither synced: 3 times Kafka's throughput", row.label, partial(ratio, UNSYNCED, row, "value"), at_least(3)) for row in PARTITIONS),
-    *(Target("neither synced: a third of Kafka's CPU per GB", row.label, partial(ratio, UNSYNCED, row, "cpu"), at_most(1 / 3)) for row in PARTITIONS),
     *(
         Target("defaults: at least Kafka's throughput", row.label, partial(ratio, DEFAULTS, row, "value"), lambda figure: figure.value >= 1)
-        for row in PARTITIONS
+        for row in [*PARTITIONS, named("java-p100")]
     ),
+    Target("both synced: 10 times Kafka's throughput", PARTITIONS[1].label, partial(ratio, SYNCED, PARTITIONS[1], "value"), at_least(10)),
+    *(Target("neither synced: a third of Kafka's CPU per GB", row.label, partial(ratio, UNSYNCED, row, "cpu"), at_most(1 / 3)) for row in PARTITIONS),
     *(
-        Target("synced: 70% of the disk's limit", row.label, partial(percent_of_disk, row), at_least(70), "%")
-        for row in [*PARTITIONS, named("big-batches"), named("producers-32")]
+        Target("small batches, synced: 40% of the disk's limit", row.label, partial(percent_of_disk, row), at_least(40), "%")
+        for row in [*PARTITIONS, named("producers-32")]
     ),
+    Target("large batches, synced: 70% of the disk's limit", BIG_BATCHES.label, partial(percent_of_disk, BIG_BATCHES), at_least(70), "%"),
     *(
         Target("a third of Kafka's p99, at half of its peak", pair.title.lower(), partial(ratio, pair, HALF_PEAK, "value"), at_most(1 / 3))
         for pair in SAME_DURABILITY

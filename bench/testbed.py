@@ -27,6 +27,7 @@ SETTINGS = {
     "replica.lag.time.max.ms": DAY_MS,
     # A deleted topic must be off the disk before the next load starts.
     "log.segment.delete.delay.ms": 100,
+    "log.retention.check.interval.ms": 5000,
 }
 KAFKA_SETTINGS = {**SETTINGS, "log.initial.task.delay.ms": 100}
 """By default Kafka deletes no files in its first 30 s."""
@@ -160,7 +161,7 @@ class Testbed:
             yield BACKLOG
         else:
             topic = f"load-{next(self.numbers)}"
-            self.client.make_topic(topic, row.partitions, self.replicas)
+            self.client.make_topic(topic, row.partitions, self.replicas, row.topic_configs)
             try:
                 # Kafka describes a partition before it has opened its log.
                 self.wait_for_logs(topic, row.partitions * self.replicas)

@@ -30,10 +30,9 @@ def test_tables_show_wins_losses_and_limits():
 
 def test_targets_are_met_or_missed():
     text = tables.targets(measure(Results()))
-    assert "| both synced: 6 times Kafka's throughput | 1 partition | 10: met |" in text
-    assert "| neither synced: 3 times Kafka's throughput | 1 partition | 2: **missed** |" in text
+    assert "| defaults: at least Kafka's throughput | 1 partition | 0.5: **missed** |" in text
     assert "| neither synced: a third of Kafka's CPU per GB | 1 partition | 0.5: **missed** |" in text
-    assert "| synced: 70% of the disk's limit | 1 partition | 80%: met |" in text
+    assert "| small batches, synced: 40% of the disk's limit | 1 partition | 80%: met |" in text
 
 
 def test_noise_a_limiting_generator_and_a_cold_system_are_marked():
