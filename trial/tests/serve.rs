@@ -243,13 +243,17 @@ fn a_port_answers_as_its_broker_would() {
 
 #[test]
 fn a_reset_is_no_orderly_end() {
-    let site = Site::new();
-    let _served = site.serve(&[]);
-    let mut stream = connect(site.first + 1);
-    stream.write_all(&[&10_u32.to_be_bytes()[..], &VERSIONS].concat()).unwrap();
-    stream.read_exact(&mut [0]).unwrap();
-    assert!(site.fault("reset { of = 'broker 1' }").status.success());
-    assert_eq!(stream.read_to_end(&mut Vec::new()).map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
+    // With some seeds the broker sees its reset first, and closes the connection.
+    for seed in 1..=8 {
+        let site = Site::new();
+        let _served = site.serve(&["--seed", &seed.to_string()]);
+        let mut stream = connect(site.first + 1);
+        stream.write_all(&[&10_u32.to_be_bytes()[..], &VERSIONS].concat()).unwrap();
+        stream.read_exact(&mut [0]).unwrap();
+        assert!(site.fault("reset { of = 'broker 1' }").status.success());
+        let end = stream.read_to_end(&mut Vec::new()).map_err(|error| error.kind());
+        assert_eq!(end, Err(ErrorKind::ConnectionReset), "seed {seed}");
+    }
 }
 
 #[test]

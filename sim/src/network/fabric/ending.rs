@@ -27,7 +27,9 @@ impl State {
         let from = self.nodes(slot, side).0;
         let arrival = self.arrival(slot, side, now);
         let pipe = self.pipe(slot, 1 - side);
-        if pipe.finish == NEVER {
+        // The end of the stream must not overtake a reset that is on its way.
+        let follows_reset = now < pipe.reset && pipe.reset < HELD;
+        if pipe.finish == NEVER && !follows_reset {
             pipe.finish = pipe.in_order(arrival);
             if !self.is_answerable(slot, side) {
                 self.wait_for_answer(slot, side);
