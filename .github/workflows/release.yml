@@ -29,7 +29,7 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: "1.95"
       MACOSX_DEPLOYMENT_TARGET: "11.0"
-      CARGO_PROFILE_RELEASE_STRIP: symbols
+      CARGO_PROFILE_DIST_STRIP: symbols
       ARCHIVE: trial-${{ github.ref_name }}-${{ matrix.platform }}
     steps:
       - uses: actions/checkout@v5
@@ -41,16 +41,16 @@ jobs:
       - name: Build the binaries
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          cargo build --release --locked -p broker -p trial
+          cargo build --profile dist --locked -p broker -p trial
       - name: Check that the tag is the version of the workspace
-        run: diff <(echo "trial ${GITHUB_REF_NAME#v}") <(target/release/trial --version)
+        run: diff <(echo "trial ${GITHUB_REF_NAME#v}") <(target/dist/trial --version)
       - name: Test the wheel
-        run: packaging/python/test target/release
+        run: packaging/python/test target/dist
       - name: Package
         run: |
-          packaging/python/build target/release dist
+          packaging/python/build target/dist dist
           mkdir "$ARCHIVE"
-          cp target/release/{broker,trial} LICENSE README.md "$ARCHIVE"
+          cp target/dist/{broker,trial} LICENSE README.md "$ARCHIVE"
           tar -czf "dist/$ARCHIVE.tar.gz" "$ARCHIVE"
       - uses: actions/upload-artifact@v4
         with:

@@ -3,7 +3,7 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --release --locked -p broker
+RUN cargo build --profile dist --locked -p broker
 
 # A replacement for apache/kafka in Compose files and Testcontainers, described in docs/container.md:
 # docker build -f packaging/deploy/Dockerfile --target kafka -t broker-kafka .
@@ -19,7 +19,7 @@ RUN useradd --uid 1000 --create-home appuser \
  && rm -r /tmp/kafka \
  && chown -R appuser:root /etc/confluent /etc/kafka /mnt/shared/config /opt/kafka /var/lib/kafka \
  && chmod -R g+w /var/lib/kafka
-COPY --from=build /src/target/release/broker /usr/local/bin/broker
+COPY --from=build /src/target/dist/broker /usr/local/bin/broker
 ENV PATH=$PATH:/opt/kafka/bin
 USER appuser
 VOLUME /var/lib/kafka/data
@@ -31,7 +31,7 @@ CMD ["/etc/kafka/docker/run"]
 FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 --home-dir /var/lib/broker broker \
  && install -d -o broker -g broker /var/lib/broker
-COPY --from=build /src/target/release/broker /usr/local/bin/broker
+COPY --from=build /src/target/dist/broker /usr/local/bin/broker
 COPY packaging/deploy/container.toml /etc/broker/broker.toml
 USER broker
 VOLUME /var/lib/broker

@@ -3,12 +3,12 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --release --locked -p trial --features object-store
+RUN cargo build --profile dist --locked -p trial --features object-store
 
 FROM debian:bookworm-slim
 # For the TLS of object stores.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY --from=build /src/target/release/trial /usr/local/bin/trial
+COPY --from=build /src/target/dist/trial /usr/local/bin/trial
 # Results and working copies go to ./runs, which is /runs. Any user may write there, since a job chooses its own.
 RUN install -d -m 1777 /runs
 ENTRYPOINT ["/usr/local/bin/trial"]
