@@ -62,6 +62,9 @@ pub struct BugResult {
     pub found_after_cpu_ms: Option<u64>,
     /// The violated invariant, or the missed expectation.
     pub promise: Option<String>,
+    /// With `--together`, the runs that passed although it had an effect.
+    #[serde(skip)]
+    harmless_runs: u32,
     /// The seed that shows it.
     #[serde(skip)]
     seed: Option<u64>,
@@ -124,6 +127,7 @@ impl<'a> Hunt<'a> {
                 wall_ms: 0,
                 found_after_cpu_ms: None,
                 promise: None,
+                harmless_runs: 0,
                 seed: None,
                 from,
                 of,

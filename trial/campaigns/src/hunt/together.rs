@@ -1,6 +1,6 @@
 //! `trial hunt --together`: group testing. Most runs show no bug, so one run with all bugs planted replaces hundreds.
 //!
-//! A group with which the run fails is halved until one bug is left. So a bug counts as found on the same terms as in
+//! A group with which the run fails is split until one bug is left. So a bug counts as found on the same terms as in
 //! a hunt of its own: the run fails with that bug alone, and passes without it.
 
 use model::Bug;
@@ -54,10 +54,11 @@ impl Search<'_> {
         if let [bug] = suspects[..] {
             self.note(bug, reason)?;
         } else {
-            let (left, right) = suspects.split_at(suspects.len() / 2);
-            while !(self.examine(left)? | self.examine(right)?) && self.unfound(&suspects) == suspects && self.reseed()
-            {
-            }
+            let (left, right) = self.split(&suspects);
+            while !(self.examine(&left)? | self.examine(&right)?)
+                && self.unfound(&suspects) == suspects
+                && self.reseed()
+            {}
         }
         // The failure may have ended the run before the others could take effect.
         self.examine(&planted.into_iter().filter(|bug| !suspects.contains(bug)).collect::<Vec<_>>())?;
@@ -72,8 +73,16 @@ impl Search<'_> {
             let mut hunted = self.hunt.hunted.lock();
             hunted.iter_mut().filter(|one| group.contains(&one.bug)).for_each(|one| one.wall_ms += share_ms);
             group.retain(|bug| !result.unchecked_bugs.contains(bug));
+            if result.reasons.is_empty() {
+                hunted.iter_mut().filter(|one| group.contains(&one.bug)).for_each(|one| one.harmless_runs += 1);
+            }
         }
         Ok(first_reason(&response))
+    }
+
+    fn split(&self, suspects: &[Bug]) -> (Vec<Bug>, Vec<Bug>) {
+        let hunted = self.hunt.hunted.lock();
+        split(hunted.iter().filter(|one| suspects.contains(&one.bug)).map(|one| (one.harmless_runs, one.bug)).collect())
     }
 
     fn passes_without_bugs(&mut self) -> miette::Result<bool> {
@@ -111,5 +120,33 @@ impl Search<'_> {
     fn unfound(&self, group: &[Bug]) -> Vec<Bug> {
         let hunted = self.hunt.hunted.lock();
         hunted.iter().filter(|one| !one.found && group.contains(&one.bug)).map(|one| one.bug).collect()
+    }
+}
+
+/// Splits two or more bugs, each with its number of harmless runs, into parts that are about as likely to have caused a
+/// failure. A bug that has often had an effect in runs that passed is unlikely to.
+fn split(mut bugs: Vec<(u32, Bug)>) -> (Vec<Bug>, Vec<Bug>) {
+    bugs.sort_by_key(|(harmless_runs, _)| *harmless_runs);
+    let odds = |&(harmless_runs, _): &(u32, Bug)| 1.0 / f64::from(harmless_runs + 1);
+    let mut left = bugs.iter().map(odds).sum::<f64>() / 2.0;
+    let likely = bugs.iter().map(odds).take_while(|odds| {
+        left -= odds;
+        0.0 <= left
+    });
+    let (likely, others) = bugs.split_at(likely.count().max(1));
+    let names = |part: &[(u32, Bug)]| part.iter().map(|(_, bug)| *bug).collect();
+    (names(likely), names(others))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bug_without_harmless_runs_is_tried_alone() {
+        let bugs = &Bug::catalogue()[..4];
+        let split = |runs: [u32; 4]| split(runs.into_iter().zip(bugs.iter().copied()).collect());
+        assert_eq!(split([0; 4]), (bugs[..2].to_vec(), bugs[2..].to_vec()));
+        assert_eq!(split([30, 30, 30, 0]), (bugs[3..].to_vec(), bugs[..3].to_vec()));
     }
 }
