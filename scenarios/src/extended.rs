@@ -10,7 +10,7 @@ use toml::Table;
 
 use crate::fault::{ExtendedFault, Trigger};
 use crate::scenario::Scenario;
-use crate::workload::Application;
+use crate::workload::{Application, Traffic};
 
 /// Everything that a scenario file can say.
 ///
@@ -23,6 +23,7 @@ pub struct ExtendedScenario {
     /// faults, use [`set_faults`](Self::set_faults).
     pub base: Scenario,
     pub applications: Vec<Application>,
+    pub traffic: Traffic,
     /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
     slots: Vec<Slot>,
 }
@@ -42,19 +43,21 @@ enum Slot {
 pub(crate) struct Additions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     applications: Vec<Application>,
+    #[serde(default, skip_serializing_if = "Traffic::is_default")]
+    traffic: Traffic,
     #[schemars(skip)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<ExtendedFault>,
 }
 
 impl Additions {
-    pub(crate) const KEYS: &[&str] = &["applications", "faults"];
+    pub(crate) const KEYS: &[&str] = &["applications", "traffic", "faults"];
 }
 
 impl ExtendedScenario {
     pub(crate) fn new(base: Scenario, additions: Additions) -> ExtendedScenario {
         let mut scenario = ExtendedScenario::from(base);
-        scenario.applications = additions.applications;
+        (scenario.applications, scenario.traffic) = (additions.applications, additions.traffic);
         scenario.set_faults(additions.faults);
         scenario
     }
@@ -96,14 +99,15 @@ impl ExtendedScenario {
 
     /// Whether `base` is the whole scenario.
     pub fn is_base(&self) -> bool {
-        self.slots.is_empty() && self.applications.is_empty()
+        self.slots.is_empty() && self.applications.is_empty() && self.traffic.is_default()
     }
 
     pub(crate) fn to_table(&self) -> Table {
         // Plain data with text keys always has a TOML form.
         let mut table = Table::try_from(&self.base).unwrap_or_default();
         if !self.is_base() {
-            let additions = Additions { applications: self.applications.clone(), faults: self.all_faults() };
+            let (applications, traffic) = (self.applications.clone(), self.traffic.clone());
+            let additions = Additions { applications, traffic, faults: self.all_faults() };
             table.extend(Table::try_from(additions).unwrap_or_default());
         }
         table
@@ -118,7 +122,7 @@ impl ExtendedScenario {
 
 impl From<Scenario> for ExtendedScenario {
     fn from(base: Scenario) -> ExtendedScenario {
-        ExtendedScenario { base, applications: Vec::new(), slots: Vec::new() }
+        ExtendedScenario { base, applications: Vec::new(), traffic: Traffic::default(), slots: Vec::new() }
     }
 }
 

@@ -26,6 +26,7 @@ mod scenario_files;
 mod serve;
 mod sources;
 mod throttle;
+mod traffic;
 mod triggers;
 mod verdicts;
 mod write_cost;

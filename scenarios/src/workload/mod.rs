@@ -8,6 +8,7 @@ mod consumer;
 mod job;
 mod pipeline;
 mod producer;
+mod traffic;
 mod worker;
 
 use std::fmt::Display;
@@ -17,6 +18,7 @@ pub use self::consumer::{Consumer, ReadFrom, Sleep};
 pub use self::job::Job;
 pub use self::pipeline::Pipeline;
 pub use self::producer::{Acks, Codec, Producer};
+pub use self::traffic::Traffic;
 pub use self::worker::Worker;
 pub(crate) use self::worker::{OFFSETS_TOPIC, STATE_TOPIC};
 use crate::check::{Checked, between, known_phase, some_time, starts_in_time};

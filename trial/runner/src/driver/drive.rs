@@ -50,11 +50,18 @@ impl Workload {
             log.completed(log.requested(admin_log::create_topic(topic, scenario)));
         }
         let changes = Changes::start(world, scenario, start, &bootstrap, &log);
-        let monitor = monitor.clone();
+        let (monitor, surges) = (monitor.clone(), monitor.surges());
         let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
         let windows = Windows::new(scenario, start, world);
-        let mut faults =
-            Faults::new(&scenario.all_faults(), &windows, &nodes, recorder.clone(), operator.clone(), triggers.clone());
+        let mut faults = Faults::new(
+            &scenario.all_faults(),
+            &windows,
+            &nodes,
+            recorder.clone(),
+            operator.clone(),
+            triggers.clone(),
+            surges.clone(),
+        );
 
         let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
         let context = WorkloadContext {
@@ -64,6 +71,7 @@ impl Workload {
             grown: changes.grown.clone(),
             probes: Arc::default(),
             written: Written::new(scenario),
+            surges,
             compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
         };
         let mut starter = Starter {

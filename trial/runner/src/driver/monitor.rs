@@ -16,6 +16,7 @@ use crate::nodes::{Nodes, stored_logs};
 use crate::results::WORKLOAD_BEGINS;
 use crate::results::reach::Reached;
 use crate::view::ClusterView;
+use crate::workload::surges::Surges;
 
 /// A handle to the observer of one run. The simulator feeds it, and the steps of the run query it.
 #[derive(Clone)]
@@ -23,6 +24,7 @@ pub(super) struct Monitor(Arc<Confined<State>>);
 
 struct State {
     view: ClusterView,
+    surges: Surges,
     /// Invariants that the scenario expects or allows to be violated: they do not end the run.
     tolerated: Vec<String>,
     /// No violation ends the run.
@@ -75,6 +77,7 @@ impl Monitor {
         };
         Monitor(Arc::new(Confined::new(State {
             view: ClusterView::default(),
+            surges: Surges::new(&scenario.traffic),
             tolerated: scenario.expect.tolerated().cloned().collect(),
             to_the_end: options.to_the_end,
             last_backup: Time::ZERO,
@@ -85,8 +88,10 @@ impl Monitor {
 
     /// Takes the next trace event. Breaks if it ends the run.
     pub(super) fn observe(&self, entry: &Entry) -> ControlFlow<()> {
-        let State { view, tolerated, to_the_end, last_backup, is_disturbed, observations } = &mut *self.0.lock();
+        let State { view, surges, tolerated, to_the_end, last_backup, is_disturbed, observations } =
+            &mut *self.0.lock();
         let transitions = view.observe(entry);
+        surges.observe(entry, &transitions);
         let Some(observations) = observations else { return ControlFlow::Continue(()) };
         observations.reached.observe(entry, &transitions);
         match &entry.what {
@@ -132,6 +137,10 @@ impl Monitor {
     /// A copy of the cluster view, since acting on it produces trace events that update the original.
     pub(super) fn view(&self) -> ClusterView {
         self.0.lock().view.clone()
+    }
+
+    pub(super) fn surges(&self) -> Surges {
+        self.0.lock().surges.clone()
     }
 
     pub(super) fn name_topic(&self, name: &str, id: TopicId) {

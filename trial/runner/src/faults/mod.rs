@@ -39,6 +39,7 @@ use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
 use crate::workload::clients::SleepingConsumer;
 use crate::workload::phases::{Windows, draw};
+use crate::workload::surges::Surges;
 
 /// A server that was asked to stop and has not, or that may not come back yet, is asked about again after this.
 const STOP_POLL: Duration = Duration::from_millis(100);
@@ -80,6 +81,7 @@ pub struct Faults {
     recorder: Recorder,
     operator: Operator,
     triggers: Triggers,
+    surges: Surges,
 }
 
 /// A consumer that sleeps.
@@ -105,6 +107,8 @@ struct PlannedFault {
 enum Action {
     /// A note for the trace.
     Note(String),
+    /// A fault is about to begin or end.
+    Surge,
     Begin(usize),
     /// The trigger of a fault has fired, and its delay is over. With `same_node`, the target is known.
     Triggered(usize, Option<usize>),
@@ -198,6 +202,7 @@ impl Faults {
         recorder: Recorder,
         operator: Operator,
         triggers: Triggers,
+        surges: Surges,
     ) -> Faults {
         triggers.watch_points();
         let mut driver = Faults {
@@ -213,6 +218,7 @@ impl Faults {
             recorder,
             operator,
             triggers,
+            surges,
         };
         for (name, window) in windows.phases() {
             driver.plan(window.begin, Action::Note(format!("the phase \"{name}\" begins")));
@@ -242,7 +248,7 @@ impl Faults {
                 has_hit: None,
             });
             if !is_late {
-                driver.plan(zero + first, Action::Begin(index));
+                driver.plan_with_surge(zero + first, Action::Begin(index));
             }
         }
         driver
@@ -310,6 +316,7 @@ impl Faults {
         while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= now) {
             match entry.remove() {
                 Action::Note(text) => nodes.world.note(What::Note { text }),
+                Action::Surge => self.surges.begin(now),
                 Action::Begin(fault) => self.begin(fault, nodes, view),
                 Action::Triggered(fault, None) => self.await_moment(fault, nodes, view),
                 Action::Triggered(fault, Some(member)) => self.inject(fault, Some(vec![member]), nodes, view),
@@ -370,6 +377,7 @@ impl Faults {
                     self.has_consumer_slept = true;
                 }
                 Action::Note(_)
+                | Action::Surge
                 | Action::Begin(_)
                 | Action::Triggered(..)
                 | Action::LookForWrites(_)
@@ -440,7 +448,9 @@ impl Faults {
             | Action::Triggered(fault, _)
             | Action::AwaitElection { fault, .. }
             | Action::LookForWrites(AwaitingWrites { fault, .. }) => !repeats(*fault),
-            Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Sleep(_) | Action::Wake(_) => true,
+            Action::Note(_) | Action::Surge | Action::Step(_) | Action::End(_) | Action::Sleep(_) | Action::Wake(_) => {
+                true
+            }
         });
         for id in self.active.keys().copied().collect::<Vec<_>>() {
             self.end_one(id, nodes, view);
@@ -459,7 +469,7 @@ impl Faults {
             | Action::AwaitElection { .. }
             | Action::LookForWrites(_)
             | Action::Sleep(_) => false,
-            Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Wake(_) => true,
+            Action::Note(_) | Action::Surge | Action::Step(_) | Action::End(_) | Action::Wake(_) => true,
         });
     }
 
@@ -496,17 +506,24 @@ impl Faults {
         self.next_action += 1;
     }
 
+    /// Plans the beginning or the end of a fault, and a surge before it.
+    fn plan_with_surge(&mut self, time: Time, action: Action) {
+        if let Some(begin) = self.surges.begin_before(time) {
+            self.plan(begin, Action::Surge);
+        }
+        self.plan(time, action);
+    }
+
     fn begin(&mut self, index: usize, nodes: &mut Nodes, view: &ClusterView) {
         let now = nodes.world.now();
         let PlannedFault { fault, stream, until, .. } = &mut self.faults[index];
         if let When::Every { every, .. } = fault.when {
             let next = now + draw(every, stream).max(Duration::from_millis(1));
             if next <= *until {
-                self.schedule.insert((next, self.next_action), Action::Begin(index));
-                self.next_action += 1;
+                self.plan_with_surge(next, Action::Begin(index));
             }
         }
-        match &fault.trigger {
+        match &self.faults[index].fault.trigger {
             Some(trigger) => self.triggers.arm(index, trigger.after.clone()),
             None => self.await_moment(index, nodes, view),
         }
@@ -531,7 +548,7 @@ impl Faults {
         let begin = now + trigger.delay.map_or(Duration::ZERO, |delay| draw(delay, stream));
         *must_trigger &= self.end <= begin;
         self.triggers.disarm(|other| other == index);
-        self.plan(begin, Action::Triggered(index, target));
+        self.plan_with_surge(begin, Action::Triggered(index, target));
     }
 
     fn await_moment(&mut self, index: usize, nodes: &mut Nodes, view: &ClusterView) {
@@ -647,7 +664,7 @@ impl Faults {
         if let Some(next) = next {
             self.plan(now + next, Action::Step(id));
         }
-        self.plan(end, Action::End(id));
+        self.plan_with_surge(end, Action::End(id));
     }
 
     fn advance(&mut self, id: u32, nodes: &Nodes) {

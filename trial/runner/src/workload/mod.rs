@@ -15,6 +15,7 @@ pub(crate) mod phases;
 pub(crate) mod pipeline;
 pub(crate) mod producer;
 pub(crate) mod security;
+pub(crate) mod surges;
 pub mod tasks;
 pub(crate) mod worker;
 pub(crate) mod written;
@@ -79,6 +80,7 @@ pub struct WorkloadContext {
     /// Topics that take only records with keys, sooner or later.
     pub(crate) compacted: Arc<BTreeSet<String>>,
     pub(crate) written: written::Written,
+    pub(crate) surges: surges::Surges,
 }
 
 impl WorkloadContext {

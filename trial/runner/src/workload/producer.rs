@@ -120,6 +120,7 @@ impl ProducerTask {
         let mut due = self.from.max(host.world_time());
         while due < self.to {
             sleep_until(&host, due).await;
+            let sent = host.world_time();
             let count = if self.stream.below(BURST_ODDS) == 0 { self.stream.between(2..BURST_MAX + 1) } else { 1 };
             let records: Vec<Chosen> = (0..count).map(|_| self.choose(&host)).collect();
             let asked = records.iter().map(|record| MicroOperation::send(&record.key, record.value)).collect();
@@ -135,7 +136,14 @@ impl ProducerTask {
             }
             let answers = join_all(answers).await;
             answer(&mut identity, &host, &records, answers);
-            due = (due + interval * u32::try_from(count).unwrap_or(1)).max(host.world_time());
+            let count = u32::try_from(count).unwrap_or(1);
+            due = (due + interval * count).max(host.world_time());
+            if let Some(until) = self.context.surges.pause_until(sent, count, due) {
+                let is_surge = self.context.surges.next_before(&host, until.min(self.to)).await;
+                // Otherwise every fault would come at the same time after a request.
+                let delay = if is_surge { self.stream.duration(Duration::ZERO..interval) } else { Duration::ZERO };
+                due = due.max(host.world_time() + delay);
+            }
         }
         Ok(())
     }
