@@ -40,8 +40,9 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
         && scenario.faults.iter().all(|fault| !matches!(fault.kind, FaultKind::Disk(_) | FaultKind::Operator(_)));
     let has_time = scenario.expect.unavailable_at_most.is_none();
     match sample(seed, b"damaged?", 0..16) {
-        0 => *scenario = single_node(scenario, seed),
-        1..6 if !excluded(Excuse::DamageAlone, !has_spare_copies || !has_time) => {
+        // These take a twentieth of the time of the others.
+        0..2 => *scenario = single_node(scenario, seed),
+        2..7 if !excluded(Excuse::DamageAlone, !has_spare_copies || !has_time) => {
             let fault = sample(seed, b"damaged ", fault(Atlas::On));
             scenario.set_faults(scenario.all_faults().into_iter().chain([fault]));
         }

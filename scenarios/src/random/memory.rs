@@ -27,7 +27,7 @@ pub(super) struct Memory(Option<i64>);
 pub(super) fn memory(profile: Profile) -> BoxedStrategy<Memory> {
     match profile {
         Profile::Standard | Profile::Long => {
-            weighted(0.04, select(vec![64_i64 << 10, 96 << 10])).prop_map(Memory).boxed()
+            weighted(0.06, select(vec![64_i64 << 10, 96 << 10])).prop_map(Memory).boxed()
         }
         Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => {
             Just(Memory(None)).boxed()

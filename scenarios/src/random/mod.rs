@@ -31,6 +31,7 @@
 //!   failed_syncs      syncs of one broker fail, and then its power
 //!   fewer_replicas    a reassignment lowers the replication factor
 //!   coordinators      missed markers, early aborts, expiring offsets, lost share state, abandoned groups
+//!   traffic           fewer records between faults
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
@@ -78,6 +79,7 @@ mod slow_transaction;
 mod steady;
 mod stops;
 mod topic_recreation;
+mod traffic;
 mod unclean_election;
 mod unregistration;
 mod voters;
@@ -121,6 +123,7 @@ impl ExtendedScenario {
         let mut scenario = random(seed, profile).into();
         damaged_files::add_to(&mut scenario, seed, profile);
         coordinators::spare_quorum(&mut scenario);
+        traffic::add_to(&mut scenario, seed, profile);
         scenario
     }
 }
@@ -349,6 +352,13 @@ mod tests {
         assert!((3.0..3.5).contains(&brokers), "{brokers} brokers");
         assert!((3.7..4.5).contains(&clients), "{clients} clients");
         assert!((250.0..450.0).contains(&rate), "{rate} records a second");
+    }
+
+    #[test]
+    fn most_scenarios_but_not_all_have_less_traffic_between_faults() {
+        let rates = (0..400).map(|seed| ExtendedScenario::random(seed, Profile::Standard).traffic.between_faults);
+        let full = rates.filter(Option::is_none).count();
+        assert!((15..80).contains(&full), "{full} of 400");
     }
 
     #[test]

@@ -24,10 +24,10 @@ pub(super) fn old(profile: Profile) -> BoxedStrategy<Old> {
 
 /// Each limit is close enough for a run to cross it.
 pub(super) fn any_past() -> impl Strategy<Value = Old> {
-    let offset = (select(BORDERS), 1..500_u64).prop_map(|(border, before)| border - before);
+    let offset = (select(BORDERS), 1..200_u64).prop_map(|(border, before)| border - before);
     // Each of these is a real transaction, so they take as long as the rest of the run.
     let aborted = weighted(0.15, select(&[1_100, 2_500][..]));
-    let drawn = (weighted(0.6, offset), weighted(0.7, 0..40_u32), weighted(0.7, 1..500_u32), aborted);
+    let drawn = (weighted(0.6, offset), weighted(0.7, 0..40_u32), weighted(0.7, 1..200_u32), aborted);
     (drawn, weighted(0.4, 1..50_u32)).prop_map(
         |((offset, epochs_left, sequences_left, aborted_transactions), expiring_ids)| Old {
             offset,

@@ -34,7 +34,7 @@ pub(super) fn reassignment(cluster: &Cluster, topics: &[Topic]) -> BoxedStrategy
         let lift = Change { at: lifted, kind: ChangeKind::LiftThrottle(topic.name) };
         Reassignment(vec![Change { at: begins, kind: ChangeKind::Reassign(reassign) }, lift])
     });
-    prop_oneof![11 => Just(Reassignment::default()), 1 => reassignment].boxed()
+    prop_oneof![7 => Just(Reassignment::default()), 1 => reassignment].boxed()
 }
 
 impl Reassignment {

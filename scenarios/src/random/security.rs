@@ -34,7 +34,7 @@ pub(super) fn security(profile: Profile, topics: &[Topic]) -> BoxedStrategy<Opti
         changes.sort_by_key(|change| change.at.from);
         Security { mechanism, session, guests: [("alice".into(), of_alice), ("bob".into(), of_bob)].into(), changes }
     });
-    weighted(0.1, security).boxed()
+    weighted(0.15, security).boxed()
 }
 
 /// A change, and often a later one that undoes it. The names overlap, so that ACLs compete.

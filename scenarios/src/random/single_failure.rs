@@ -36,7 +36,7 @@ pub(super) fn single_failure(profile: Profile) -> BoxedStrategy<Option<SingleFai
         (6..=9u64).prop_map(SingleFailure::Damage)
     ];
     match profile {
-        Profile::Standard | Profile::Long => weighted(0.1, drawn).boxed(),
+        Profile::Standard | Profile::Long => weighted(0.25, drawn).boxed(),
         Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(None).boxed(),
     }
 }

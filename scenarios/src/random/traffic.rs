@@ -1,0 +1,41 @@
+//! Random traffic. Requests take most of a run's CPU time, and those far from any fault find few bugs. So in most
+//! scenarios producers send at their full rate only around faults.
+
+use proptest::option::weighted;
+use proptest::sample::select;
+
+use super::{Profile, has_small_budget, sample, saturation};
+use crate::change::ChangeKind;
+use crate::extended::ExtendedScenario;
+use crate::scenario::Scenario;
+use crate::words::Rate;
+
+/// Records per second between faults.
+const RATES: &[u32] = &[2, 2, 2, 5, 5, 20];
+/// Fills small segments, and exceeds throttles and quotas.
+const VOLUME_RATE: u32 = 20;
+
+pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+    // Each of these is about the load itself, or measures the time between writes.
+    if matches!(profile, Profile::Calm | Profile::Steady)
+        || saturation::is_in(scenario)
+        || scenario.expect.unavailable_at_most.is_some()
+    {
+        return;
+    }
+    let rate = sample(seed, b"traffic ", weighted(0.95, select(RATES)));
+    let rate_min = if needs_volume(scenario) { VOLUME_RATE } else { 0 };
+    scenario.traffic.between_faults = rate.map(|rate| Rate::per_second(rate.max(rate_min)));
+}
+
+fn needs_volume(scenario: &Scenario) -> bool {
+    let Scenario { cluster, old, changes, security, .. } = scenario;
+    let removes_records = |key: &String| key.starts_with("log.retention.") || key.starts_with("log.cleaner.");
+    let is_throttled = |kind: &ChangeKind| matches!(kind, ChangeKind::Reassign(to) if to.throttle.is_some());
+    cluster.config.keys().any(removes_records)
+        || changes.iter().any(|change| is_throttled(&change.kind))
+        || security.iter().flat_map(|security| &security.changes).any(|change| change.quota.is_some())
+        || old.offset.is_some()
+        || old.sequences_left.is_some()
+        || has_small_budget(scenario)
+}
