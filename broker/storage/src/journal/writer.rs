@@ -223,7 +223,10 @@ impl<D: Disk> Writer<'_, D> {
                 Either::Right(_) => self.assemble_frame(end),
             }
         };
-        self.spare = Frame::reusing(buffer);
+        // The buffer of a write that grew the file is far larger than the frames need.
+        if written_end == end {
+            self.spare = Frame::reusing(buffer);
+        }
         match written {
             Err(NotDurable::Sync(_)) if journal.planted.has(Bug::JournalSyncErrorIgnored) => {}
             written => written.map_err(|error| not_durable(&self.file().path, error))?,
