@@ -46,6 +46,10 @@ impl<H: Host> BackgroundTasks<H> {
         self.refreshing
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.running.is_empty()
+    }
+
     /// The next task to finish, or `None` if none is running. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<BackgroundResult<H>> {
         let completed = self.running.next().await?;

@@ -4,6 +4,7 @@
 //! leader.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::FutureExt;
@@ -34,6 +35,11 @@ const SESSIONS_SINCE: i16 = 7;
 /// Session epoch of a sessionless request.
 const NO_SESSION_EPOCH: i32 = -1;
 
+/// A shorter pause between polls costs no connection.
+const PAUSE_MIN: Duration = Duration::from_millis(200);
+/// A poll spends at most one part in this many of the pause before it on reconnecting.
+const PAUSE_SHARE: u32 = 10;
+
 /// The fetch session with one broker.
 pub(super) type Session = FetchSession<TopicPartition, Wanted>;
 
@@ -47,6 +53,10 @@ impl<H: Host> Link<H> {
     pub(super) fn new(node: Node<H>) -> Link<H> {
         Link { node, fetch: None }
     }
+
+    fn awaits_response(&self) -> bool {
+        self.fetch.as_ref().is_some_and(|fetch| fetch.response.is_none())
+    }
 }
 
 struct UnderWay {
@@ -54,6 +64,8 @@ struct UnderWay {
     deadline: Time,
     /// The requested positions, to detect a response that a seek has made stale.
     asked: BTreeMap<TopicPartition, Wanted>,
+    /// Has arrived, and waits for those of other brokers.
+    response: Option<Result<Bytes, CallError>>,
 }
 
 /// A finished background task or a fetch response.
@@ -93,6 +105,59 @@ impl<H: Host> Consumer<H> {
             next = self.news().now_or_never();
         }
         self.drop_overdue();
+        self.advanced_at = Some(self.host.now());
+    }
+
+    /// After a long pause between polls, waits a little for new connections and their first responses.
+    ///
+    /// Otherwise brokers that respond at once would end each poll before the others are done, and the next pause would cost
+    /// those their connections again.
+    pub(super) async fn recover_from_pause(&mut self, deadline: Time) {
+        let now = self.host.now();
+        let pause = self.advanced_at.map_or(Duration::ZERO, |advanced_at| now.since(advanced_at));
+        if PAUSE_MIN <= pause && self.found.is_empty() {
+            self.reconnect(deadline.min(now + pause / PAUSE_SHARE)).await;
+            self.advanced_at = Some(self.host.now());
+        }
+        let arrived = self.links.iter_mut().filter_map(|(endpoint, link)| {
+            link.fetch.as_mut()?.response.take().map(|response| (endpoint.clone(), response))
+        });
+        for (endpoint, response) in arrived.collect::<Vec<_>>() {
+            self.take(&endpoint, response);
+        }
+    }
+
+    /// Only keeps the responses, so that no position moves in a poll that is cancelled meanwhile.
+    async fn reconnect(&mut self, until: Time) {
+        let mut lost = self.wanted();
+        lost.retain(|endpoint, _| !self.links.contains_key(endpoint));
+        if lost.is_empty() && !self.refresh_needed {
+            return;
+        }
+        self.start_refresh();
+        let host = self.host.clone();
+        loop {
+            self.send_fetches().await;
+            let is_awaited = |endpoint| self.links.get(endpoint).is_some_and(Link::awaits_response);
+            if lost.keys().any(is_awaited) {
+                model::reached!("a slow consumer waited for a broker after it had reconnected");
+            } else if self.background.is_empty() {
+                return;
+            }
+            let news = tokio::select! {
+                biased;
+                news = self.news() => news,
+                () = host.sleep_until(until) => return,
+            };
+            match news {
+                News::BackgroundResult(completed) => self.finish(completed),
+                News::Answer(endpoint, response) => {
+                    if let Some(fetch) = self.links.get_mut(&endpoint).and_then(|link| link.fetch.as_mut()) {
+                        fetch.response = Some(response);
+                    }
+                }
+            }
+        }
     }
 
     /// The next timer deadline. A retry that fell due after this round `began` may not have been sent, so it counts.
@@ -116,7 +181,7 @@ impl<H: Host> Consumer<H> {
             let sent = send_fetch(&self.host, &self.config, &mut link.node, session, &wanted, rack.as_deref());
             match sent.await {
                 Ok((version, deadline)) => {
-                    link.fetch = Some(UnderWay { version, deadline, asked: wanted });
+                    link.fetch = Some(UnderWay { version, deadline, asked: wanted, response: None });
                     self.links.insert(endpoint, link);
                 }
                 Err(_broken) => wanted.keys().for_each(|partition| self.hold_off(partition)),
@@ -169,7 +234,7 @@ impl<H: Host> Consumer<H> {
 
     /// Waits for a background request to end or a fetch response to arrive.
     async fn news(&mut self) -> News<H> {
-        let answers = self.links.iter_mut().filter(|(_, link)| link.fetch.is_some()).map(|(endpoint, link)| {
+        let answers = self.links.iter_mut().filter(|(_, link)| link.awaits_response()).map(|(endpoint, link)| {
             let answer = link.node.channel.receive();
             async move { News::Answer(endpoint.clone(), answer.await.map(|(_, frame)| frame)) }.boxed()
         });

@@ -171,6 +171,8 @@ pub struct Consumer<H: Host> {
     backoff: Backoff,
     refresh_needed: bool,
     refresh_at: Time,
+    /// When it last worked on its requests.
+    advanced_at: Option<Time>,
 }
 
 impl<H: Host> Consumer<H> {
@@ -188,6 +190,7 @@ impl<H: Host> Consumer<H> {
             found: Vec::new(),
             refresh_needed: false,
             refresh_at: Time::ZERO,
+            advanced_at: None,
         }
     }
 
@@ -268,6 +271,7 @@ impl<H: Host> Consumer<H> {
     /// See [`ConsumeError`]; the consumer goes on at the next poll.
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Polled>, ConsumeError> {
         let deadline = self.host.now() + wait_max;
+        self.recover_from_pause(deadline).await;
         loop {
             if !self.found.is_empty() {
                 return self.give();
