@@ -438,6 +438,9 @@ impl<H: Host> Sender<H> {
                     queue.retry_at = queue.retry_at.max(now + pause);
                     if let Some(sequences) = &mut self.sequences {
                         sequences.note_not_taken(&batch.partition);
+                        if !matches!(reason, Reason::Refused(_)) {
+                            sequences.note_disconnected(&done.endpoint);
+                        }
                         if let Reason::Refused(code) = &reason
                             && breaks_sequences(*code)
                             && queue.is_first(&batch)

@@ -112,6 +112,13 @@ impl Sequences {
         }
     }
 
+    /// Records a broken connection. The broker may have been restored from a backup that lacks this producer.
+    pub(super) fn note_disconnected(&mut self, broker: &Endpoint) {
+        for line in self.lines.values_mut() {
+            line.known_to.take_if(|known_to| known_to == broker);
+        }
+    }
+
     /// False while the leader may accept any sequence as the first: of two batches, it could accept only the second.
     pub(super) fn may_pipeline(&self, partition: &TopicPartition, leader: &Endpoint) -> bool {
         self.lines.get(partition).is_some_and(|line| line.known_to.as_ref() == Some(leader))
@@ -182,6 +189,10 @@ mod tests {
         sequences.note_not_taken(&orders);
         assert!(!sequences.may_pipeline(&orders, &leader), "it may have begun anew");
         sequences.note_taken(&orders, first, &leader);
+        sequences.note_disconnected(&other);
+        assert!(sequences.may_pipeline(&orders, &leader));
+        sequences.note_disconnected(&leader);
+        assert!(!sequences.may_pipeline(&orders, &leader), "it may have been restored");
         sequences.break_off(&orders, Break::Missing);
         sequences.begin_again(&orders);
         sequences.stamp(&orders, 1);
