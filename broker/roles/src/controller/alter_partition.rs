@@ -31,7 +31,9 @@ impl Controller {
 }
 
 fn alter(draft: &mut Draft, broker: BrokerId, change: &InSyncChange) -> Result<PartitionState, Refusal> {
-    let leaves = !change.in_sync.is_empty() && change.in_sync.iter().all(|&(member, _)| member != broker);
+    let has_eligible = !draft.image.eligible_replicas(change.partition).is_empty();
+    let leaves =
+        (has_eligible || !change.in_sync.is_empty()) && change.in_sync.iter().all(|&(member, _)| member != broker);
     let change_made = match raise_epoch(draft, broker, change) {
         Some(raised) => raised,
         None if leaves => leave(draft, broker, change)?,
@@ -77,7 +79,7 @@ fn propose(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<Par
     })
 }
 
-/// Removes `broker` from the in-sync set and from leadership. Another member must be online.
+/// Removes `broker` from the in-sync set and from leadership. Another member or an eligible replica must be online.
 fn leave(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<PartitionChange, Refusal> {
     let partition = find(&draft.image, change)?;
     if !partition.replicas.contains(&broker) {
@@ -90,8 +92,14 @@ fn leave(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<Parti
     if !change.in_sync.iter().map(|(member, _)| member).eq(&others) {
         return Err(Refusal::InvalidRequest("a follower can only remove itself from the in-sync set".into()));
     }
-    if !others.iter().any(|&member| draft.image.is_online(partition, member)) {
-        return Err(Refusal::IneligibleReplica(broker));
+    let can_lead = |&replica: &BrokerId| replica != broker && draft.image.is_online(partition, replica);
+    if !others.iter().any(can_lead) {
+        if !draft.image.eligible_replicas(change.partition).iter().any(can_lead) {
+            return Err(Refusal::IneligibleReplica(broker));
+        }
+        model::reached!("the last in-sync replica made way for an eligible one");
+        // Without a leader, the eligible replicas return to the set and one of them is elected.
+        return Ok(changed(change.partition, partition, None, others, false));
     }
     model::reached!("a replica left the in-sync set by its own word");
     let next = Partition { in_sync: others, ..partition.clone() };

@@ -8,10 +8,9 @@
 //! ```
 //! A replica removes itself from the set with AlterPartition, even if it is the leader; another replica then leads. It
 //! resets a damaged log only once the metadata shows it out of the set in a leader epoch in which it never fetched: its
-//! earlier fetches are void by then, and cannot bring it back in. The last in-sync replica stays, and serves as much of
-//! its log as can be read and written, or repairs it (`last_copies`). So does
-//! every replica while the controller runs a release that does not support
-//! this request.
+//! earlier fetches are void by then, and cannot bring it back in. The last in-sync replica makes way for an eligible
+//! one. If there is none it stays, and serves as much of its log as can be read and written, or repairs it
+//! (`last_copies`). So does every replica while the controller runs a release that does not support this request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -186,7 +185,9 @@ impl FailedReplicas {
             let state = image.partition(id).filter(|state| state.replicas.contains(&own))?;
             let others: Vec<_> =
                 state.in_sync.iter().filter(|&&member| member != own).map(|&member| (member, None)).collect();
-            (!others.is_empty() && failed.cause.must_leave(own, state, image.eligible_replicas(id), now)).then_some((
+            let eligible = image.eligible_replicas(id);
+            let has_successor = !others.is_empty() || failed.cause.is_damage() && !eligible.is_empty();
+            (has_successor && failed.cause.must_leave(own, state, eligible, now)).then_some((
                 id,
                 InSyncProposal {
                     leader_epoch: state.leader_epoch,

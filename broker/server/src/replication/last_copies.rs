@@ -32,7 +32,8 @@ impl<H: Host> ReplicaManager<H> {
         image.partition(id).is_some_and(|state| match self.partition(id) {
             // A coordinator skips damage by itself, and reports which groups or transactions that concerns.
             Some(open) => state.replicas == own && open.internal_topic.is_none() && self.failed.is_corrupt(id),
-            None => state.in_sync == own,
+            // An eligible replica has every committed record, and would truncate its log to the repaired one.
+            None => state.in_sync == own && image.eligible_replicas(id).is_empty(),
         })
     }
 

@@ -55,6 +55,18 @@ fn a_replica_that_reports_damage_or_a_new_disk_is_not_eligible() {
 }
 
 #[test]
+fn the_last_in_sync_replica_may_leave_only_for_an_eligible_one_that_is_online() {
+    let (mut cluster, orders) = after_two_restarts(Cluster::of(3));
+    [1, 2].into_iter().for_each(|broker| cluster.fence(broker));
+    assert_eq!(cluster.alter(3, cluster.change(orders, &[])), Err(Refusal::IneligibleReplica(id(3))));
+    cluster.start(2);
+    cluster.alter(3, cluster.change(orders, &[])).unwrap();
+    let partition = cluster.partition(orders);
+    assert_eq!((partition.leader, partition.in_sync.clone()), (Some(id(2)), ids(&[2])));
+    assert_eq!(cluster.controller.image().eligible_replicas(orders), ids(&[1]));
+}
+
+#[test]
 fn eligible_replicas_survive_a_snapshot_and_not_a_downgrade() {
     let (mut cluster, orders) = after_two_restarts(Cluster::of(3));
     let reloaded = |image: &Image| Image::from_records(&image.records(Planted::NONE), image.end);
