@@ -19,6 +19,7 @@ pub(super) fn fewer(table: &Table) -> Vec<Table> {
         let is_member = |consumer: usize| items(table, "consumers")[consumer].get("group") == group.get("name");
         tables.push(without(&without(table, "groups", |other| other == place), "consumers", is_member));
     }
+    tables.extend(drop_key(table, "traffic"));
     tables
 }
 
