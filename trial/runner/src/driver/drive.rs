@@ -50,6 +50,7 @@ impl Workload {
             log.completed(log.requested(admin_log::create_topic(topic, scenario)));
         }
         let changes = Changes::start(world, scenario, start, &bootstrap, &log);
+        nodes.first_voter_removal = changes.voter_removals.iter().min().copied();
         let (monitor, surges) = (monitor.clone(), monitor.surges());
         let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
         let windows = Windows::new(scenario, start, world);

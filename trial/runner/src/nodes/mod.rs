@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use evidence::{Action, Recorder};
 use host::Disk as _;
-use model::BrokerId;
+use model::{BrokerId, Time};
 use parking_lot::Mutex;
 use scenarios::{ConfigValue, LogDir, PartitionName};
 use server::Config;
@@ -21,6 +21,9 @@ use tokio::sync::watch;
 
 use crate::cluster::{self, Plan};
 use crate::view::ClusterView;
+
+/// Well above the time for which a leader takes a silent voter for a live one.
+const SILENT_VOTER_MAX: Duration = Duration::from_secs(5);
 
 /// The capacity of a disk that no fault has filled.
 const DISK_CAPACITY: u64 = 1 << 40;
@@ -38,6 +41,8 @@ pub struct Nodes {
     reset_logs: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
     /// The one voter that may lose its quorum state in this run.
     voter_without_state: Option<usize>,
+    /// When an administrator first asks to remove a voter.
+    pub(crate) first_voter_removal: Option<Time>,
 }
 
 #[derive(Clone)]
@@ -144,6 +149,7 @@ impl Nodes {
             next_overlay: 0,
             reset_logs: Arc::default(),
             voter_without_state: None,
+            first_voter_removal: None,
         }
     }
 
@@ -235,12 +241,13 @@ impl Nodes {
 
     /// Whether this node may lose its metadata log and its vote. A quorum of three or more can tolerate that for one
     /// voter until it has caught up, so it is the same voter throughout a run. After the voters have changed, no voter
-    /// may.
+    /// may, nor just before three voters become two: the two that remain cannot tolerate it.
     pub(crate) fn may_lose_quorum_state(&mut self, member: usize, view: &ClusterView) -> bool {
         let Some(config) = &self.members[member].config else { return true };
         let config = config.lock();
         if config.is_controller() {
-            let are_enough = 3 <= config.voters.len() && !view.have_voters_changed();
+            let is_removal_near = self.first_voter_removal.is_some_and(|at| at < self.world.now() + SILENT_VOTER_MAX);
+            let are_enough = 3 + usize::from(is_removal_near) <= config.voters.len() && !view.have_voters_changed();
             are_enough && *self.voter_without_state.get_or_insert(member) == member
         } else {
             !config.may_join_quorum

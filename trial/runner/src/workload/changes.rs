@@ -31,6 +31,7 @@ pub(crate) struct Changes {
     wrong_responses: Arc<Mutex<Vec<String>>>,
     /// How many partitions topics were given.
     pub(crate) grown: Arc<Mutex<BTreeMap<String, i32>>>,
+    pub(crate) voter_removals: Vec<Time>,
 }
 
 impl Changes {
@@ -42,7 +43,7 @@ impl Changes {
         bootstrap: &[Endpoint],
         admin_log: &AdminLog,
     ) -> Changes {
-        let changes = Changes::default();
+        let mut changes = Changes::default();
         let listeners: BTreeMap<BrokerId, Endpoint> =
             cluster::plans(&scenario.cluster).into_iter().map(|plan| (plan.id, plan.config.listener)).collect();
         let replicas = scenario.topics.iter().map(|topic| topic.replicas).max().unwrap_or(1);
@@ -53,6 +54,9 @@ impl Changes {
             let at = zero
                 + change.at.from
                 + stream.duration(Duration::ZERO..change.at.to - change.at.from + Duration::from_nanos(1));
+            if matches!(change.kind, ChangeKind::RemoveVoter(_)) {
+                changes.voter_removals.push(at);
+            }
             let topic = change.topic().and_then(|topic| scenario.topic(topic)).cloned();
             let creation = topic.as_ref().map(|topic| create_topic(topic, scenario));
             let admin_log = admin_log.clone();
