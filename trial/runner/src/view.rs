@@ -22,7 +22,7 @@ pub struct ClusterView {
     stopped_with_error: Arc<BTreeSet<String>>,
     /// Nodes with a log directory that failed since their last start.
     lost_directory: Arc<BTreeSet<String>>,
-    /// Nodes that have had a disk replaced by an empty one.
+    /// Nodes that have had a disk replaced by an empty one, or have set a damaged metadata log aside.
     wiped: Arc<BTreeSet<NodeName>>,
     /// Logs that a process has opened and that still runs, by node.
     opened: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
@@ -132,7 +132,11 @@ impl ClusterView {
                 Arc::make_mut(&mut self.metadata_synced).insert(entry.node.clone(), *end);
                 Vec::new()
             }
-            Event::Recovered { partition, .. } => {
+            Event::Recovered { partition, log_end, .. } => {
+                let had_metadata = self.metadata_synced.get(&entry.node).is_some_and(|end| Offset::ZERO < *end);
+                if *partition == PartitionId::METADATA && *log_end == Offset::ZERO && had_metadata {
+                    Arc::make_mut(&mut self.wiped).insert(entry.node.clone());
+                }
                 Arc::make_mut(&mut self.opened).entry(entry.node.0.to_string()).or_default().insert(*partition);
                 Vec::new()
             }
