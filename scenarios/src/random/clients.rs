@@ -1,7 +1,7 @@
 //! Random work: topics, and who writes and reads them.
 //!
-//! In the mean four clients and several hundred records a second are asked for, so that well over a hundred requests a second are
-//! under way whenever a fault strikes.
+//! On average there are four clients and several hundred records per second, so that faults meet requests in flight.
+//! `traffic` lowers the rate between faults.
 
 use proptest::collection::vec;
 use proptest::option;
