@@ -22,7 +22,7 @@ impl Scenario {
     /// The first mistake: of TOML, of a key or a value, or of sense (a fault on a partition that no topic has, …).
     /// A key that only [`ExtendedScenario`] can hold is an error too.
     pub fn parse(file_name: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        Ok(ExtendedScenario::parse_by(read_base, check::first_mistake, file_name, text)?.base)
+        Ok(ExtendedScenario::parse_by(read_base, &[], check::first_mistake, file_name, text)?.base)
     }
 
     /// The same of a cluster whose clients are real ones: the scenario needs neither topics nor clients of its own.
@@ -30,7 +30,7 @@ impl Scenario {
     /// # Errors
     /// As [`Scenario::parse`].
     pub fn parse_ground(file_name: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        Ok(ExtendedScenario::parse_by(read_base, check::first_mistake_of_ground, file_name, text)?.base)
+        Ok(ExtendedScenario::parse_by(read_base, &[], check::first_mistake_of_ground, file_name, text)?.base)
     }
 }
 
@@ -40,7 +40,7 @@ impl ExtendedScenario {
     /// # Errors
     /// The first mistake, with its place in the text.
     pub fn parse(file_name: &str, text: &str) -> Result<ExtendedScenario, ScenarioError> {
-        ExtendedScenario::parse_by(read_extended, check::first_mistake, file_name, text)
+        ExtendedScenario::parse_by(read_extended, Additions::KEYS, check::first_mistake, file_name, text)
     }
 
     /// The same for a cluster with external clients, which needs no topics or clients of its own.
@@ -48,11 +48,13 @@ impl ExtendedScenario {
     /// # Errors
     /// As [`ExtendedScenario::parse`].
     pub fn parse_ground(file_name: &str, text: &str) -> Result<ExtendedScenario, ScenarioError> {
-        ExtendedScenario::parse_by(read_extended, check::first_mistake_of_ground, file_name, text)
+        ExtendedScenario::parse_by(read_extended, Additions::KEYS, check::first_mistake_of_ground, file_name, text)
     }
 
+    /// `added_keys` are the top-level keys that `read` accepts besides those of `Scenario`.
     fn parse_by(
         read: Reader,
+        added_keys: &[&str],
         first_mistake: impl Fn(&ExtendedScenario) -> Option<check::Found>,
         file_name: &str,
         text: &str,
@@ -73,7 +75,13 @@ impl ExtendedScenario {
         let scenario = result.map_err(|error| {
             let span = error.span().unwrap_or(0..0);
             let span = item_at_fault(read, &tree, &span, error.message()).unwrap_or(span);
-            refusal(file_name, text, span, error.message())
+            let mut message = error.message().to_owned();
+            // Only the list of top-level keys has this one.
+            if message.starts_with("unknown field") && message.contains(" `teaches`,") {
+                let missing = added_keys.iter().map(|key| format!(", `{key}`"));
+                message.extend(missing.filter(|key| !error.message().contains(key)));
+            }
+            refusal(file_name, text, span, &message)
         })?;
         match first_mistake(&scenario) {
             None => Ok(scenario),

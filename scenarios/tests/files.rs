@@ -179,6 +179,13 @@ fn a_mistake_says_its_line_and_column() {
 }
 
 #[test]
+fn a_misspelled_newer_table_gets_a_suggestion() {
+    let error = ExtendedScenario::parse("tale.toml", &GOOD.replace("[expect]", "[trafic]")).unwrap_err();
+    let help = miette::Diagnostic::help(&error).unwrap().to_string();
+    assert!(help.starts_with("did you mean `traffic`?") && help.ends_with("applications, traffic)"), "{help}");
+}
+
+#[test]
 fn every_scenario_of_the_catalogue_parses_and_round_trips() {
     for file in catalogue() {
         let scenario = file.extended().unwrap_or_else(|error| panic!("{error}"));
