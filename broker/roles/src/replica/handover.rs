@@ -61,16 +61,18 @@ impl Replica {
                 progress.end = end;
                 out.push(Output::Witness(Event::FollowerCounted { partition, epoch, follower: fetch.replica, end }));
             }
-            self.propose_in_sync(now, None, out);
+            self.propose_in_sync(now, Some(fetch.replica), out);
         }
         true
     }
 
     /// The second step: the leader leaves the in-sync set, of which the successor is the only other member.
-    pub(super) fn leave_to_successor(&mut self, out: &mut Vec<Output>) {
+    ///
+    /// Only at a fetch of the successor. One that died during the first step would leave the partition offline.
+    pub(super) fn leave_to_successor(&mut self, fetching: Option<BrokerId>, out: &mut Vec<Output>) {
         let (leader_epoch, partition_epoch) = (self.leader_epoch, self.partition_epoch);
         let Some(leader) = self.leader_state() else { return };
-        let Some(successor) = leader.successor else { return };
+        let Some(successor) = leader.successor.filter(|successor| Some(successor.id) == fetching) else { return };
         leader.change = Change::Proposed;
         let in_sync = vec![(successor.id, None)];
         let (partition, members) = (self.partition, in_sync.clone());

@@ -81,7 +81,7 @@ impl Replica {
         }
         is_wanted &= count == leader.in_sync.len();
         if is_wanted && leader.change == Change::None && !leader.may_release_eligible() {
-            return self.leave_to_successor(out);
+            return self.leave_to_successor(fetching, out);
         }
         // Proposing the unchanged set would release the eligible replicas needlessly. A proposal with an unknown
         // outcome can be retried later, since nothing commits meanwhile.

@@ -314,6 +314,8 @@ impl Replica {
             return;
         }
         let Role::Leader(leader) = &mut self.role else { return };
+        // Its log no longer extends the leader's: it may have restarted with an empty disk.
+        leader.successor.take_if(|successor| successor.id == fetch.replica);
         let Some(progress) = leader.followers.get_mut(&fetch.replica) else { return };
         if progress.end != fetch.offset {
             progress.end = fetch.offset;

@@ -109,6 +109,28 @@ fn nothing_new_is_committed_during_a_handover_and_it_ends_when_the_successor_is_
 }
 
 #[test]
+fn a_leader_leaves_the_in_sync_set_only_at_a_fetch_of_its_successor() {
+    let mut leader = elected(&[1, 1]);
+    assert_eq!(proposals(&leader.fetched_by(FOLLOWER, 4, 1)), [[LEADER, FOLLOWER]]);
+    let mut outputs = leader.assign(LEADER, 5, 2, &[LEADER, FOLLOWER]);
+    outputs.extend(leader.step(Input::Tick));
+    outputs.extend(leader.fetched_by(OTHER, 2, 1));
+    assert_eq!(proposals(&outputs), Vec::<Vec<BrokerId>>::new());
+    assert_eq!(proposals(&leader.fetched_by(FOLLOWER, 4, 1)), [[FOLLOWER]]);
+}
+
+#[test]
+fn a_handover_ends_when_the_successor_has_lost_its_log() {
+    let mut leader = elected(&[1, 1]);
+    assert_eq!(proposals(&leader.fetched_by(FOLLOWER, 4, 1)), [[LEADER, FOLLOWER]]);
+    leader.step(Input::InSyncRefused { partition_epoch: PartitionEpoch(1) });
+    let mut outputs = leader.fetched_by(FOLLOWER, 0, -1);
+    outputs.extend(leader.step(Input::Tick));
+    assert!(proposals(&outputs).iter().all(|in_sync| in_sync == &[LEADER]), "{outputs:?}");
+    assert!(leader.produce(1, Acks::Leader).is_ok());
+}
+
+#[test]
 fn a_successor_that_the_controller_never_accepts_truncates_in_the_end() {
     let mut leader = elected(&[1, 1]);
     for _ in 0..=10 {
