@@ -108,7 +108,11 @@ impl Charge {
         self.bytes
     }
 
-    /// Adds a further step of the same request.
+    pub(crate) fn account(&self) -> &Arc<Account> {
+        &self.account
+    }
+
+    /// Adds a further step of the same request or response.
     pub(crate) fn merge(&mut self, mut step: Charge) {
         if self.class == step.class {
             self.bytes += std::mem::take(&mut step.bytes);

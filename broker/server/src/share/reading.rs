@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,7 +17,7 @@ use storage::{ReadLimits, Records};
 
 use super::leader::Active;
 use super::{Lease, Shares};
-use crate::memory::{Account, Need};
+use crate::memory::{Charge, Need, UNCHARGED_BYTES};
 use crate::replication::partition::{Backlog, Isolation, PartitionError, Read, Watcher};
 
 /// The size of a read while the size of the records is unknown, and the least that is read afterwards.
@@ -35,12 +34,19 @@ pub(crate) struct ShareRead<'a> {
     pub(crate) takes_whole_batches: bool,
     pub(crate) lock_duration: Duration,
     pub(crate) isolation: Isolation,
-    pub(crate) limits: ReadLimits,
-    /// The response has no records yet, so one batch may exceed the limits (KIP-74).
-    pub(crate) is_first: bool,
-    pub(crate) account: &'a Arc<Account>,
+    pub(crate) bytes_max: usize,
+    /// The record bytes that the response has so far. Without any, one batch may exceed the limits (KIP-74).
+    pub(crate) response_bytes: usize,
+    pub(crate) response_charge: &'a Charge,
     pub(crate) deadline: Time,
     pub(crate) watcher: Watcher<'a>,
+}
+
+impl ShareRead<'_> {
+    /// Valid only until the next await, since other fetches take memory meanwhile.
+    fn memory_bytes_max(&self) -> usize {
+        self.response_charge.fetch_bytes_max().saturating_sub(self.response_bytes)
+    }
 }
 
 /// Acquired offsets, and the batches that contain them.
@@ -48,6 +54,8 @@ pub(crate) struct ShareRead<'a> {
 pub(crate) struct Delivery {
     pub(crate) acquired: Vec<Acquired>,
     pub(crate) records: Bytes,
+    /// Memory that was reserved to read the records from their file. The response takes it over.
+    pub(crate) charge: Option<Charge>,
 }
 
 impl<H: Host> Shares<H> {
@@ -59,12 +67,15 @@ impl<H: Host> Shares<H> {
             let records = read.records_max.min(self.replicas.config.shares.locks_max.into()) as usize;
             // Half as much again, because a read ends before the batch that crosses its limit.
             let wanted = record_bytes.map_or(FIRST_READ_BYTES, |bytes| bytes * records * 3 / 2 + READ_BYTES_MIN);
-            let allowed = read.limits.bytes_max.min(read.limits.memory_bytes_max);
-            let limits = ReadLimits { bytes_max: wanted.min(allowed).max(1), ..read.limits };
+            let memory_bytes_max = read.memory_bytes_max();
+            let allowed = read.bytes_max.min(memory_bytes_max);
+            let limits = ReadLimits { bytes_max: wanted.min(allowed).max(1), memory_bytes_max };
             let found = self.read_log(lease, read, limits)?;
-            let found = found.filter(|(_, found)| read.is_first || found.records.len() <= allowed);
+            let found = found.filter(|(_, found)| read.response_bytes == 0 || found.records.len() <= allowed);
             let Some((from, Read { records, aborted, .. })) = found else { return Ok(Delivery::default()) };
-            let Some(bytes) = self.load(lease, read, from, records).await? else { return Ok(Delivery::default()) };
+            let Some((bytes, charge)) = self.load(lease, read, from, records).await? else {
+                return Ok(Delivery::default());
+            };
             let hides_aborted = !aborted.is_empty() && !leader.host.planted().has(Bug::ShareAbortedDelivered);
             let (log_batches, positions) = classify(&bytes, if hides_aborted { aborted } else { Vec::new() });
             let offsets: i64 = log_batches.iter().map(|batch| batch.offsets.end.0 - batch.offsets.start.0).sum();
@@ -73,7 +84,7 @@ impl<H: Host> Shares<H> {
             if let Some(acquired) = acquired.filter(|acquired| !acquired.is_empty()) {
                 let records = containing(&acquired, &bytes, log_batches.iter().zip(positions));
                 leader.partition.traffic.bytes_out.add(records.len() as u64);
-                return Ok(Delivery { acquired, records });
+                return Ok(Delivery { acquired, records, charge });
             }
         }
         leader.host.sleep(PAUSE).await;
@@ -120,14 +131,15 @@ impl<H: Host> Shares<H> {
         read: &ShareRead<'_>,
         from: Offset,
         records: Records,
-    ) -> Result<Option<Bytes>, ErrorCode> {
+    ) -> Result<Option<(Bytes, Option<Charge>)>, ErrorCode> {
         let (leader, length) = (&lease.leader, records.len());
         let range = match records {
-            Records::InMemory(bytes) => return Ok(Some(bytes)),
+            Records::InMemory(bytes) => return Ok(Some((bytes, None))),
             Records::InFile(range) => range,
         };
-        let _charge = match (read.limits.memory_bytes_max < length).then(|| read.account.take(Need::at_once(length))) {
-            None => read.account.charge(length),
+        let account = read.response_charge.account();
+        let charge = match (read.memory_bytes_max() < length).then(|| account.take(Need::at_once(length))) {
+            None => account.charge(length.saturating_sub(UNCHARGED_BYTES)),
             Some(Ok(charge)) => charge,
             Some(Err(mut waiting)) => {
                 let granted = timeout(&leader.host, read.deadline.since(leader.host.now()), waiting.granted()).await;
@@ -138,7 +150,7 @@ impl<H: Host> Shares<H> {
         let directory = self.replicas.directories.path(leader.partition.directory);
         let verified = async move { range.read().ok().filter(|bytes| is_intact(bytes)) };
         if let Some(bytes) = on_disk(&leader.host, directory, verified).await {
-            return Ok(Some(bytes));
+            return Ok(Some((bytes, Some(charge))));
         }
         // The log's own checks classify the error.
         let checked = leader.partition.read_for_coordinator(leader.epoch, from, length, true);

@@ -15,7 +15,6 @@ use protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData, S
 use protocol::messages::{ShareFetchRequest, ShareFetchResponse, topic_id, uuid};
 use protocol::share::{ACQUIRE_MODE, CLOSING_EPOCH, IS_RENEWAL, OPENING_EPOCH};
 use roles::share::Acquired;
-use storage::ReadLimits;
 
 use super::session_request::{Failure, SessionRequest, batches_of, by_topic, invalid};
 use crate::api::records::leader_hints::LeaderHints;
@@ -184,11 +183,17 @@ impl<'a, H: Host> ShareFetch<'a, H> {
 
     /// False if the partition has failed.
     async fn acquire(&mut self, number: usize) -> bool {
-        let result = match self.lease(&self.view.partitions[number]) {
+        let mut result = match self.lease(&self.view.partitions[number]) {
             Ok(lease) => self.session.context.services.shares.acquire(&lease, &self.read(number)).await,
             Err(error) => Err(error),
         };
-        if let Ok(Delivery { acquired, records }) = &result {
+        if let Ok(Delivery { acquired, records, charge }) = &mut result {
+            match charge.take() {
+                // An oversized batch stays outside the budget.
+                Some(charge) if self.bytes == 0 => self.charge = charge,
+                Some(charge) => self.charge.merge(charge),
+                None => {}
+            }
             self.records_left -= acquired.iter().map(|one| one.offsets.end.0 - one.offsets.start.0).sum::<i64>();
             self.bytes += records.len();
             self.charge.cover_response(self.bytes);
@@ -209,16 +214,15 @@ impl<'a, H: Host> ShareFetch<'a, H> {
     }
 
     fn read(&self, number: usize) -> ShareRead<'_> {
-        let memory_bytes_max = self.charge.fetch_bytes_max().saturating_sub(self.bytes);
         ShareRead {
             member: &self.session.member.id,
             records_max: self.records_left,
             takes_whole_batches: self.takes_whole_batches,
             lock_duration: self.session.lock_duration,
             isolation: self.isolation,
-            limits: ReadLimits { bytes_max: self.bytes_max - self.bytes, memory_bytes_max },
-            is_first: self.bytes == 0,
-            account: &self.session.context.session.account,
+            bytes_max: self.bytes_max - self.bytes,
+            response_bytes: self.bytes,
+            response_charge: &self.charge,
             deadline: self.deadline,
             watcher: Watcher { changes: &self.changes, number, bytes_min: self.bytes_min, awaits_commits: false },
         }
@@ -237,7 +241,7 @@ impl<'a, H: Host> ShareFetch<'a, H> {
             let must_respond = must_respond.swap(result.is_err() && !is_opening, Ordering::Relaxed) || is_opening;
             let mut data = match result {
                 Ok(delivery) if delivery.acquired.is_empty() && !must_respond => continue,
-                Ok(Delivery { acquired, records }) => empty(id)
+                Ok(Delivery { acquired, records, .. }) => empty(id)
                     .with_records(Some(records))
                     .with_acquired_records(acquired.iter().map(wire_range).collect()),
                 Err(error) => empty(id).with_error_code(error.code()),
