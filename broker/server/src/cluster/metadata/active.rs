@@ -22,7 +22,7 @@ pub(super) struct Active {
 struct Waiting {
     /// Answered once the image has come this far.
     end: Offset,
-    reply: Reply,
+    result: Result<Reply, Refusal>,
     submitter: Submitter,
 }
 
@@ -31,15 +31,20 @@ impl Active {
         Active { controller: Controller::new(settings, image, now), waiting: VecDeque::new() }
     }
 
-    /// What must be appended now, and the reply that waits for it.
-    pub(super) fn decide(
-        &mut self,
-        now: Time,
-        chance: u64,
-        command: &Command,
-    ) -> Result<(Vec<Record>, Reply), Refusal> {
-        let decision = self.controller.step(now, chance, command)?;
-        Ok((decision.records, decision.reply))
+    /// Returns the records to append. The response waits until they and all earlier ones are committed.
+    ///
+    /// So does a refusal, because it may rest on uncommitted records: a client that retries takes "already exists" for
+    /// proof that its first attempt succeeded.
+    pub(super) fn decide(&mut self, now: Time, chance: u64, command: &Command, submitter: Submitter) -> Vec<Record> {
+        let (records, result) = match self.controller.step(now, chance, command) {
+            Ok(decision) => (decision.records, Ok(decision.reply)),
+            Err(refusal) => (Vec::new(), Err(refusal)),
+        };
+        if result.is_err() && !self.waiting.is_empty() {
+            model::reached!("a controller's refusal waited for uncommitted records");
+        }
+        self.waiting.push_back(Waiting { end: self.end(), result, submitter });
+        records
     }
 
     /// The quorum has appended who votes.
@@ -57,16 +62,10 @@ impl Active {
         self.controller.image().end
     }
 
-    /// Also a reply without records waits: what it says may rest on records that are not committed yet.
-    pub(super) fn wait(&mut self, reply: Reply, submitter: Submitter) {
-        let end = self.end();
-        self.waiting.push_back(Waiting { end, reply, submitter });
-    }
-
     pub(super) fn respond_committed(&mut self, committed: Offset) {
         while self.waiting.front().is_some_and(|waiting| waiting.end <= committed) {
-            if let Some(Waiting { reply, submitter, .. }) = self.waiting.pop_front() {
-                respond(submitter, Ok(reply));
+            if let Some(Waiting { result, submitter, .. }) = self.waiting.pop_front() {
+                respond(submitter, result.map_err(SubmitError::Refused));
             }
         }
     }

@@ -434,14 +434,7 @@ impl<H: Host> MetadataTask<H> {
             return Ok(());
         };
         assert!(active.end() == self.log.end(), "the controller decides over all that is in the log");
-        let (records, reply) = match active.decide(self.host.now(), self.host.entropy(), command) {
-            Ok(decided) => decided,
-            Err(refusal) => {
-                active::respond(submitter, Err(SubmitError::Refused(refusal)));
-                return Ok(());
-            }
-        };
-        active.wait(reply, submitter);
+        let records = active.decide(self.host.now(), self.host.entropy(), command, submitter);
         if records.is_empty() {
             active.respond_committed(self.image.end);
             return Ok(());
