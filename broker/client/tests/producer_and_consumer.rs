@@ -289,6 +289,22 @@ async fn a_consumer_goes_where_it_is_sent() {
 }
 
 #[tokio::test]
+async fn an_offset_lookup_continues_between_polls() {
+    let peers = Peers::start().await;
+    let mut consumer = consumer(&peers, |_| ());
+    consumer.assign([(TopicPartition::new("orders", 0), Position::Earliest)]);
+    // Starts the lookup, and gives it no time.
+    assert!(futures_util::FutureExt::now_or_never(consumer.poll(Duration::from_secs(600))).is_none());
+    for _ in 0..1000 {
+        if peers.state.lock().unwrap().offset_lookups == 1 {
+            return;
+        }
+        peers.host.sleep(Duration::from_millis(10)).await;
+    }
+    panic!("the lookup waits for the next poll");
+}
+
+#[tokio::test]
 async fn a_position_that_is_gone_is_dealt_with_as_configured() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.linger = Duration::ZERO);

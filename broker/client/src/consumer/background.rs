@@ -7,6 +7,7 @@ use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::{Host, buggify};
 use model::{Endpoint, LeaderEpoch, Offset};
+use tokio::sync::oneshot;
 
 use super::fetch::Link;
 use super::positions::{go_on, look_up_once};
@@ -100,6 +101,9 @@ impl<H: Host> Consumer<H> {
     }
 
     /// Starts an offset lookup for every symbolic position.
+    ///
+    /// Each runs in its own task. It takes several round trips, and would advance by only one in each poll that returns
+    /// the records of other partitions at once. A slow consumer would then never finish it within its timeout.
     pub(super) fn start_look_ups(&mut self) {
         let now = self.host.now();
         for (partition, assigned) in &self.assigned {
@@ -109,12 +113,20 @@ impl<H: Host> Consumer<H> {
             }
             let (cluster, isolation, partition) = (self.cluster.clone(), self.config.isolation, partition.clone());
             self.background.looking_up.insert(partition.clone(), sought);
-            let look_up = async move {
+            let (result, received) = oneshot::channel();
+            let task = host::spawn(&self.host, async move {
                 let found = match sought {
                     Sought { word, lost: None } => look_up_once(&cluster, isolation, &partition, word).await,
                     Sought { word, lost: Some(lost) } => go_on(&cluster, isolation, &partition, lost, word).await,
                 };
-                BackgroundResult::LookedUp(partition, sought, found)
+                let _consumer_is_gone = result.send(BackgroundResult::LookedUp(partition, sought, found));
+            });
+            let look_up = async move {
+                let _task = task;
+                match received.await {
+                    Ok(result) => result,
+                    Err(_runtime_is_stopping) => std::future::pending().await,
+                }
             };
             self.background.running.push(look_up.boxed());
         }

@@ -58,6 +58,7 @@ pub(crate) struct State {
     pub(crate) epoch: i32,
     pub(crate) tricks: VecDeque<Trick>,
     pub(crate) produce_requests: usize,
+    pub(crate) offset_lookups: usize,
     pub(crate) open_connections: usize,
     /// The topic's id; none while it is deleted.
     pub(crate) orders: Option<Uuid>,
@@ -325,7 +326,8 @@ impl State {
         Ok(base)
     }
 
-    fn list_offsets(&self, id: i32, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+    fn list_offsets(&mut self, id: i32, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+        self.offset_lookups += 1;
         let topic = |topic: &list_offsets_request::ListOffsetsTopic| {
             let partition = |asked: &list_offsets_request::ListOffsetsPartition| {
                 let offset = match asked.timestamp {
