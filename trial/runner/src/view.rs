@@ -49,6 +49,8 @@ pub struct PartitionState {
     pub(crate) electable: BTreeSet<BrokerId>,
     /// When each broker last left the in-sync set.
     left_at: BTreeMap<BrokerId, Time>,
+    /// When a leader last added each broker to the in-sync set, with its log open.
+    pub(crate) caught_up_at: BTreeMap<BrokerId, Time>,
     /// When the current leader epoch began; none in the first.
     elected_at: Option<Time>,
     /// When it last got a leader after having none.
@@ -193,7 +195,18 @@ impl ClusterView {
             }
             Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, in_sync } => {
                 let state = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
-                state.change((*leader_epoch, *partition_epoch), *leader, in_sync.iter().copied().collect(), entry.time)
+                let (had_leader, before) = (state.leader.is_some(), state.in_sync.clone());
+                let version = (*leader_epoch, *partition_epoch);
+                let transitions = state.change(version, *leader, in_sync.iter().copied().collect(), entry.time);
+                // A proposal can be committed after the process that caught up has died.
+                let has_opened = |broker: &BrokerId| {
+                    self.opened.iter().any(|(node, logs)| number_of(node) == Some(*broker) && logs.contains(partition))
+                };
+                let was_added = |broker: &BrokerId| had_leader && state.leader.is_some_and(|leader| leader != *broker);
+                let joined = state.in_sync.difference(&before).copied();
+                let caught_up = joined.filter(|broker| before.is_empty() || (was_added(broker) && has_opened(broker)));
+                state.caught_up_at.extend(caught_up.map(|broker| (broker, entry.time)));
+                transitions
             }
             _ => Vec::new(),
         }
@@ -442,6 +455,26 @@ mod tests {
         assert!(view.has_elected(None, Time(0)) && !view.has_elected(Some(&"orders/1".parse().unwrap()), Time(0)));
         let state = view.partition(&orders).unwrap();
         assert_eq!((state.leader, state.in_sync.len()), (Some(BrokerId(2)), 2));
+    }
+
+    #[test]
+    fn a_replica_has_caught_up_only_if_a_leader_adds_it_while_its_log_is_open() {
+        let mut view = ClusterView::default();
+        view.name_topic("orders", TopicId(7));
+        let mut caught_up_at = |time, entry: Entry| {
+            view.observe(&Entry { time: Time(time), ..entry });
+            view.partition(&"orders/0".parse().unwrap()).unwrap().caught_up_at[&BrokerId(2)]
+        };
+        assert_eq!(caught_up_at(1, changed(Some(1), (0, 0), &[1, 2])), Time(1));
+        caught_up_at(2, changed(Some(1), (0, 1), &[1]));
+        assert_eq!(caught_up_at(3, changed(Some(1), (0, 2), &[1, 2])), Time(1), "its process had died");
+        caught_up_at(4, changed(Some(1), (0, 3), &[1]));
+        let partition = PartitionId { topic: TopicId(7), index: 0 };
+        let opened = Event::Recovered { partition, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 };
+        caught_up_at(5, entry("broker 2", opened));
+        assert_eq!(caught_up_at(6, changed(None, (1, 4), &[1, 2])), Time(1), "it is only eligible");
+        caught_up_at(7, changed(Some(1), (2, 5), &[1]));
+        assert_eq!(caught_up_at(8, changed(Some(1), (2, 6), &[1, 2])), Time(8));
     }
 
     #[test]

@@ -92,16 +92,15 @@ pub(super) fn may_lose_a_disk(
     for (name, state) in view.partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
         let is_in_sync = nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id));
         let is_electable = nodes.broker(member).is_some_and(|id| state.electable.contains(&id));
-        if !(is_in_sync || is_electable) || !is_lost(&nodes.log_directory(member, &name)) {
+        if !is_lost(&nodes.log_directory(member, &name)) {
             continue;
         }
-        let is_alone = !others_in_sync(member, &name, state, nodes).any(|_| true);
-        if is_alone {
+        if (is_in_sync || is_electable) && others_in_sync(member, &name, state, nodes).next().is_none() {
             decision = decision.max(Decision::MustBeRepaired);
         } else if is_in_sync && state.leader.is_some() {
             decision = decision.max(Decision::MustWait);
         }
-        reset_logs.extend(is_in_sync.then_some(name));
+        reset_logs.push(name);
     }
     (decision.counted(member, nodes), reset_logs)
 }
@@ -130,8 +129,8 @@ fn has_good_copy_beside(member: usize, name: &PartitionName, state: &PartitionSt
     others_in_sync(member, name, state, nodes).any(|other| nodes.is_up(other))
 }
 
-/// Other replicas that are in sync and unhurt. One without its log was wiped while it was eligible, and the controller
-/// has elected it before learning of that.
+/// Other replicas that are in sync and unhurt. The metadata can list a wiped replica as in sync before it has caught up:
+/// if it was eligible, or about to join.
 fn others_in_sync<'a>(
     member: usize,
     name: &'a PartitionName,
@@ -141,6 +140,8 @@ fn others_in_sync<'a>(
     let others = state.in_sync.iter().filter_map(|&id| nodes.member_of(id)).filter(move |&other| other != member);
     others.filter(move |&other| {
         let (disk, directory) = (nodes.node(other).disk(), nodes.log_directory(other, name));
-        !nodes.was_log_reset(other, name) && disk.has_directory(&directory) && !disk.is_hurt(&directory)
+        let caught_up_at = nodes.broker(other).and_then(|id| state.caught_up_at.get(&id));
+        let is_empty = nodes.log_reset_at(other, name).is_some_and(|reset| caught_up_at.is_none_or(|at| *at <= reset));
+        !is_empty && disk.has_directory(&directory) && !disk.is_hurt(&directory)
     })
 }

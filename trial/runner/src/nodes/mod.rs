@@ -5,7 +5,7 @@
 pub(crate) mod disk_use;
 pub(crate) mod stored_logs;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -37,8 +37,8 @@ pub struct Nodes {
     /// Changes to links, in the order in which they came.
     overlays: Vec<(u32, Overlay)>,
     next_overlay: u32,
-    /// Logs whose disk was replaced while their broker was in the in-sync set.
-    reset_logs: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
+    /// When the disk of a log was last replaced.
+    reset_logs: Arc<Mutex<BTreeMap<(usize, PartitionName), Time>>>,
     /// The one voter that may lose its quorum state in this run.
     voter_without_state: Option<usize>,
     /// When an administrator first asks to remove a voter.
@@ -287,13 +287,13 @@ impl Nodes {
         self.members[member].is_protected
     }
 
-    /// This log no longer counts as a copy, even if the metadata lists its broker as in sync.
+    /// This log is no copy until it has caught up with a leader, even if the metadata lists its broker as in sync.
     pub(crate) fn mark_log_reset(&self, member: usize, partition: PartitionName) {
-        self.reset_logs.lock().insert((member, partition));
+        self.reset_logs.lock().insert((member, partition), self.world.now());
     }
 
-    pub(crate) fn was_log_reset(&self, member: usize, partition: &PartitionName) -> bool {
-        self.reset_logs.lock().contains(&(member, partition.clone()))
+    pub(crate) fn log_reset_at(&self, member: usize, partition: &PartitionName) -> Option<Time> {
+        self.reset_logs.lock().get(&(member, partition.clone())).copied()
     }
 
     /// For faults with `atlas = "off"`, which may destroy the last copy.
