@@ -567,3 +567,15 @@ fn what_a_deposed_leader_appends_does_not_wait_for_its_successor() {
     following().leads(1, 3, 0).after(pause).appends(1, 3, 0, 11).commits(1, 3, 2).keeps();
     following().appends(2, 2, 0, 11).after(pause).commits(2, 2, 2).breaks("nothing but a fault holds up commits");
 }
+
+#[test]
+fn memory_may_exceed_its_budget_only_by_what_producer_state_has_just_grown() {
+    const BUDGET: &str = "accounted memory stays within its budget";
+    let used = |peak| Event::MemoryUsed { peak, budget: 65_536, waits: 0 };
+    let (state, later) = (|bytes| Event::StateMeasured { bytes }, Duration::from_secs(1));
+    let grown = || TraceBuilder::begin().says(1, state(9_000)).after(later).says(1, state(10_000));
+    grown().says(1, used(66_536)).after(later).says(1, used(66_536)).keeps();
+    grown().says(1, used(66_537)).breaks(BUDGET);
+    grown().after(later).says(1, used(65_537)).breaks(BUDGET);
+    grown().says(2, used(65_537)).breaks(BUDGET);
+}
