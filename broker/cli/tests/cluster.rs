@@ -79,6 +79,48 @@ fn a_cluster_of_three_survives_the_kill_of_any_one() {
     cluster.stop();
 }
 
+#[test]
+fn a_cluster_takes_overrides_and_never_discards_an_edit() {
+    let directory = tempfile::tempdir().unwrap();
+    let (data, first) = (directory.path().to_str().unwrap(), ports());
+    let (port, other_port) = (first.to_string(), (first + 1).to_string());
+    let arguments = ["cluster", "--brokers", "1", "--data", data, "--port", &port];
+    let with = |setting| [&arguments[..], &["--override", setting]].concat();
+    let file = directory.path().join("broker-1/broker.toml");
+    let partitions_of_new = |topic: &str, arguments: &[&str]| {
+        let cluster = Running::start(arguments);
+        cluster.says("ready: a cluster of 1");
+        let call = |command| printed(run(&["topic", command, topic, "--bootstrap", &format!("localhost:{port}")]));
+        call("create");
+        let described = call("describe");
+        cluster.stop();
+        described.lines().filter(|line| line.starts_with("  partition ")).count()
+    };
+    assert_eq!(partitions_of_new("a", &with("num.partitions=4")), 4);
+
+    let generated = std::fs::read_to_string(&file).unwrap();
+    let edited = generated.clone() + "num.partitions = 2\n";
+    std::fs::write(&file, &edited).unwrap();
+    assert_eq!(partitions_of_new("b", &arguments), 2);
+    for (arguments, error) in [
+        (vec!["cluster", "--brokers", "1", "--data", data, "--port", &other_port], "was edited"),
+        (with("num.partition=4"), "num.partitions"),
+        (with("log.dirs=elsewhere"), "applies to every broker"),
+    ] {
+        let output = run(&arguments);
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(error), "{output:?}");
+    }
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), edited);
+
+    // Earlier releases wrote no checksum.
+    let old = edited.split_once('\n').unwrap().1;
+    std::fs::write(&file, old).unwrap();
+    assert_eq!(partitions_of_new("c", &arguments), 1);
+    assert_eq!(std::fs::read_to_string(file.with_extension("toml.old-1")).unwrap(), old);
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), generated);
+}
+
 fn process(line: &str) -> u32 {
     let words = line.split_whitespace().skip_while(|word| *word != "process").nth(1).unwrap();
     words.trim_end_matches(',').parse().unwrap()

@@ -6,6 +6,7 @@
 //!                   └── broker serve --config DATA/broker-3/broker.toml     that we close it or that we are gone
 //! ```
 
+mod generated_file;
 mod secure;
 
 use std::collections::BTreeMap;
@@ -41,8 +42,8 @@ const STOP_WAIT: Duration = Duration::from_secs(8);
 ///
 /// Writes a configuration file for each broker to DIRECTORY/broker-N/broker.toml, and runs `broker serve` with it. The data is
 /// kept next to that file. Each line of output begins with the id of its broker. Kill a broker to see the others take over: the
-/// command that restarts it is printed. To restart the whole cluster, run the same command again. KAFKA_* environment
-/// variables are ignored.
+/// command that restarts it is printed. To restart the whole cluster, run the same command again. A file that you have
+/// edited is kept. KAFKA_* environment variables are ignored.
 #[derive(Args)]
 pub(crate) struct Cluster {
     /// The number of brokers. The first three are also the controllers.
@@ -58,6 +59,9 @@ pub(crate) struct Cluster {
     /// and for librdkafka to DIRECTORY/admin-librdkafka.conf.
     #[arg(long)]
     secure: bool,
+    /// Set a key on every broker, overriding its file. Can be repeated.
+    #[arg(long = "override", value_name = "KEY=VALUE")]
+    overrides: Vec<String>,
 }
 
 impl Cluster {
@@ -78,7 +82,7 @@ impl Cluster {
                     file.display()
                 ));
             }
-            Running::start(&files)?.watch().await
+            Running::start(&files, &self.overrides)?.watch().await
         });
         runtime.shutdown_background();
         result
@@ -110,14 +114,36 @@ impl Cluster {
             let in_sync_min = if self.brokers < 3 { "1" } else { "2" };
             config.topic_defaults.set("min.insync.replicas", in_sync_min).map_err(Failure::failed)?;
             std::fs::create_dir_all(&home).map_err(cannot)?;
-            match secrets.as_ref().map(|secrets| secrets.apply(&mut config)) {
-                Some(secret_lines) => secure::write_private(&file, &(reference::render(&config) + &secret_lines)),
-                None => std::fs::write(&file, reference::render(&config)),
-            }
-            .map_err(cannot)?;
+            let secret_lines = secrets.as_ref().map(|secrets| secrets.apply(&mut config)).unwrap_or_default();
+            generated_file::write(&file, &(reference::render(&config) + &secret_lines), self.secure)?;
+            self.check_overrides(&file)?;
             files.insert(voter.id, file);
         }
         Ok(files)
+    }
+
+    /// Reports a wrong key or value once, before any broker starts.
+    fn check_overrides(&self, file: &Path) -> Result<(), Failure> {
+        let identity = |overrides: &[String]| {
+            let sources =
+                Sources { environment: Vec::new(), overrides: overrides.to_vec(), ..config_file::sources(Some(file))? };
+            let config = sources.read()?.config;
+            Ok::<_, Failure>((
+                config.node_id,
+                config.listener.clone(),
+                config.directories(),
+                config.voters,
+                config.cluster_id,
+            ))
+        };
+        if identity(&[])? != identity(&self.overrides)? {
+            return Err(Failure::bad_input(format!(
+                "--override applies to every broker, so it cannot set an id, an address, a directory or the voters: use \
+                 --port and --data, or edit {}",
+                file.display()
+            )));
+        }
+        Ok(())
     }
 
     fn voter(&self, id: u16) -> Voter {
@@ -167,7 +193,8 @@ enum News {
 
 /// The processes, from their start to the end of the last.
 struct Running {
-    files: BTreeMap<BrokerId, PathBuf>,
+    /// The arguments of `broker serve` for each broker.
+    arguments: BTreeMap<BrokerId, Vec<OsString>>,
     /// Closing one tells its broker to stop.
     inputs: BTreeMap<BrokerId, ChildStdin>,
     news: mpsc::UnboundedReceiver<News>,
@@ -177,7 +204,7 @@ struct Running {
 }
 
 impl Running {
-    fn start(files: &BTreeMap<BrokerId, PathBuf>) -> Result<Running, Failure> {
+    fn start(files: &BTreeMap<BrokerId, PathBuf>, overrides: &[String]) -> Result<Running, Failure> {
         let program = std::env::current_exe()
             .map_err(|error| Failure::failed(format!("cannot find the path of this executable: {error}")))?;
         let (sender, news) = mpsc::unbounded_channel();
@@ -190,14 +217,17 @@ impl Running {
             let names = ignored.join(std::ffi::OsStr::new(", "));
             eprintln!("warning: `broker cluster` ignores these environment variables: {}", names.display());
         }
+        let mut arguments = BTreeMap::new();
         for (&id, file) in files {
+            let overrides = overrides.iter().flat_map(|setting| ["--override".into(), setting.into()]);
+            let own: Vec<OsString> = ["--config".into(), file.into()].into_iter().chain(overrides).collect();
             let mut command = Command::new(&program);
             for name in &ignored {
                 command.env_remove(name);
             }
             let mut child = command
-                .args(["serve", "--stop-with-stdin", "--config"])
-                .arg(file)
+                .args(["serve", "--stop-with-stdin"])
+                .args(&own)
                 .stdin(Stdio::piped())
                 .stdout(Stdio::piped())
                 .stderr(Stdio::piped())
@@ -207,6 +237,7 @@ impl Running {
                 .spawn()
                 .map_err(|error| Failure::failed(format!("cannot start broker {id}: {error}")))?;
             say(&format!("broker {id} is process {}, configured by {}", child.id().unwrap_or(0), file.display()));
+            arguments.insert(id, own);
             inputs.extend(child.stdin.take().map(|input| (id, input)));
             let (output, errors) = (child.stdout.take(), child.stderr.take());
             let sender = sender.clone();
@@ -224,7 +255,7 @@ impl Running {
                 let _stopping = sender.send(News::Ended(id, ended));
             });
         }
-        Ok(Running { files: files.clone(), not_ready: inputs.len(), inputs, news, processes })
+        Ok(Running { arguments, not_ready: inputs.len(), inputs, news, processes })
     }
 
     /// Reports what happens until a signal comes; then stops the brokers in order.
@@ -267,8 +298,10 @@ impl Running {
                     if 0 < self.not_ready {
                         return Failure::failed(format!("broker {id} ended before the cluster was ready: {how}"));
                     }
-                    let file = self.files.get(&id).map(|file| file.display().to_string()).unwrap_or_default();
-                    say(&format!("broker {id} ended: {how}. Restart it with: broker serve --config {file}"));
+                    let words =
+                        self.arguments.get(&id).into_iter().flatten().map(|word| for_a_shell(&word.to_string_lossy()));
+                    let words = words.collect::<Vec<_>>().join(" ");
+                    say(&format!("broker {id} ended: {how}. Restart it with: broker serve {words}"));
                     if self.inputs.is_empty() {
                         break;
                     }
@@ -279,7 +312,7 @@ impl Running {
     }
 
     fn announce(&self) {
-        let count = self.files.len();
+        let count = self.arguments.len();
         say(&format!("ready: a cluster of {count}; ctrl-c stops it"));
     }
 
@@ -314,6 +347,11 @@ async fn relay(output: Option<impl AsyncRead + Unpin>, mut on_line: impl FnMut(&
     while let Ok(Some(line)) = lines.next_segment().await {
         on_line(String::from_utf8_lossy(&line).trim_end());
     }
+}
+
+fn for_a_shell(word: &str) -> String {
+    // Only a NUL cannot be quoted, and no argument has one.
+    shlex::try_quote(word).unwrap_or_default().into_owned()
 }
 
 fn describe(status: &std::io::Result<ExitStatus>) -> String {
