@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use conform::{Broker, Case, Coverage, Finding, Intended, Pace, compare, explain, read_cases};
+use conform::{Alteration, Broker, Case, Coverage, Finding, Intended, Pace, compare, explain, read_cases};
 use protocol::{Listeners, SUPPORTED};
 use trial::SimulatedBroker;
 
@@ -49,6 +49,35 @@ fn the_broker_responds_as_kafka_did_except_where_it_is_meant_not_to() {
     let served = for_clients.flat_map(|api| (api.min..=api.max).map(|version| (format!("{:?}", api.key), version)));
     let missing: Vec<_> = served.filter(|(api, version)| !reached.contains(&(api.as_str(), *version))).collect();
     assert!(missing.is_empty(), "no recorded program uses {missing:?}; see docs/conform.md, \"Recording\"");
+}
+
+#[test]
+fn the_comparison_notices_the_documented_share_of_changed_fields() {
+    const PROGRAMS_TRIED: usize = 20;
+    let (mut cases, intended) = (recorded(), Intended::ours());
+    cases.sort_by_key(|case| case.program.steps.len());
+    let is_noticed = |alteration: &Alteration, case: &Case| {
+        let actual = SimulatedBroker.run_altered(&case.program, Some(alteration)).unwrap();
+        !compare(&case.program, case.expected.as_ref().unwrap(), &actual, &intended).differences.is_empty()
+    };
+    let (mut noticed, mut missed, mut absent) = (0, Vec::new(), Vec::new());
+    let for_clients = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller);
+    for alteration in for_clients.flat_map(|api| Alteration::all(&format!("{:?}", api.key))) {
+        let mut candidates = cases.iter().filter(|case| alteration.applies_to(case)).take(PROGRAMS_TRIED).peekable();
+        if candidates.peek().is_none() {
+            absent.push(alteration.to_string());
+        } else if candidates.any(|case| is_noticed(&alteration, case)) {
+            noticed += 1;
+        } else {
+            missed.push(alteration.to_string());
+        }
+    }
+    let all = noticed + missed.len() + absent.len();
+    let sentence = format!("notices {noticed} of the {all} fields ({}%)", noticed * 100 / all);
+    assert!(
+        include_str!("../../docs/conform.md").contains(&sentence),
+        "docs/conform.md must say: {sentence}\nmissed: {missed:#?}\nin no recorded response: {absent:#?}"
+    );
 }
 
 /// Runs `trial conform` on a program of one request. Returns the exit code and all that was printed.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::intended::Intended;
 use crate::program::{Program, Reply, Step};
 use crate::report::printable;
-use crate::session::{identity, partition_count};
+use crate::session::{broken_rules, identity, is_rule, partition_count};
 use crate::wire::schema::{Field, Kind};
 use crate::wire::{NO_ERROR, error_codes, is_error_field, items};
 
@@ -17,6 +17,7 @@ pub(crate) const RESPONSE: &str = "(response)";
 /// The place of a difference in how long a response was held back.
 pub(crate) const WAITED: &str = "(requests sent while it waited)";
 pub(crate) const ABSENT: &str = "(absent)";
+pub(crate) const KEPT: &str = "(kept)";
 const PRESENT: &str = "(present)";
 const UNEXPECTED_ERROR: &str = "UNKNOWN_SERVER_ERROR";
 /// The error codes of requests that may have changed a broker.
@@ -81,6 +82,9 @@ pub fn compare(program: &Program, expected: &[Reply], actual: &[Reply], intended
 impl Difference {
     /// The same for differences that probably have the same cause.
     pub fn signature(&self) -> String {
+        if is_rule(&self.path) {
+            return printable(&format!("{} {}: kept / broken", self.api, self.path));
+        }
         let field = self.field();
         let is_exact = is_error_field(field) || field == RESPONSE;
         let class = |value: &Value| match value {
@@ -112,6 +116,7 @@ impl Difference {
     fn implies_other_state(&self) -> bool {
         match self.field() {
             RESPONSE | WAITED => true,
+            field if is_rule(field) => false,
             field if is_error_field(field) => [&self.reference, &self.subject]
                 .into_iter()
                 .any(|code| MAY_CHANGE_STATE.iter().any(|known| code == known)),
@@ -133,6 +138,9 @@ fn differences(index: usize, step: &Step, expected: &Reply, actual: &Reply) -> V
         walk.values(WAITED, &json!(expected.waited), &json!(actual.waited), None);
     } else {
         walk.structs("", &step.api.response, &expected.body, &actual.body, None);
+        for (rule, how) in broken_rules(&actual.body).filter(|(rule, _)| expected.body.get(rule).is_none()) {
+            walk.values(rule, &json!(KEPT), how, None);
+        }
     }
     // After an exception the reference builds its whole response in another way.
     if walk.found.iter().any(|difference| difference.reference == UNEXPECTED_ERROR) {
@@ -232,6 +240,8 @@ impl Walk {
         let absent = json!(ABSENT);
         match (expected, actual) {
             _ if expected == actual || expected == Reply::VARIES => {}
+            // Files of earlier releases lack the host of an ACL.
+            _ if expected == "(set)" && path.ends_with(".host") && self.api.ends_with("Acls") => {}
             // Assignments are only counted on a broker that had several members, which a later request can decide.
             (count @ Value::String(_), topics @ Value::Array(_))
             | (topics @ Value::Array(_), count @ Value::String(_))

@@ -98,6 +98,24 @@ pub fn investigate(
     }
 }
 
+/// For a difference that did not repeat: confirms that the reference never responds as the subject did in `actual`.
+///
+/// # Errors
+/// See [`Broker::run`].
+pub fn confirm_once(
+    reference: &mut dyn Broker,
+    intended: &Intended,
+    case: &Case,
+    actual: &[Reply],
+    suspected: &Difference,
+) -> Result<Option<Finding>, Error> {
+    let expected = record(reference, &case.program, CONFIRMING_RUNS[0])?;
+    let differences = compare(&case.program, &expected, actual, intended).differences;
+    let difference = differences.into_iter().find(|difference| difference.signature() == suspected.signature());
+    let case = Case { expected: Some(expected), ..case.clone() };
+    Ok(difference.map(|difference| Finding { case, actual: actual.to_vec(), difference }))
+}
+
 struct Search<'a> {
     reference: &'a mut dyn Broker,
     subject: &'a mut dyn Broker,

@@ -7,6 +7,7 @@
 //! compare     two lists of replies, field by field
 //! remote      a broker at an address
 //! session     runs a program against one broker, and normalizes its responses
+//! alteration  one changed field, to measure what the comparison notices
 //! generate    programs from a seed
 //! program     requests written with symbols; their file format; what they may touch
 //! wire        Kafka's messages as JSON values, to and from bytes
@@ -15,6 +16,7 @@
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
+mod alteration;
 mod compare;
 mod generate;
 mod intended;
@@ -25,10 +27,11 @@ mod report;
 mod session;
 mod wire;
 
+pub use alteration::Alteration;
 pub use compare::{Comparison, Difference, compare};
 pub use generate::{Options, Theme, generate, programs};
 pub use intended::{Intended, IntendedError};
-pub use judge::{Broker, Finding, investigate, record};
+pub use judge::{Broker, Finding, confirm_once, investigate, record};
 pub use program::file::{Case, FileError, read_cases};
 pub use program::{Program, Reply, Step};
 pub use remote::Remote;

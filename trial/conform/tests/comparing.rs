@@ -1,6 +1,8 @@
 //! What counts as a difference, and how one is confirmed and shrunk.
 
-use conform::{Broker, Case, Error, Intended, Pace, Program, Reply, compare, explain, investigate, record};
+use conform::{
+    Broker, Case, Error, Intended, Pace, Program, Reply, compare, confirm_once, explain, investigate, record,
+};
 use serde_json::{Value, json};
 
 use crate::case;
@@ -106,4 +108,28 @@ fn a_difference_that_does_not_repeat_is_dismissed() {
     let mut errors = vec![json!({ "error_code": "COORDINATOR_LOAD_IN_PROGRESS" })];
     let subject = Scripted(|_: &[&str]| errors.pop().unwrap_or(json!({})));
     assert!(investigated(&case(&[HEARTBEAT]), subject).is_none());
+}
+
+#[test]
+fn a_difference_that_occurred_once_is_kept_unless_the_reference_varies_too() {
+    let (case, none) = (case(&[HEARTBEAT]), Intended::default());
+    let actual = replies(&[json!({ "error_code": "NOT_COORDINATOR" })]);
+    let suspected = compare(&case.program, &replies(&[json!({})]), &actual, &none).differences.remove(0);
+    let is_kept = |mut errors: Vec<Value>| {
+        let mut reference = Scripted(|_: &[&str]| errors.pop().unwrap_or(json!({})));
+        confirm_once(&mut reference, &none, &case, &actual, &suspected).unwrap().is_some()
+    };
+    assert!(is_kept(Vec::new()));
+    assert!(!is_kept(vec![actual[0].body.clone(), json!({})]));
+}
+
+#[test]
+fn a_broken_rule_is_a_difference_unless_the_reference_breaks_it_too() {
+    let throttled = |ms: i32| [json!({ "(rule: no throttle without a quota)": format!("throttle_time_ms is {ms}") })];
+    assert_eq!(
+        signatures(&[HEARTBEAT], &[json!({})], &throttled(5)),
+        ["Heartbeat (rule: no throttle without a quota): kept / broken"]
+    );
+    assert!(signatures(&[HEARTBEAT], &throttled(7), &throttled(5)).is_empty());
+    assert!(signatures(&[HEARTBEAT], &throttled(7), &[json!({})]).is_empty());
 }

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use conform::{Broker, Error, Pace, Program, Reply, Session, Versions};
+use conform::{Alteration, Broker, Error, Pace, Program, Reply, Session, Versions};
 use host::Host;
 use model::Endpoint;
 use scenarios::Cluster;
@@ -29,16 +29,28 @@ impl SimulatedBroker {
     pub fn versions(self) -> Result<Versions, Error> {
         simulate(false, |session| async move { Ok(session.versions().clone()) })
     }
+
+    /// Runs a program, with one field changed in the broker's responses.
+    ///
+    /// # Errors
+    /// See [`Broker::run`].
+    #[doc(hidden)]
+    pub fn run_altered(self, program: &Program, alteration: Option<&Alteration>) -> Result<Vec<Reply>, Error> {
+        let (program, alteration) = (program.clone(), alteration.cloned());
+        simulate(program.has_users(), move |mut session| {
+            let program = program.clone();
+            if let Some(alteration) = &alteration {
+                session.plant(alteration.clone());
+            }
+            // Simulated time costs nothing, so the pace is always careful.
+            async move { session.run(&program, Pace::Careful).await }
+        })
+    }
 }
 
 impl Broker for SimulatedBroker {
-    /// Simulated time costs nothing, so the pace is always careful.
     fn run(&mut self, program: &Program, _: Pace) -> Result<Vec<Reply>, Error> {
-        let program = program.clone();
-        simulate(program.has_users(), move |mut session| {
-            let program = program.clone();
-            async move { session.run(&program, Pace::Careful).await }
-        })
+        self.run_altered(program, None)
     }
 }
 

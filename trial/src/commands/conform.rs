@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     time: Option<Duration>,
     /// Only programs about these: records, idempotence, transactions, offsets, classic-groups, consumer-groups,
-    /// migration, topics, configs, cluster
+    /// migration, topics, configs, cluster, share-groups
     #[arg(long, value_name = "THEME", value_delimiter = ',')]
     theme: Vec<Theme>,
     /// Report only differences in the responses of these APIs, such as Fetch,ListOffsets
@@ -71,7 +71,7 @@ pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
         (None, Some(_)) => Intended::default(),
     };
     let cases = read_files(arguments)?;
-    let (versions, has_users) = check_brokers(arguments)?;
+    let Shared { versions, has_users, lacking } = check_brokers(arguments)?;
     let programs = if arguments.files.is_empty() {
         let mut options = Options { is_disposable: arguments.disposable, has_users, ..Options::new(versions) };
         if !arguments.theme.is_empty() {
@@ -82,7 +82,7 @@ pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
     } else {
         Programs::Saved(cases)
     };
-    Campaign::new(arguments, intended, programs).run()
+    Campaign::new(arguments, intended, programs, lacking).run()
 }
 
 fn parse_api(name: &str) -> Result<String, &'static str> {
@@ -112,8 +112,15 @@ fn read_files(arguments: &Arguments) -> miette::Result<Vec<Case>> {
     Ok(all)
 }
 
-/// Checks both brokers, and returns the versions that both serve and whether they have logins.
-fn check_brokers(arguments: &Arguments) -> miette::Result<(Versions, bool)> {
+/// What programs can use on both brokers.
+struct Shared {
+    versions: Versions,
+    has_users: bool,
+    /// The APIs that only the reference serves.
+    lacking: Vec<&'static str>,
+}
+
+fn check_brokers(arguments: &Arguments) -> miette::Result<Shared> {
     let describe = |endpoint: &Option<Endpoint>| {
         let remote = endpoint.as_ref().map(Remote::open).transpose().into_diagnostic()?;
         Ok::<_, miette::Report>(
@@ -132,5 +139,14 @@ fn check_brokers(arguments: &Arguments) -> miette::Result<(Versions, bool)> {
     if has_logins.zip(subject_has_logins).is_some_and(|(one, other)| one != other) {
         bail!(help = "configure both alike; see docs/conform.md", "only one of the two listeners has SASL");
     }
-    Ok((reference.shared_with(&subject), has_logins == Some(true)))
+    let lacking = if arguments.reference.is_some() { subject.lacks(&reference) } else { Vec::new() };
+    if lacking.contains(&"CreateTopics") {
+        print_stderr(
+            "warning: the subject lacks CreateTopics, so topics are created by Metadata; give both sides the same num.partitions",
+        );
+    }
+    if lacking.contains(&"DeleteTopics") {
+        print_stderr("warning: the subject lacks DeleteTopics, so the topics of the programs stay there");
+    }
+    Ok(Shared { versions: reference.shared_with(&subject), has_users: has_logins == Some(true), lacking })
 }

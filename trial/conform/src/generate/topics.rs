@@ -19,7 +19,12 @@ pub(super) fn prepare(draft: &mut Draft, theme: Theme) {
             with(new_topic(draft, topic), json!({ "configs": configs }))
         })
         .collect();
-    draft.request("CreateTopics", json!({ "topics": topics }));
+    if draft.options.versions.of("CreateTopics").is_some() {
+        draft.request("CreateTopics", json!({ "topics": topics }));
+    } else {
+        let names: Vec<Value> = (0..count).map(|topic| json!({ "name": topic_name(topic) })).collect();
+        draft.request("Metadata", json!({ "topics": names, "allow_auto_topic_creation": true }));
+    }
     draft.mutation_percent = draft.pick(&[0, 5, 10, 20, 30]);
 }
 

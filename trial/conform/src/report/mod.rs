@@ -7,10 +7,10 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-use crate::compare::{ABSENT, RESPONSE, WAITED, join};
+use crate::compare::{ABSENT, KEPT, RESPONSE, WAITED, join};
 use crate::judge::Finding;
 use crate::program::{CLIENT_ID, Reply, Step};
-use crate::session::{identity, is_ignored};
+use crate::session::{broken_rules, identity, is_ignored, is_rule};
 use crate::wire::schema::{Field, Kind};
 use crate::wire::{NO_ERROR, error_codes};
 
@@ -49,7 +49,9 @@ pub fn explain(finding: &Finding) -> String {
         sides.each_ref().map(|rows| rows.iter().map(|(path, value)| (path, value)).collect::<BTreeMap<_, _>>());
     let mut table = vec![[" ", "field", "reference", "subject"].map(str::to_owned)];
     for path in shown {
-        let [one, other] = values.each_ref().map(|side| side.get(path).map_or(ABSENT.to_owned(), |value| plain(value)));
+        let missing = if is_rule(path) { KEPT } else { ABSENT };
+        let [one, other] =
+            values.each_ref().map(|side| side.get(path).map_or(missing.to_owned(), |value| plain(value)));
         let mark = if one == other || one == Reply::VARIES { " " } else { "*" };
         table.push([mark.to_owned(), printable(path), cut(&one, CELL_CHARS_MAX), cut(&other, CELL_CHARS_MAX)]);
     }
@@ -100,6 +102,7 @@ fn rows(step: &Step, reply: &Reply) -> Vec<(String, Value)> {
     if reply.waited > 0 {
         rows.push((WAITED.to_owned(), json!(reply.waited)));
     }
+    rows.extend(broken_rules(&reply.body).map(|(rule, how)| (rule.clone(), how.clone())));
     match &reply.body {
         Value::Object(_) => struct_rows("", &step.api.response, step.layout(), &reply.body, &mut rows),
         other => rows.push((RESPONSE.to_owned(), other.clone())),

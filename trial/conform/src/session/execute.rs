@@ -6,10 +6,11 @@ use host::Host;
 use serde_json::{Value, json};
 
 use super::normalize::Normalizer;
+use super::rules::Exchange;
 use super::{Error, Pace, Session, WAIT_MAX};
 use crate::program::symbols::Symbols;
 use crate::program::{CLIENT_ID, Program, Reply, Step};
-use crate::wire::{Connection, Received, decode_response, encode_request, schema};
+use crate::wire::{Connection, Received, decode_as_a_client, encode_request, schema};
 
 /// A program in progress.
 struct Execution<'a, H: Host> {
@@ -98,6 +99,7 @@ impl<H: Host> Execution<'_, H> {
             Some(connection) => connection,
             None => session.connect_as(user).await?,
         };
+        let sent_at = session.host.now();
         connection.send(&frames, WAIT_MAX).await;
         let indexes = first..first + steps.len();
         if let [step] = steps
@@ -108,7 +110,8 @@ impl<H: Host> Execution<'_, H> {
             let mut is_open = true;
             for index in indexes.clone().filter(|index| steps[index - first].expects_response()) {
                 let received = if is_open { connection.receive(WAIT_MAX).await } else { Received::Closed };
-                is_open = self.accept(index, received);
+                let took = (steps.len() == 1).then(|| session.host.now().since(sent_at));
+                is_open = self.accept(session, index, received, took);
             }
             if probe.is_some() && !(is_open && matches!(connection.receive(WAIT_MAX).await, Received::Frame(_))) {
                 is_open = false;
@@ -147,7 +150,7 @@ impl<H: Host> Execution<'_, H> {
                 still_waiting.insert(0, (index, connection));
                 continue;
             }
-            if self.accept(index, received) {
+            if self.accept(session, index, received, None) {
                 self.connection.get_or_insert(connection);
             }
             self.replies[index].waited = self.requests.len() - 1 - index;
@@ -157,15 +160,21 @@ impl<H: Host> Execution<'_, H> {
     }
 
     /// Records what came for a step. Returns whether the connection can be used further.
-    fn accept(&mut self, index: usize, received: Received) -> bool {
+    fn accept(&mut self, session: &Session<H>, index: usize, received: Received, took: Option<Duration>) -> bool {
         let step = &self.program.steps[index];
-        let body = match received {
-            Received::Closed => json!(Reply::CLOSED),
-            Received::TimedOut => json!(Reply::NO_RESPONSE),
-            Received::Frame(frame) => decode_response(step.api.name, step.version, index as i32, &frame)
-                .unwrap_or_else(|error| json!(format!("malformed response: {error}"))),
+        let (mut body, extra_bytes) = match received {
+            Received::Closed => (json!(Reply::CLOSED), 0),
+            Received::TimedOut => (json!(Reply::NO_RESPONSE), 0),
+            Received::Frame(frame) => decode_as_a_client(step.api.name, step.version, index as i32, &frame)
+                .unwrap_or_else(|error| (json!(format!("malformed response: {error}")), 0)),
         };
-        self.symbols.bind(step, &self.requests[index], &body);
+        if let Some(alteration) = &session.alteration {
+            alteration.apply(step, &mut body);
+        }
+        let (request, metadata) = (&self.requests[index], &session.metadata);
+        let may_have_quotas = self.program.steps[..index].iter().any(|step| step.api.name == "AlterClientQuotas");
+        Exchange { step, request, metadata, may_have_quotas, took, extra_bytes }.check(&mut body);
+        self.symbols.bind(step, request, &body);
         self.replies[index].body = body;
         self.replies[index].body.is_object()
     }

@@ -19,7 +19,11 @@ impl<H: Host> Session<H> {
         let response = handshake(&mut connection).await;
         self.has_logins = response["error_code"] == NO_ERROR;
         if response["error_code"] == "UNSUPPORTED_SASL_MECHANISM" {
-            return Err(self.unsuitable("its listener has SASL without OAUTHBEARER; see docs/conform.md"));
+            // Some brokers say so although they need no login.
+            self.connection = None;
+            if self.call("Metadata", json!({ "topics": [] })).await?.is_null() {
+                return Err(self.unsuitable("its listener has SASL without OAUTHBEARER; see docs/conform.md"));
+            }
         }
         Ok(())
     }

@@ -5,6 +5,7 @@
 //! login       on a listener with SASL, as the super user or as a user of the program
 //! execute     send the requests of a program, and collect the responses
 //! settle      after a request, wait until its effects are visible
+//! rules       check what may differ, and so cannot be compared
 //! normalize   remove from a response what may legally differ
 //! clean_up    delete what a program created
 //! ```
@@ -15,6 +16,7 @@ mod execute;
 mod login;
 mod normalize;
 mod prepare;
+mod rules;
 mod settle;
 pub(crate) mod under_faults;
 
@@ -27,8 +29,10 @@ use thiserror::Error;
 
 use self::clean_up::Leftovers;
 pub(crate) use self::normalize::{identity, is_ignored, partition_count};
+pub(crate) use self::rules::{broken_rules, is_rule};
+use crate::alteration::Alteration;
 use crate::program::CLIENT_ID;
-use crate::wire::{Connection, Received, Versions, decode_response, encode_request, schema};
+use crate::wire::{Connection, Received, Versions, decode_as_a_client, encode_request, schema};
 
 /// Every name that a session uses starts with this.
 const PREFIX: &str = "trial-conform-";
@@ -61,6 +65,9 @@ pub struct Session<H: Host> {
     connection: Option<Connection<H>>,
     versions: Versions,
     broker_id: i64,
+    /// The first Metadata response, without topics.
+    metadata: Value,
+    alteration: Option<Alteration>,
     auto_creates_topics: bool,
     has_logins: bool,
     prefix: String,
@@ -78,6 +85,8 @@ impl<H: Host> Session<H> {
             connection: None,
             versions: Versions::all(),
             broker_id: 0,
+            metadata: Value::Null,
+            alteration: None,
             auto_creates_topics: false,
             has_logins: false,
             programs: 0,
@@ -100,6 +109,11 @@ impl<H: Host> Session<H> {
         self.has_logins
     }
 
+    /// Changes a field in the responses to the requests of programs, as a faulty broker would.
+    pub fn plant(&mut self, alteration: Alteration) {
+        self.alteration = Some(alteration);
+    }
+
     /// Sends a request in the newest version that the broker serves. Returns null if it does not serve the API.
     async fn call(&mut self, api: &str, mut request: Value) -> Result<Value, Error> {
         let (Some(api), Some(versions)) = (schema::api(api), self.versions.of(api)) else { return Ok(Value::Null) };
@@ -116,7 +130,7 @@ impl<H: Host> Session<H> {
         match connection.receive(WAIT_MAX).await {
             Received::Frame(frame) => {
                 self.connection = Some(connection);
-                Ok(decode_response(api.name, version, 0, &frame).unwrap_or_default())
+                Ok(decode_as_a_client(api.name, version, 0, &frame).unwrap_or_default().0)
             }
             // A broker may refuse a request this way. If it has died, the next request finds out.
             Received::Closed => Ok(Value::Null),

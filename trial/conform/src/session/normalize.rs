@@ -131,7 +131,8 @@ impl<'a> Normalizer<'a> {
 
     /// The structs within `value` have been normalized already.
     fn field(&self, step: &Step, field: &Field, value: &mut Value) {
-        let is_masked = SET_OR_NOT.contains(&field.name)
+        // The host of an ACL is the client's choice.
+        let is_masked = SET_OR_NOT.contains(&field.name) && !step.api.name.ends_with("Acls")
             || field.name == "coordinator_epoch"
             || step.api.name.starts_with("ShareGroup") && SHARE_EPOCHS.contains(&field.name)
             || step.api.name == "DescribeQuorum" && QUORUM.contains(&field.name);

@@ -16,15 +16,22 @@ impl<H: Host> Session<H> {
         let mut session = Session::new(host, endpoint);
         let response = session.call("ApiVersions", json!({})).await?;
         session.versions = Versions::advertised(&response);
-        if ["Metadata", "CreateTopics", "DeleteTopics"].iter().any(|api| session.versions.of(api).is_none()) {
-            return Err(session.unsuitable("it is not a Kafka broker's plaintext listener for clients"));
+        if session.versions.of("ApiVersions").is_none() && session.versions.of("Metadata").is_none() {
+            return Err(session.unsuitable("it does not respond to ApiVersions; name a Kafka listener without TLS"));
+        }
+        if session.versions.of("Metadata").is_none() {
+            return Err(
+                session.unsuitable("it does not serve Metadata; name a listener for clients, not a controller's")
+            );
         }
         if session.versions.of("SaslHandshake").is_some() {
             session.detect_logins().await?;
             session.connection = None;
         }
         session.find_broker().await?;
-        session.create_barrier_topic().await?;
+        if session.versions.of("CreateTopics").is_some() {
+            session.create_barrier_topic().await?;
+        }
         session.start_coordinators().await?;
         Ok(session)
     }
@@ -41,12 +48,18 @@ impl<H: Host> Session<H> {
     async fn find_broker(&mut self) -> Result<(), Error> {
         let has_brokers = |response: &Value| !items(&response["brokers"]).is_empty();
         let response = self.poll("Metadata", json!({ "topics": [] }), has_brokers).await?;
+        if response.is_null() {
+            return Err(self.unsuitable("its response to Metadata is malformed or missing"));
+        }
         let [broker] = items(&response["brokers"]) else {
             let count = items(&response["brokers"]).len();
             return Err(self.unsuitable(format!("the cluster has {count} brokers; compare clusters of one broker")));
         };
         self.broker_id = broker["node_id"].as_i64().unwrap_or_default();
-        self.auto_creates_topics = self.broker_setting("auto.create.topics.enable").await? == "true";
+        self.metadata = response;
+        // Without CreateTopics, a broker has no other way to get topics.
+        self.auto_creates_topics = self.versions.of("CreateTopics").is_none()
+            || self.broker_setting("auto.create.topics.enable").await? == "true";
         let replicas = self.broker_setting("share.coordinator.state.topic.replication.factor").await?;
         if replicas.parse().is_ok_and(|replicas: i16| 1 < replicas) {
             // One broker cannot create that topic.

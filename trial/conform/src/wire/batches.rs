@@ -21,6 +21,9 @@ const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 /// Longer keys and values are shown as their length and checksum.
 const SHOWN_BYTES_MAX: usize = 32;
 
+/// The field of a decoded batch that has its size on the wire.
+pub(crate) const BATCH_BYTES: &str = "bytes";
+
 pub(crate) const FLAWS: [&str; 22] = [
     "wrong checksum",
     "magic 1",
@@ -167,7 +170,9 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
         let Ok(batch) = input.take(usize::try_from(length).map_err(|_| "a batch has a negative length")?) else {
             break;
         };
-        batches.push(decode_batch(base_offset, Input(batch))?);
+        let mut decoded = decode_batch(base_offset, Input(batch))?;
+        decoded[BATCH_BYTES] = json!(LENGTH_END + batch.len());
+        batches.push(decoded);
     }
     Ok(batches.into())
 }

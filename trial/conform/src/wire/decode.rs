@@ -8,12 +8,26 @@ use super::{batches, is_error_field};
 
 /// Error code 35. An ApiVersions response that starts with it is written in version 0 (KIP-511).
 const UNSUPPORTED_VERSION: [u8; 2] = [0, 35];
+const BYTES_FOLLOW: &str = "bytes follow the last field";
 
 /// Decodes a frame, without its length, as the response to a request of this API and version.
 ///
 /// # Errors
 /// Says where the frame is malformed.
 pub fn decode_response(api: &str, version: i16, correlation_id: i32, frame: &[u8]) -> Result<Value, String> {
+    match decode_as_a_client(api, version, correlation_id, frame)? {
+        (response, 0) => Ok(response),
+        _ => Err(BYTES_FOLLOW.into()),
+    }
+}
+
+/// The same, but accepts bytes after the last field, as clients do. Returns their number too.
+pub(crate) fn decode_as_a_client(
+    api: &str,
+    version: i16,
+    correlation_id: i32,
+    frame: &[u8],
+) -> Result<(Value, usize), String> {
     let api = schema::api(api).ok_or_else(|| format!("unknown API {api}"))?;
     let mut input = Input(frame);
     if input.integer(4)? != i64::from(correlation_id) {
@@ -26,7 +40,7 @@ pub fn decode_response(api: &str, version: i16, correlation_id: i32, frame: &[u8
     if !is_api_versions {
         reader.object(&[])?;
     }
-    reader.whole(&api.response)
+    Ok((reader.object(&api.response)?, reader.input.0.len()))
 }
 
 /// The bytes that are still to be read.
@@ -65,7 +79,7 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn whole(&mut self, fields: &[Field]) -> Result<Value, String> {
         let object = self.object(fields)?;
-        if self.input.0.is_empty() { Ok(object) } else { Err("bytes follow the last field".into()) }
+        if self.input.0.is_empty() { Ok(object) } else { Err(BYTES_FOLLOW.into()) }
     }
 
     fn object(&mut self, fields: &[Field]) -> Result<Value, String> {

@@ -9,8 +9,9 @@ pub(crate) mod schema;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-pub(crate) use batches::FLAWS;
+pub(crate) use batches::{BATCH_BYTES, FLAWS};
 pub(crate) use connection::{Connection, Received};
+pub(crate) use decode::decode_as_a_client;
 pub use decode::decode_response;
 pub use encode::encode_for_version;
 pub(crate) use encode::encode_request;
@@ -45,6 +46,12 @@ impl Versions {
             Some((*name, range))
         });
         Versions(shared.collect())
+    }
+
+    /// The APIs that `other` has and these lack.
+    pub fn lacks(&self, other: &Versions) -> Vec<&'static str> {
+        let shared = self.shared_with(other);
+        other.0.keys().copied().filter(|api| shared.of(api).is_none()).collect()
     }
 
     pub(crate) fn remove_share_groups(&mut self) {

@@ -1,12 +1,13 @@
 //! Runs programs on several threads. The first difference of each kind is confirmed, shrunk and saved; later ones are
-//! counted.
+//! counted. One that does not repeat is shown and saved too, but does not fail the run: timing may have caused it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use conform::{
-    Broker, Case, Coverage, Difference, Finding, Intended, Options, Pace, Remote, Reply, compare, explain, generate,
-    investigate, record,
+    Broker, Case, Coverage, Difference, Finding, Intended, Options, Pace, Remote, Reply, compare, confirm_once,
+    explain, generate, investigate, record,
 };
 use miette::IntoDiagnostic;
 use parking_lot::{Mutex, RwLock};
@@ -30,6 +31,8 @@ pub(super) struct Campaign<'a> {
     arguments: &'a Arguments,
     intended: Intended,
     programs: Programs,
+    /// The APIs that only the reference serves.
+    lacking: Vec<&'static str>,
     started: Instant,
     state: Mutex<State>,
     /// Held while a cluster-wide program runs: those would see each other's changes.
@@ -50,7 +53,10 @@ struct State {
     kinds: BTreeMap<String, Vec<String>>,
     /// The signatures of those that were confirmed.
     confirmed: Vec<String>,
-    unconfirmed: u64,
+    /// The programs in which each kind of difference occurred and did not repeat.
+    sometimes: BTreeMap<String, Vec<String>>,
+    /// Differences that the reference's own runs show.
+    dismissed: u64,
     coverage: Coverage,
     recorded: BTreeMap<u64, String>,
     last_progress: Duration,
@@ -63,10 +69,15 @@ struct Brokers {
 }
 
 impl<'a> Campaign<'a> {
-    pub(super) fn new(arguments: &'a Arguments, intended: Intended, programs: Programs) -> Campaign<'a> {
+    pub(super) fn new(
+        arguments: &'a Arguments,
+        intended: Intended,
+        programs: Programs,
+        lacking: Vec<&'static str>,
+    ) -> Campaign<'a> {
         #[allow(clippy::disallowed_methods, reason = "real brokers are compared in real time")]
         let started = Instant::now();
-        Campaign { arguments, intended, programs, started, state: Mutex::default(), cluster: Mutex::default() }
+        Campaign { arguments, intended, programs, lacking, started, state: Mutex::default(), cluster: Mutex::default() }
     }
 
     pub(super) fn run(&self) -> miette::Result<Exit> {
@@ -175,13 +186,11 @@ impl<'a> Campaign<'a> {
             if is_known {
                 continue;
             }
-            match self.confirm(brokers, &case, &actual, difference) {
-                Some(finding) => self.report(&finding, signature)?,
-                None => {
-                    let mut state = self.state.lock();
-                    state.kinds.remove(&signature);
-                    state.unconfirmed += 1;
-                }
+            if let Some(finding) = self.confirm(brokers, &case, &actual, difference) {
+                self.report(&finding, signature)?;
+            } else {
+                self.state.lock().kinds.remove(&signature);
+                self.report_sometimes(brokers, &case, &actual, difference)?;
             }
         }
         Ok(())
@@ -209,8 +218,45 @@ impl<'a> Campaign<'a> {
     }
 
     fn report(&self, finding: &Finding, signature: String) -> miette::Result<()> {
+        let (_, text) = self.save(finding, "")?;
+        let mut state = self.state.lock();
+        print(&format!("Difference {}, {text}\n", state.confirmed.len() + 1));
+        state.confirmed.push(signature);
+        Ok(())
+    }
+
+    /// Shows the first of its kind. The subject's response is saved as text, since a replay may not bring it again.
+    fn report_sometimes(
+        &self,
+        brokers: &mut Brokers,
+        case: &Case,
+        actual: &[Reply],
+        difference: &Difference,
+    ) -> miette::Result<()> {
+        let finding = match &mut brokers.reference {
+            Some(reference) => confirm_once(reference, &self.intended, case, actual, difference).into_diagnostic()?,
+            None => Some(Finding { case: case.clone(), actual: actual.to_vec(), difference: difference.clone() }),
+        };
+        let mut state = self.state.lock();
+        let Some(finding) = finding else {
+            state.dismissed += 1;
+            return Ok(());
+        };
+        let programs = state.sometimes.entry(difference.signature()).or_default();
+        programs.push(case.name.clone());
+        if programs.len() == 1 {
+            let (path, text) = self.save(&finding, "sometimes-")?;
+            write_file(&path.with_extension("txt"), text.as_bytes())?;
+            print(&format!("A difference that did not repeat, {text}\n"));
+        }
+        Ok(())
+    }
+
+    /// Writes the program of a finding. Returns its file, and the text that explains it.
+    fn save(&self, finding: &Finding, prefix: &str) -> miette::Result<(PathBuf, String)> {
+        let signature = finding.difference.signature();
         let hash = xxhash_rust::xxh3::xxh3_64(signature.as_bytes()) as u32;
-        let path = self.arguments.out.join(format!("{}-{hash:08x}.jsonl", finding.difference.api));
+        let path = self.arguments.out.join(format!("{prefix}{}-{hash:08x}.jsonl", finding.difference.api));
         write_file(&path, finding.case.to_text().as_bytes())?;
         let mut replay = format!("{} conform {}", program(), quoted(path.to_string_lossy()));
         if let Some(subject) = &self.arguments.subject {
@@ -220,11 +266,8 @@ impl<'a> Campaign<'a> {
         if let Some(intended) = &self.arguments.intended {
             replay += &format!(" --intended {}", quoted(intended.to_string_lossy()));
         }
-        let mut state = self.state.lock();
-        let (number, name) = (state.confirmed.len() + 1, finding.case.name.escape_debug());
-        print(&format!("Difference {number}, in {name}: {signature}\n{}\n  replay: {replay}\n\n", explain(finding)));
-        state.confirmed.push(signature);
-        Ok(())
+        let name = finding.case.name.escape_debug();
+        Ok((path, format!("in {name}: {signature}\n{}\n  replay: {replay}\n", explain(finding))))
     }
 
     fn finish(&self) -> miette::Result<Exit> {
@@ -246,21 +289,27 @@ impl<'a> Campaign<'a> {
     }
 
     fn summary(&self, state: &State, coverage_path: &str) -> String {
-        let State { programs, requests, judged, unconfirmed, .. } = state;
+        let State { programs, requests, judged, dismissed, sometimes, .. } = state;
         let seconds = self.started.elapsed().as_secs();
         let mut text =
             format!("programs    {programs} in {seconds} s; {judged} of their {requests} requests were judged\n");
         text += &format!("reached     {}; see {coverage_path}\n", state.coverage.summary());
-        if *unconfirmed > 0 {
-            text += &format!(
-                "dismissed   {unconfirmed} differences that did not repeat, or that the reference's own runs show\n"
-            );
+        if !self.lacking.is_empty() {
+            text += &format!("not served  by the subject, and so not compared: {}\n", self.lacking.join(", "));
+        }
+        if *dismissed > 0 {
+            text += &format!("dismissed   {dismissed} differences that the reference's own runs show\n");
+        }
+        if !sometimes.is_empty() {
+            text += "sometimes   these differences did not repeat, and may be races or a matter of timing:\n";
+            text.extend(sometimes.iter().map(|(kind, programs)| row(kind, programs)));
         }
         let entries = self.intended.descriptions().count();
         if entries > 0 {
             text += &format!("intended    {} of the {entries} listed differences occurred\n", state.intended.len());
         }
         text += &match state.confirmed.len() {
+            0 if !sometimes.is_empty() => "verdict     no difference that repeats\n".to_owned(),
             0 => "verdict     no other difference\n".to_owned(),
             1 => "verdict     1 difference (reference / subject), and the programs that showed it:\n".to_owned(),
             count => {
@@ -269,10 +318,12 @@ impl<'a> Campaign<'a> {
         };
         let mut confirmed: Vec<&String> = state.confirmed.iter().collect();
         confirmed.sort();
-        confirmed.into_iter().fold(text, |text, kind| {
-            let programs = &state.kinds[kind];
-            let first = programs[..programs.len().min(PROGRAMS_NAMED_MAX)].join(", ");
-            format!("{text}  {:>6}  {kind} ({first})\n", programs.len())
-        })
+        text.extend(confirmed.into_iter().map(|kind| row(kind, &state.kinds[kind])));
+        text
     }
+}
+
+fn row(kind: &str, programs: &[String]) -> String {
+    let first = programs[..programs.len().min(PROGRAMS_NAMED_MAX)].join(", ");
+    format!("  {:>6}  {kind} ({first})\n", programs.len())
 }
