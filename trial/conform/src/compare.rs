@@ -61,8 +61,10 @@ pub fn compare(program: &Program, expected: &[Reply], actual: &[Reply], intended
         }
         comparison.judged.push(index);
         let differences = differences(index, step, expected, actual);
+        // It creates the topics where CreateTopics is not served. A broker may do so before or after its response.
+        let is_first_metadata = index == 0 && step.api.name == "Metadata" && actual.body.is_object();
         let mut has_diverged = actual.body == Reply::UNREACHABLE
-            || !step.is_read_only() && differences.iter().any(Difference::implies_other_state);
+            || !step.is_read_only() && !is_first_metadata && differences.iter().any(Difference::implies_other_state);
         for difference in differences {
             match intended.entry_for(program, &difference) {
                 Some(entry) => {

@@ -53,6 +53,15 @@ fn nothing_is_judged_after_a_request_that_changed_only_one_broker() {
 }
 
 #[test]
+fn judging_continues_after_a_first_metadata_request_that_one_broker_responds_to_before_it_has_the_topic() {
+    let create = r#"{"api":"Metadata","version":12,"request":{"topics":[{"name":"$a"}]}}"#;
+    let topic = |code| json!({ "topics": [{ "name": "$a", "error_code": code }] });
+    let expected = [topic("UNKNOWN_TOPIC_OR_PARTITION"), json!({})];
+    let actual = [topic("NONE"), json!({ "error_code": "NOT_COORDINATOR" })];
+    assert_eq!(signatures(&[create, HEARTBEAT], &expected, &actual).len(), 2);
+}
+
+#[test]
 fn a_fetch_may_end_early_but_not_beyond_the_last_stable_offset() {
     let fetched = |count: i64| {
         let batches: Vec<Value> = (0..count).map(|offset| json!({ "last_offset": offset })).collect();
