@@ -51,7 +51,7 @@ impl Session {
         for PartitionResult { key, params, response } in results {
             session.last_turn += 1;
             let mut cached = CachedPartition::unsent(*params, session.last_turn);
-            let _always_sent = cached.should_send(response);
+            let _always_sent = cached.should_send(response, follower.is_some());
             session.partitions.insert(key.clone(), cached);
         }
         (0..).zip(session.partitions.values_mut()).for_each(|(number, cached)| cached.number = number);
@@ -150,7 +150,7 @@ impl Session {
                 self.last_turn += 1;
                 cached.turn = self.last_turn;
             }
-            cached.should_send(response)
+            cached.should_send(response, self.changed_partitions.is_some())
         });
     }
 }
@@ -161,11 +161,13 @@ impl CachedPartition {
     }
 
     /// True if `response` must be sent. Records it as sent.
-    fn should_send(&mut self, response: &PartitionResponse) -> bool {
+    fn should_send(&mut self, response: &PartitionResponse, is_follower: bool) -> bool {
         let has_moved = (self.high_watermark, self.log_start) != (response.high_watermark, response.log_start);
         // The response after an error is sent even if nothing else changed, to show that the error is over.
         let is_error = response.error_code != NO_ERROR;
-        self.high_watermark = if is_error { UNSENT } else { response.high_watermark };
+        // A follower does not take the high watermark from a response that makes it truncate.
+        let is_ignored = is_follower && response.diverging_epoch.is_some();
+        self.high_watermark = if is_error || is_ignored { UNSENT } else { response.high_watermark };
         self.log_start = response.log_start;
         has_moved || response.is_urgent() || !response.records.is_empty()
     }

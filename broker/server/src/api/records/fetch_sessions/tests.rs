@@ -106,7 +106,7 @@ fn records_errors_recoveries_and_diverging_epochs_are_always_sent() {
         || PartitionResponse { error_code: 6, high_watermark: -1, log_start: -1, ..PartitionResponse::default() };
     let diverging_epoch = || PartitionResponse { diverging_epoch: Some((LeaderEpoch(1), Offset(2))), ..quiet(0) };
     let records = || PartitionResponse { records: Bytes::from_static(b"records").into(), ..quiet(0) };
-    let sent: [(fn() -> PartitionResponse, bool); 9] = [
+    let sent: [(fn() -> PartitionResponse, bool); 11] = [
         (error, true),
         (error, true),
         (|| quiet(0), true),
@@ -116,6 +116,8 @@ fn records_errors_recoveries_and_diverging_epochs_are_always_sent() {
         (|| quiet(0), false),
         (diverging_epoch, true),
         (diverging_epoch, true),
+        (|| quiet(0), true),
+        (|| quiet(0), false),
     ];
     for (epoch, (response, is_sent)) in (1..).zip(sent) {
         let (_, sent) = fixture.fetch(at(0), &request(id, epoch, &[]), true, |_| response()).unwrap();
