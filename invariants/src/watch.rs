@@ -309,8 +309,16 @@ impl Watch {
         let minutes =
             self.world.orders.configured("offsets.retention.minutes").and_then(|minutes| minutes.parse().ok());
         let retention = minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60));
+        let damage = self.damage_of_only_offsets_log();
         self.judge(table, |case| {
-            verdicts.push(members_go_on::judge(&case, &self.remade, retention, &mut clues, &mut excused));
+            verdicts.push(members_go_on::judge(
+                &case,
+                &self.remade,
+                retention,
+                damage.as_ref(),
+                &mut clues,
+                &mut excused,
+            ));
             clues.extend(case.clues(history));
             let of_history = case.into_report().verdicts;
             if of_history.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
@@ -326,6 +334,16 @@ impl Watch {
             verdicts.push(self.calm.judge(table, bound));
         }
         (verdicts, clues, excused)
+    }
+
+    /// If all committed offsets are in one log, and a fault has damaged it: its coordinator skips the damaged batches.
+    fn damage_of_only_offsets_log(&self) -> Option<Excused> {
+        let world = &self.world;
+        let partitions = world.partitions().filter(|id| world.words(*id).starts_with("__consumer_offsets/"));
+        let mut logs = partitions.flat_map(|id| world.replicas(id).map(move |(node, replica)| (id, node, replica)));
+        let (id, node, replica) = logs.next().filter(|_| logs.next().is_none())?;
+        let at = replica.damaged_at?;
+        Some(Excused::new(Excuse::DamagedLog, Some(world.name(node).clone()), Some(world.words(id)), at, at))
     }
 
     /// The history checks skip these records: see [`Case::destroyed`].

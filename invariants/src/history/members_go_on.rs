@@ -4,7 +4,8 @@
 //! no concurrent commit explains that. Checked only in simulations, where members never seek. Not checked for a
 //! recreated topic, whose offsets were deleted, or if the claims allow the loss of committed records.
 //!
-//! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit.
+//! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older
+//! offset is also excused if a fault has damaged the only copy of `__consumer_offsets` between the commit and the lookup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -67,11 +68,12 @@ pub(crate) fn judge(
     case: &Case<'_>,
     remade: &BTreeSet<String>,
     retention: Duration,
+    damaged_offsets: Option<&Excused>,
     clues: &mut Clues,
     excused: &mut Vec<Excused>,
 ) -> Verdict {
     let (commits, (beginnings, groups)) = (commits(case), beginnings(case, retention));
-    let (mut judged, mut broken, mut expired) = (0_u64, None, Vec::new());
+    let (mut judged, mut broken, mut allowed) = (0_u64, None, Vec::new());
     for beginning in beginnings {
         let Some(commits) = commits.get(&(beginning.group, beginning.key)) else { continue };
         let topic = case.key(beginning.key).rsplit_once('/').map_or("", |(topic, _)| topic);
@@ -90,13 +92,19 @@ pub(crate) fn judge(
             if let Some(gap) =
                 gaps.find(|gap| retention <= Time(gap.end).since(Time(last.from)) && gap.end <= beginning.to)
             {
-                expired.push(Excused::new(
+                allowed.push(Excused::new(
                     Excuse::ExpiredOffsets,
                     None,
                     Some(key.into()),
                     Time(gap.start),
                     Time(gap.end),
                 ));
+                continue;
+            }
+            let may_be_lost = |damage: &&Excused| (last.from..=beginning.to).contains(&damage.from.0);
+            if let Some(damage) = damaged_offsets.filter(may_be_lost).filter(|_| beginning.offset < last.offset) {
+                let (node, log) = (damage.node.clone(), damage.partition.clone());
+                allowed.push(Excused::new(damage.excuse, node, log, damage.from, Time(beginning.to)));
                 continue;
             }
             let (process, offset) = (case.table.process(beginning.process), beginning.offset);
@@ -111,13 +119,13 @@ pub(crate) fn judge(
             ));
         }
     }
-    let (outcome, detail) = match (broken, describe_excuses(&expired)) {
+    let (outcome, detail) = match (broken, describe_excuses(&allowed)) {
         (Some(why), _) => (crate::Outcome::Broken, why),
         (None, Some(excuses)) => (crate::Outcome::Allowed, excuses),
         (None, None) if judged == 0 => (crate::Outcome::Unknown, "no member resumed from a committed offset".into()),
         (None, None) => (crate::Outcome::Kept, format!("{judged} partitions resumed from a committed offset")),
     };
-    excused.extend(expired);
+    excused.extend(allowed);
     Verdict { promise: NAME, outcome, detail, at: None }
 }
 
