@@ -44,10 +44,10 @@ pub use error::ScenarioError;
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
 pub use extended::ExtendedScenario;
 pub use fault::{
-    Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
-    Direction, DiskError, DiskFault, ExtendedFault, ExtendedKind, Fault, FaultKind, FileDamage, Flap, Lies, Lossy,
-    LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault, Reconfigure,
-    Requests, Roll, Sectors, Slow, SlowDisk, StopKind, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
+    Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
+    Direction, DiskError, DiskFault, ExtendedFault, ExtendedKind, Fault, FaultKind, FileDamage, Flap, LateRequests,
+    Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault,
+    Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StopKind, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use old::Old;

@@ -42,11 +42,11 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
     if fault.spare_quorum && !matches!(fault.kind.base(), Some(FaultKind::Disk(DiskFault::Wiped(_)))) {
         return wrong(here("spare_quorum"), "`spare_quorum` goes with `wiped_disk`", "remove `spare_quorum`");
     }
-    let has_disk = fault.kind.base().is_none_or(|kind| match kind {
-        FaultKind::Node(fault) => have_disks(scenario, fault.of()),
-        FaultKind::Disk(_) | FaultKind::Operator(_) => true,
-        FaultKind::Network(_) | FaultKind::Clock(_) => false,
-    });
+    let has_disk = match &fault.kind {
+        ExtendedKind::Base(FaultKind::Node(fault)) => have_disks(scenario, fault.of()),
+        ExtendedKind::Base(FaultKind::Disk(_) | FaultKind::Operator(_)) | ExtendedKind::DamagedFile(_) => true,
+        ExtendedKind::Base(FaultKind::Network(_) | FaultKind::Clock(_)) | ExtendedKind::LateRequests(_) => false,
+    };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
         return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
@@ -63,7 +63,13 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
         ExtendedKind::DamagedFile(_) if fault.lasts.is_none() => {
             wrong(here(key), "`damaged_file` needs to know when the node starts again", "add for = \"1s\"")
         }
-        ExtendedKind::DamagedFile(_) => Ok(()),
+        ExtendedKind::LateRequests(late) if late.from.as_ref().is_some_and(|from| !from.means_clients()) => {
+            wrong(here(key), "only the requests of clients can be late", "name a client, or remove `from`")
+        }
+        ExtendedKind::LateRequests(late) if late.by.0.is_zero() => {
+            wrong(here(key), "the requests are late by no time", "write, for example, by = \"4s\"")
+        }
+        ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) => Ok(()),
         ExtendedKind::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
         ExtendedKind::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
     }

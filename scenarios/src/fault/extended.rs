@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DamagedFile, Fault, FaultFile, FaultKind, Moment, Trigger, When};
+use super::{DamagedFile, Fault, FaultFile, FaultKind, LateRequests, Moment, Trigger, When};
 use crate::words::{Range, Selector};
 
 /// A fault of any kind. Its timing is that of a [`Fault`].
@@ -29,6 +29,7 @@ pub struct ExtendedFault {
 pub enum ExtendedKind {
     Base(FaultKind),
     DamagedFile(DamagedFile),
+    LateRequests(LateRequests),
 }
 
 impl ExtendedFault {
@@ -54,7 +55,7 @@ impl ExtendedKind {
     pub fn base(&self) -> Option<&FaultKind> {
         match self {
             ExtendedKind::Base(kind) => Some(kind),
-            ExtendedKind::DamagedFile(_) => None,
+            ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) => None,
         }
     }
 
@@ -63,6 +64,7 @@ impl ExtendedKind {
         match self {
             ExtendedKind::Base(kind) => kind.selectors(),
             ExtendedKind::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
+            ExtendedKind::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
         }
     }
 
@@ -77,6 +79,7 @@ impl fmt::Display for ExtendedKind {
         match self {
             ExtendedKind::Base(kind) => kind.fmt(f),
             ExtendedKind::DamagedFile(fault) => fault.fmt(f),
+            ExtendedKind::LateRequests(fault) => fault.fmt(f),
         }
     }
 }

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
-    ExtendedFault, ExtendedKind, Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault,
-    NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Trigger,
-    Unmounted, When, Wiped,
+    ExtendedFault, ExtendedKind, Fault, FaultKind, Flap, LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment,
+    NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle,
+    Trigger, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -201,6 +201,8 @@ kinds! {
     ;
     /// Nodes go down, and one file of each is damaged before it starts again.
     damaged_file: DamagedFile => DamagedFile,
+    /// The requests of one API that clients send meanwhile arrive late.
+    late_requests: LateRequests => LateRequests,
 }
 
 impl TryFrom<FaultFile> for Fault {

@@ -20,6 +20,7 @@ mod damaged_file;
 mod disk;
 mod extended;
 mod file;
+mod late_requests;
 mod network;
 mod node;
 mod operator;
@@ -35,6 +36,7 @@ pub use damaged_file::{DamagedFile, FileDamage, StopKind};
 pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, Lies, Operation, Sectors, SlowDisk, Wiped};
 pub use extended::{ExtendedFault, ExtendedKind};
 use file::FaultFile;
+pub use late_requests::{Api, LateRequests};
 pub use network::{
     Bandwidth, Clients, Connections, Cut, Direction, Flap, Lossy, NetworkFault, Requests, Slow, Swizzle,
 };

@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::task::Waker;
+use std::time::Duration;
 
 use crate::confined::{Confined, Taken};
 use bytes::Bytes;
-use model::Time;
+use model::{Endpoint, Time};
 
 pub(super) use ending::Half;
 pub(super) use severance::Severance;
@@ -50,7 +51,14 @@ pub(super) struct State {
     connections: Vec<Option<Connection>>,
     free: Vec<usize>,
     serial: u64,
+    /// Addresses that stand for others.
+    pub(super) aliases: BTreeMap<Endpoint, Endpoint>,
+    /// By the number of their fault.
+    pub(super) delays: BTreeMap<u32, Delay>,
 }
+
+/// How late a message arrives, by its sender and its first bytes.
+pub(super) type Delay = Box<dyn Fn(NodeIndex, &[u8]) -> Option<Duration> + Send>;
 
 struct Machine {
     name: String,
@@ -95,6 +103,8 @@ impl Fabric {
             connections: Vec::new(),
             free: Vec::new(),
             serial: 0,
+            aliases: BTreeMap::new(),
+            delays: BTreeMap::new(),
         };
         Fabric { clock, hooks, state: Arc::new(Confined::new(state)) }
     }
@@ -332,7 +342,12 @@ impl State {
     ) {
         let (slot, to_side) = (id.slot, 1 - side);
         let (from, _) = self.nodes(slot, side);
-        let flight = self.fly_on(slot, side, now, length).unwrap_or(Flight { departure: HELD, arrival: HELD });
+        let mut flight = self.fly_on(slot, side, now, length).unwrap_or(Flight { departure: HELD, arrival: HELD });
+        let mut parts = parts.peekable();
+        if !self.delays.is_empty() && side == 0 && flight.arrival < HELD {
+            let delays = self.delays.values().filter_map(|delay| delay(from, parts.peek()?));
+            flight.arrival = flight.arrival + delays.max().unwrap_or_default();
+        }
         if !self.is_answerable(slot, side) {
             self.wait_for_answer(slot, side);
         }

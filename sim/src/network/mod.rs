@@ -5,6 +5,7 @@
 //!   card limits all its links together. Bytes queue for both.
 //! - Links are blocked, per direction. Data in flight arrives once they are unblocked: after a back-off, or in one
 //!   burst after a hold. A sender times out after about 15 minutes without an acknowledgement.
+//! - Some messages arrive late, and what follows them on their connection waits. Other connections are not affected.
 //! - Connection attempts are refused or dropped, while established connections keep working.
 //! - Connections are reset at both ends; forgotten by one machine, which the other notices only when it sends; or
 //!   stranded: their traffic is silently dropped while new connections work, as when a firewall loses its tables.
@@ -18,6 +19,7 @@ mod stream;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::confined::Confined;
 
@@ -109,6 +111,18 @@ impl Network {
         self.bar(links, Bar::Silence)
     }
 
+    /// Delays messages from the side that has opened a connection. `delay` gets the sender, and the start of a message.
+    pub fn delay(&self, delay: impl Fn(NodeIndex, &[u8]) -> Option<Duration> + Send + 'static) -> Fault {
+        let fault = self.bar(&Links::default(), Bar::Hold);
+        self.fabric.state().delays.insert(fault.0, Box::new(delay));
+        fault
+    }
+
+    /// From now on a connection to `alias` goes to `endpoint`.
+    pub fn add_alias(&self, alias: model::Endpoint, endpoint: model::Endpoint) {
+        self.fabric.state().aliases.insert(alias, endpoint);
+    }
+
     /// Predicts the result of connecting from the named node now, without affecting the run.
     pub fn foresee(&self, from: &str, to: &model::Endpoint) -> Knock {
         self.fabric.state().foresee(from, &to.host, to.port).unwrap_or(Knock::Silence)
@@ -116,6 +130,7 @@ impl Network {
 
     /// Ends a fault; links of other faults stay as they are.
     pub fn lift(&self, fault: Fault) {
+        self.fabric.state().delays.remove(&fault.0);
         if let Some((links, bar)) = self.faults.lock().lasting.remove(&fault.0) {
             for &(from, to) in &links.0 {
                 self.fabric.state().unbar(from, to, fault.0, bar);

@@ -57,6 +57,8 @@ impl Fabric {
     }
 
     pub(crate) async fn connect(&self, node: NodeIndex, endpoint: &Endpoint) -> io::Result<SimConnection> {
+        let alias = self.state().aliases.get(endpoint).cloned();
+        let endpoint = alias.as_ref().unwrap_or(endpoint);
         let (to, port) = {
             let state = &mut *self.state();
             let to = state.resolve(node, &endpoint.host).ok_or_else(|| {

@@ -508,6 +508,7 @@ impl Faults {
                 Injected { targets, undo: Undo::Nothing }
             }
             ExtendedKind::DamagedFile(fault) => damaged_file::begin(fault, context),
+            ExtendedKind::LateRequests(fault) => network::delay_requests(fault, context),
             other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;

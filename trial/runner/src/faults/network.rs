@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use scenarios::{Clients, Connections, Cut, Direction, NetworkFault, Range, Requests, Selector};
+use scenarios::{Clients, Connections, Cut, Direction, LateRequests, NetworkFault, Range, Requests, Selector};
 use sim::{Links, NodeIndex, Stream};
 
 use super::{FaultContext, Injected};
@@ -101,6 +101,22 @@ pub(super) fn begin(fault: &NetworkFault, mut context: FaultContext<'_>) -> Inje
         NetworkFault::HalfOpen(connections) => sever(connections, context, sim::Network::forget),
         NetworkFault::Strand(connections) => sever(connections, context, sim::Network::strand),
     }
+}
+
+pub(super) fn delay_requests(fault: &LateRequests, mut context: FaultContext<'_>) -> Injected {
+    // The API key follows the length of the request.
+    const KEY: std::ops::Range<usize> = 4..6;
+    let chosen = fault.from.as_ref().map(|from| context.choose(from));
+    let targets = chosen.as_ref().map_or_else(|| vec!["all clients".into()], |members| context.names(members));
+    let nodes = &*context.nodes;
+    let (clients, servers) =
+        (chosen.map(|members| nodes.indexes(&members)), nodes.indexes(&Vec::from_iter(nodes.servers())));
+    let (key, by) = (fault.api.key().to_be_bytes(), fault.by.0);
+    let delay = nodes.world.network().delay(move |sender, request| {
+        let is_meant = clients.as_ref().map_or(!servers.contains(&sender), |clients| clients.contains(&sender));
+        (is_meant && request.get(KEY) == Some(&key)).then_some(by)
+    });
+    Injected { targets, undo: super::Undo::Network(Undo::Lift(delay)) }
 }
 
 impl Undo {
