@@ -147,6 +147,11 @@ pub(crate) fn filter() -> Result<Vec<u8>, BackendError> {
     for option in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
         add(libc::SYS_setsockopt, &[(1, Dword, Eq, libc::SOL_SOCKET as u64), (2, Dword, Eq, option as u64)])?;
     }
+    compile(rules)
+}
+
+/// A filter that stops the calls which match one of their rules, or have none.
+pub(crate) fn compile(rules: BTreeMap<c_long, Vec<SeccompRule>>) -> Result<Vec<u8>, BackendError> {
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64)?;
     let encode =
         |one: seccompiler::sock_filter| [&one.code.to_ne_bytes()[..], &[one.jt, one.jf], &one.k.to_ne_bytes()].concat();

@@ -1,10 +1,13 @@
-//! Runs unmodified programs on a simulated clock, on x86-64 Linux. It needs no privileges. On other systems it is empty.
+//! Runs unmodified programs on a simulated clock, or servers on a disk that can lose power. It needs x86-64 Linux, and no
+//! privileges. On other systems it is empty.
 //!
 //! ```text
 //! clock      the public face: moves the time, and waits until every thread waits
 //! threads    the traced threads, their ptrace stops, and whether one can run
 //! syscalls   what happens at each system call that the seccomp filter of `calls` stops
 //! sockets    connections to the cluster, and requests to other services
+//! server     the public face for a server in real time; `server_calls` redirects its connections and feeds the disk
+//! disk       what a server has not synced
 //! start      attaches to a new process, and gives each new program the `page` with the time and its vDSO
 //! tracee     the memory and the registers of a stopped thread
 //! sys        all `unsafe` code
@@ -15,7 +18,10 @@
 
 mod calls;
 mod clock;
+mod disk;
 mod page;
+mod server;
+mod server_calls;
 mod sockets;
 mod start;
 mod sys;
@@ -24,4 +30,6 @@ mod threads;
 mod tracee;
 
 pub use clock::Clock;
+pub use disk::Disk;
+pub use server::Server;
 pub use sockets::Connect;

@@ -1,4 +1,4 @@
-//! Attaches to a new process, and gives each new program the simulated clock before its first instruction.
+//! Attaches to a new process, and gives each new program its filter or the simulated clock before its first instruction.
 
 use std::io;
 use std::process::Command;
@@ -114,6 +114,11 @@ impl NewProgram {
             }
             entry += 16;
         }
+        self.resume()
+    }
+
+    /// Lets the program run.
+    pub(crate) fn resume(self) -> nix::Result<()> {
         ptrace::write(self.process, self.registers.0.rip as _, self.code)?;
         self.registers.store(self.process)?;
         self.signals.iter().try_for_each(|signal| sys::send_signal(self.process, *signal))?;

@@ -130,6 +130,12 @@ pub(crate) fn send_signal(process: Pid, signal: c_int) -> nix::Result<()> {
     Errno::result(unsafe { libc::kill(process.as_raw(), signal) }).map(drop)
 }
 
+/// Whether this thread is the first of its process.
+pub(crate) fn is_process(thread: Pid) -> bool {
+    // SAFETY: it takes no pointer, and signal 0 is not sent.
+    unsafe { libc::syscall(libc::SYS_tgkill, thread.as_raw(), thread.as_raw(), 0) == 0 }
+}
+
 /// Interrupts the blocking calls of the thread that made it, because waitid has no timeout.
 pub(crate) struct Alarm(libc::timer_t);
 

@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/auxv.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/select.h>
 #include <sys/sem.h>
@@ -24,6 +25,7 @@
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -324,6 +326,43 @@ static void use_timer_create(void) { timer_create(CLOCK_MONOTONIC, NULL, &(timer
 static void use_timerfd_settime(void) { timerfd_settime(timerfd_create(CLOCK_MONOTONIC, 0), 0, &(struct itimerspec){{0}, {5}}, NULL), pause(); }
 static void use_socket(void) { setsockopt(socket(AF_INET, SOCK_STREAM, 0), SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){5}, 16), pause(); }
 
+static int file_with(const char *name, int flags, const char *text) {
+  int file = open(name, O_RDWR | O_CREAT | flags, 0600);
+  CHECK(write(file, text, strlen(text)) == (ssize_t)strlen(text));
+  return file;
+}
+
+static void write_files(void) {
+  CHECK(syscall(SYS_syncfs, file_with("before-syncfs", 0, "synced")) == 0);
+  file_with("never-synced", 0, "not synced");
+  file_with("written-through", O_DSYNC, "synced");
+
+  int file = file_with("appended", 0, "synced");
+  CHECK(fdatasync(file) == 0 && write(file, ", not synced", 12) == 12);
+
+  struct iovec parts[] = {{"1", 1}, {"23", 2}};
+  file = file_with("overwritten", 0, "synced");
+  CHECK(pwrite(file, "YN", 2, 1) == 2 && fsync(file) == 0);
+  CHECK(pwritev(file, parts, 2, 0) == 3 && pwrite(file, "not synced", 10, 2) == 10);
+
+  CHECK(fsync(file_with("to-rename", 0, "synced")) == 0 && rename("to-rename", "renamed") == 0);
+
+  file = file_with("truncated", O_APPEND, "synced");
+  CHECK(fsync(file) == 0 && ftruncate(file, 3) == 0 && write(file, "not synced", 10) == 10);
+
+  char *map = mmap(NULL, 6, PROT_WRITE, MAP_SHARED, file_with("mapped", 0, "......"), 0);
+  CHECK(msync(memcpy(map, "synced", 6), 6, MS_SYNC) == 0);
+}
+
+static void use_io_uring(void) { syscall(SYS_io_uring_setup, 0, NULL); }
+
+static void say_hello(void) {
+  struct sockaddr_in to = {AF_INET, htons(atoi(arguments[3])), {htonl(INADDR_LOOPBACK)}};
+  int peer = socket(AF_INET, SOCK_STREAM, 0);
+  CHECK(connect(peer, (struct sockaddr *)&to, sizeof to) == 0 && write(peer, "hello", 5) == 5);
+  CHECK(ntohs(to.sin_port) == atoi(arguments[3]));
+}
+
 int main(int count, char **words) {
   CHECK(3 <= count && pipe(quiet) == 0);
   arguments = words, unit = atol(words[2]) * MS;
@@ -331,6 +370,6 @@ int main(int count, char **words) {
   PROGRAM(clocks) PROGRAM(sleeps) PROGRAM(polls) PROGRAM(waits) PROGRAM(early_return) PROGRAM(signals) PROGRAM(restarts)
   PROGRAM(sleep_once) PROGRAM(children) PROGRAM(spins) PROGRAM(print_random) PROGRAM(print_wall_wait) PROGRAM(request)
   PROGRAM(leave_daemon) PROGRAM(use_alarm) PROGRAM(use_setitimer) PROGRAM(use_timer_create) PROGRAM(use_timerfd_settime)
-  PROGRAM(use_socket)
+  PROGRAM(use_socket) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
   return 2;
 }
