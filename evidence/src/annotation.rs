@@ -26,6 +26,12 @@ pub enum Annotation {
     OffsetsListed { start: Offset, end: Offset },
     /// An event of the user's application. `kind` is the path of its Rust type.
     Emitted { kind: String, json: String },
+    /// The servers are real processes of this broker. These parts of the scenario are not applied or not checked.
+    RealCluster { broker: String, left_out: Vec<String> },
+    /// The real process of this node has responded for the first time.
+    Responds,
+    /// How many acknowledged records each partition of a real cluster lacks at the end of the run.
+    Missing { records: Vec<(String, u64)> },
 }
 
 /// What a fault does to one node.
@@ -70,6 +76,12 @@ impl fmt::Display for Annotation {
             Annotation::Emitted { kind, json } => {
                 write!(f, "emits {} {json}", kind.rsplit("::").next().unwrap_or(kind))
             }
+            Annotation::RealCluster { broker, .. } => write!(f, "the servers are real processes of {broker}"),
+            Annotation::Missing { records } => {
+                f.write_str("acknowledged records are missing:")?;
+                records.iter().try_for_each(|(partition, count)| write!(f, " {count} of {partition}"))
+            }
+            Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),
             Annotation::OffsetsListed { start, end } => write!(f, "gets the offsets {start}..{end}"),

@@ -15,6 +15,7 @@ use crate::{Clue, Clues, Outcome, Verdict};
 
 const COMMITTED: &str = "clients read only what is committed";
 const VOUCHED: &str = "clients hear only what brokers vouched for";
+pub(crate) const NAMES: [&str; 2] = [COMMITTED, VOUCHED];
 
 /// What one side saw and the other missed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -50,7 +51,9 @@ pub fn compare(verdicts: &[Verdict]) -> Comparison {
     let (inside, outside): (Vec<_>, Vec<_>) = broken.partition(|invariant| is_of_the_trace(invariant));
     match (inside.is_empty(), outside.is_empty()) {
         (false, true) => Comparison { latent: inside, missed: Vec::new() },
-        (true, false) => Comparison { latent: Vec::new(), missed: outside },
+        (true, false) if !verdicts.iter().any(Verdict::is_not_checked) => {
+            Comparison { latent: Vec::new(), missed: outside }
+        }
         _ => Comparison::default(),
     }
 }

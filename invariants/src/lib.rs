@@ -21,5 +21,6 @@ mod watch;
 pub use both_sides::{Comparison, compare};
 pub use cause::{Clue, Clues, Link, StateChange, trace_back};
 pub use history::{Finding, Gravity, Impact, NEEDS_MORE_THAN_SENDS_AND_POLLS, Report, check, impact};
+pub use trace::needs_broker_trace;
 pub use verdict::{Outcome, Verdict, Violation};
 pub use watch::{Expectations, Watch};

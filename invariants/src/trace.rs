@@ -44,6 +44,11 @@ pub(crate) trait Invariant: Send + CloneBoxed {
         false
     }
 
+    /// Whether this invariant needs the trace events of brokers. It is not checked on a real cluster.
+    fn needs_brokers(&self) -> bool {
+        true
+    }
+
     /// Whether restoring a backup also takes this invariant back to its state at the time of the backup.
     fn is_rolled_back_by_restore(&self) -> bool {
         true
@@ -90,13 +95,23 @@ impl<P: Invariant + Clone + 'static> CloneBoxed for P {
 
 /// Whether this is the name of a trace invariant.
 pub(crate) fn is_of_the_trace(invariant: &str) -> bool {
+    invariant == converges_after_healing::NAME || named(invariant).is_some()
+}
+
+/// Whether the invariant of this name cannot be checked on a real cluster.
+pub fn needs_broker_trace(invariant: &str) -> bool {
+    let is_listed = invariant == converges_after_healing::NAME || crate::both_sides::NAMES.contains(&invariant);
+    is_listed || named(invariant).is_some_and(|invariant| invariant.needs_brokers())
+}
+
+fn named(invariant: &str) -> Option<Box<dyn Invariant>> {
     let strictest = Expectations {
         claims: evidence::Claims::default(),
         flush_on_commit: true,
         producers_retry: false,
         unavailable_at_most: None,
     };
-    invariant == converges_after_healing::NAME || invariants(&strictest).iter().any(|known| known.name() == invariant)
+    invariants(&strictest).into_iter().find(|known| known.name() == invariant)
 }
 
 pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>> {

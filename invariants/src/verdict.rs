@@ -38,6 +38,20 @@ pub struct Violation {
     pub at: u64,
 }
 
+/// The detail of a verdict that needs the trace of brokers, in a run on a real cluster.
+const NOT_CHECKED: &str = "not checked: a real broker has no trace";
+
+impl Verdict {
+    pub(crate) fn not_checked(promise: &'static str) -> Verdict {
+        Verdict { promise, outcome: Outcome::Unknown, detail: NOT_CHECKED.into(), at: None }
+    }
+
+    /// Whether the invariant was left out, because the run was on a real cluster.
+    pub fn is_not_checked(&self) -> bool {
+        self.detail == NOT_CHECKED
+    }
+}
+
 impl Outcome {
     /// The word for it in reports.
     pub fn name(self) -> &'static str {

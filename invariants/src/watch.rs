@@ -56,6 +56,8 @@ pub struct Watch {
     outsiders: BTreeSet<NodeId>,
     /// The watch of a cluster that crashed at the moment of the last backup. A restore continues from it.
     backup: Option<Box<Watch>>,
+    /// The invariants that are left out because the cluster is real. Empty for a simulated one.
+    not_checked: Vec<&'static str>,
 }
 
 /// An invariant and its first violation.
@@ -103,6 +105,21 @@ impl Watch {
         watch
     }
 
+    /// For a run on real brokers. Its trace has only what clients do, the faults, and the leaders and in-sync sets.
+    pub fn of_real_cluster(expectations: Expectations) -> Watch {
+        let (left_out, checked): (Vec<_>, _) =
+            invariants(&expectations).into_iter().partition(|one| one.needs_brokers());
+        let mut watch = Watch::of(checked, expectations);
+        let names = left_out.iter().map(|invariant| invariant.name());
+        watch.not_checked = names.chain([watch.convergence.invariant.name()]).chain(both_sides::NAMES).collect();
+        watch.calm.is_real = true;
+        watch
+    }
+
+    fn is_real(&self) -> bool {
+        !self.not_checked.is_empty()
+    }
+
     fn of(invariants: Vec<Box<dyn Invariant>>, expectations: Expectations) -> Watch {
         let invariants: Vec<Watched<dyn Invariant>> = invariants.into_iter().map(Watched::new).collect();
         let who = |wants: &dyn Fn(&dyn Invariant) -> bool| {
@@ -123,6 +140,7 @@ impl Watch {
             avoided: Vec::new(),
             outsiders: BTreeSet::new(),
             backup: None,
+            not_checked: Vec::new(),
             expectations,
         }
     }
@@ -223,7 +241,7 @@ impl Watch {
         }
         let mut first = first.and_then(|number| self.invariants[number].violation.clone());
         let is_convergence_shown = kind.is_none_or(|kind| self.convergence.invariant.frequent().contains(&kind));
-        if is_convergence_shown && self.convergence.look(entry, node, &self.world) {
+        if is_convergence_shown && !self.is_real() && self.convergence.look(entry, node, &self.world) {
             first = first.or_else(|| self.convergence.violation.clone());
         }
         match &entry.what {
@@ -302,7 +320,8 @@ impl Watch {
         let (mut clues, mut excused) = (Clues::new(), [&self.avoided[..], &self.excused_stops].concat());
         let mut verdicts: Vec<Verdict> =
             self.invariants.iter().map(|watched| self.verdict(watched, &mut clues, &mut excused)).collect();
-        verdicts.push(self.verdict(&self.convergence, &mut clues, &mut excused));
+        verdicts.extend(self.not_checked.iter().copied().map(Verdict::not_checked));
+        verdicts.extend((!self.is_real()).then(|| self.verdict(&self.convergence, &mut clues, &mut excused)));
         if let Some(detail) = describe_excuses(&self.excused_stops) {
             verdicts.push(Verdict { promise: NODES_KEEP_RUNNING, outcome: Outcome::Allowed, detail, at: None });
         }
@@ -329,7 +348,9 @@ impl Watch {
         self.excuse_destroyed_records(&mut verdicts, &mut excused);
         verdicts.push(groups_settle::judge(&self.calm, table, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table));
-        verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
+        if !self.is_real() {
+            verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
+        }
         if let Some(bound) = self.expectations.unavailable_at_most {
             verdicts.push(self.calm.judge(table, bound));
         }
@@ -417,6 +438,9 @@ impl Watch {
     }
 
     fn judge<T>(&self, table: &Table, then: impl FnOnce(Case<'_>) -> T) -> T {
+        if self.is_real() {
+            return then(judge(Case::new(table, &|_, _| None)));
+        }
         let topics = self.topics(table);
         let whereabouts = |key: &Key, offset: i64| {
             let (topic, index) = key.parts();

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use evidence::{Entry, Harm, History, Key, Table, What};
+use evidence::{Annotation, Entry, Harm, History, Key, Table, What};
 use invariants::{Impact, Outcome, impact};
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 use serde::Serialize;
@@ -216,6 +216,11 @@ impl Analysis<'_> {
             });
             found.keys.push(key);
             found.amount += u64::try_from(loss.to.0 - loss.from.0).unwrap_or(0);
+        }
+        if let Some(Annotation::Missing { records }) = self.run.entries.last().and_then(|last| last.what.annotation()) {
+            let (keys, counts): (Vec<String>, Vec<u64>) = records.into_iter().unzip();
+            reported.extend(keys.iter().cloned());
+            lost.insert(None, Lost { keys, amount: counts.iter().sum(), how: None, event: None });
         }
         // What no election explains, only clients tell.
         for (key, offsets) in impact.lost.iter().filter(|(key, _)| !reported.contains(&*key.0)) {

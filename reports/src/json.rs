@@ -28,7 +28,7 @@ pub fn json(run: &Run) -> Value {
         })
         .collect();
     let disappointments = run.disappointments();
-    json!({
+    let mut object = json!({
         "scenario": run.source,
         "title": run.scenario.title,
         "seed": run.seed,
@@ -45,7 +45,13 @@ pub fn json(run: &Run) -> Value {
         "acknowledged": run.stats.acknowledged,
         "consumed": run.stats.consumed,
         "replay": run.replay,
-    })
+    });
+    if let Some((broker, left_out)) = run.real_cluster() {
+        let invariants = run.verdicts.iter().filter(|verdict| verdict.is_not_checked());
+        let not_checked: Vec<String> = invariants.map(|verdict| verdict.promise.into()).chain(left_out).collect();
+        object["real_cluster"] = json!({ "broker": broker, "not_checked": not_checked });
+    }
+    object
 }
 
 fn milliseconds(time: std::time::Duration) -> u64 {

@@ -164,7 +164,7 @@ fn invariants(run: &Run, link: char) -> Markup {
             (Outcome::Broken, "violated"),
             (Outcome::Allowed, "violated, but allowed"),
             (Outcome::Kept, "kept"),
-            (Outcome::Unknown, "not exercised by this run"),
+            (Outcome::Unknown, if run.is_real() { "not checked, or not exercised" } else { "not exercised by this run" }),
         ] {
             @let verdicts = run.verdicts.iter().filter(|verdict| verdict.outcome == outcome).collect::<Vec<_>>();
             @if !verdicts.is_empty() {
@@ -183,12 +183,18 @@ fn details(run: &Run) -> Markup {
     let stats = &run.stats;
     let (simulated, wall) = (stats.simulated.as_secs_f64(), stats.wall.as_secs_f64());
     html! {
-        dt { "Replay" } dd { code { (run.replay) } }
+        dt { @if run.is_real() { "Run again" } @else { "Replay" } } dd { code { (run.replay) } }
         dt { "What it teaches" } dd { (run.scenario.teaches) }
         dt { "Settings" } dd { (run.claims().join("; ")) }
         dt { "Reached" } dd { @if reached.is_empty() { "nothing" } @else { (reached.join(", ")) } }
         dt { "Records" } dd { (stats.acknowledged) " acknowledged, " (stats.consumed) " consumed" }
-        dt { "Time" } dd { (format!("{simulated:.3} simulated seconds in {wall:.3} s of real time")) }
-        dt { "Digest" } dd { code { (run.digest) } " of " (stats.events) " events" }
+        @if let Some((broker, left_out)) = run.real_cluster() {
+            dt { "Time" } dd { (format!("{simulated:.3} s")) }
+            dt { "Cluster" } dd { "real processes of " (broker) "; this run does not replay" }
+            dt { "Not checked" } dd { "invariants that need the brokers' trace" @for part in left_out { ", " (part) } }
+        } @else {
+            dt { "Time" } dd { (format!("{simulated:.3} simulated seconds in {wall:.3} s of real time")) }
+            dt { "Digest" } dd { code { (run.digest) } " of " (stats.events) " events" }
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::{Entry, Excuse};
+use evidence::{Annotation, Entry, Excuse};
 use invariants::{Outcome, Verdict};
 use model::TopicId;
 use scenarios::{Goal, Reach, Scenario};
@@ -50,6 +50,27 @@ pub struct Stats {
 }
 
 impl Run {
+    /// The digest of a run on a real cluster, which does not replay.
+    pub const NO_DIGEST: &str = "none";
+
+    /// Whether its servers were real processes.
+    pub fn is_real(&self) -> bool {
+        self.digest == Run::NO_DIGEST
+    }
+
+    /// The broker of a real cluster, and the parts of the scenario that were not applied or not checked on it.
+    pub fn real_cluster(&self) -> Option<(String, Vec<String>)> {
+        match self.entries.first()?.what.annotation()? {
+            Annotation::RealCluster { broker, left_out } => Some((broker, left_out)),
+            _ => None,
+        }
+    }
+
+    /// The line with the command that runs it again.
+    pub(crate) fn replay_line(&self) -> String {
+        format!("{:10}{}\n", if self.is_real() { "again" } else { "replay" }, self.replay)
+    }
+
     /// Why the run is not as expected, one sentence per reason: violated invariants, then missed expectations. Empty if
     /// the run went as expected.
     pub fn disappointments(&self) -> Vec<String> {

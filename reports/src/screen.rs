@@ -70,8 +70,7 @@ pub fn conclusion(run: &Run, findings: &[Finding]) -> String {
         list(&mut text, consequences.map(ToString::to_string).collect());
         list(&mut text, run.missed_expectations());
     }
-    let _ = writeln!(text, "replay    {}", run.replay);
-    text
+    text + &run.replay_line()
 }
 
 /// One row for durability, and the number of other invariants with each verdict.
@@ -83,7 +82,7 @@ fn invariants(run: &Run) -> String {
         let _ = writeln!(text, "{}", shortened(format!("{promise}  {outcome}  {detail}").trim_end()));
     }
     let counted = |(outcome, label): (Outcome, &str)| {
-        let count = others.iter().filter(|verdict| verdict.outcome == outcome).count();
+        let count = others.iter().filter(|verdict| verdict.outcome == outcome && !verdict.is_not_checked()).count();
         (0 < count).then(|| format!("{count} {label}"))
     };
     let labels = [

@@ -12,7 +12,7 @@ use model::{PartitionId, Time};
 
 use crate::describe::Importance;
 use crate::names::Names;
-use crate::run::Run;
+use crate::run::{Run, Stats};
 use crate::world::{Life, Role, World};
 
 const LEGEND: &str = "/ leads  \\ follows  . neither  ~ paused  # down";
@@ -146,7 +146,7 @@ fn trace(run: &Run, view: View) -> String {
 
 /// The verdict table, what was missed, and how to see the run again.
 pub fn verdicts(run: &Run) -> String {
-    let mut text = format!("{}\n{}{}replay    {}\n", invariants(run), reached(run), totals(run), run.replay);
+    let mut text = format!("{}\n{}{}{}", invariants(run), reached(run), totals(run), run.replay_line());
     let disappointments = run.disappointments();
     if disappointments.is_empty() {
         let _ = writeln!(text, "\nAs expected{}.", run.reservation());
@@ -187,14 +187,18 @@ fn reached(run: &Run) -> String {
 pub(crate) fn totals(run: &Run) -> String {
     let mut text = String::new();
     let stats = &run.stats;
-    let _ = writeln!(
-        text,
-        "records   {} acknowledged, {} consumed, in {:.3} simulated seconds",
-        stats.acknowledged,
-        stats.consumed,
-        stats.simulated.as_secs_f64()
-    );
-    let _ = writeln!(text, "digest    {}   events {}", run.digest, stats.events);
+    let Stats { acknowledged, consumed, simulated, .. } = stats;
+    let (seconds, clock) = (simulated.as_secs_f64(), if run.is_real() { "real" } else { "simulated" });
+    let _ =
+        writeln!(text, "records   {acknowledged} acknowledged, {consumed} consumed, in {seconds:.3} {clock} seconds");
+    let _ = match run.real_cluster() {
+        None => writeln!(text, "digest    {}   events {}", run.digest, stats.events),
+        Some((broker, left_out)) => {
+            let count = run.verdicts.iter().filter(|verdict| verdict.is_not_checked()).count();
+            let all = [vec![format!("{count} invariants that need the brokers' trace")], left_out].concat().join(", ");
+            writeln!(text, "cluster   real processes of {broker}; this run does not replay\nnot checked  {all}")
+        }
+    };
     text
 }
 

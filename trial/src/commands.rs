@@ -5,6 +5,7 @@
 //! campaign/   search many runs for failures, in worker processes: fuzz, explore, why, hunt, shrink
 //! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
 //! test        the flags of `trial test`
+//! real        the flags for a real cluster
 //! conform/    compare a broker with Apache Kafka
 //! course/     the lessons: lesson, site
 //! bench/      the speed of the simulator
@@ -16,6 +17,7 @@ pub(crate) mod catalogue;
 pub(crate) mod conform;
 pub(crate) mod course;
 pub(crate) mod new;
+pub(crate) mod real;
 pub(crate) mod run;
 pub(crate) mod serve;
 pub(crate) mod test;

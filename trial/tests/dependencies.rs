@@ -288,7 +288,7 @@ fn a_crate_that_simulates_its_own_code_builds_no_gateway() {
 
 /// The modules of the runner, lowest layer first.
 const RUNNER_LAYERS: &[&str] =
-    &["files", "cluster", "view", "fork", "nodes", "workload", "old", "faults", "results", "driver", "subject"];
+    &["files", "cluster", "view", "fork", "real", "nodes", "workload", "old", "faults", "results", "driver", "subject"];
 
 #[test]
 fn a_module_of_the_runner_imports_only_from_lower_layers() {

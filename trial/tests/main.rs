@@ -21,6 +21,7 @@ mod own_code;
 mod permissions;
 mod planted;
 mod random;
+mod real;
 mod releases;
 mod scenario_files;
 mod serve;

@@ -53,10 +53,11 @@ pub(crate) fn words(data: &[u8]) {
     let _parsed = text.parse::<ScheduledFault>();
 }
 
-/// The file of a `trial test`, or the records of its feed.
+/// The file of a `trial test`, the records of its feed, or the description of a broker.
 pub(crate) fn test_files(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
     let _read = Options::parse("fuzz.toml", text, Path::new(""));
+    let _read = ::trial::real::Description::parse("fuzz.toml", text);
     let _read = json_lines::read(text);
 }
 

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::history::Kind;
-use evidence::{Entry, Outcome, Table, What};
+use evidence::{Annotation, Entry, Outcome, Table, What};
 use model::{Event, Time};
 
 use crate::Verdict;
@@ -29,6 +29,8 @@ pub(crate) struct Calm {
     /// How many offsets each key had when the run began. They are not in the history.
     pub(super) imported: BTreeMap<String, usize>,
     end: Time,
+    /// The servers are real processes, which are down from their start until they respond.
+    pub(crate) is_real: bool,
 }
 
 enum Change {
@@ -66,7 +68,12 @@ impl Calm {
             What::FaultBegan { id, .. } => Change::Began(*id),
             What::FaultEnded { id } => Change::Ended(*id),
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => Change::Down(node),
+            What::NodeStarted if self.is_real => Change::Down(node),
             What::NodeStarted | What::NodeResumed => Change::Up(node),
+            What::Note { .. } if self.is_real && entry.what.annotation() == Some(Annotation::Responds) => {
+                self.note_witness(node);
+                Change::Up(node)
+            }
             // Client events: a client that has finished must not count as a broker that is down.
             What::Witnessed(
                 Event::BatchSent { .. }
@@ -79,13 +86,7 @@ impl Calm {
             ) => {
                 return;
             }
-            What::Witnessed(_) => {
-                if self.witnesses.len() <= node.number() {
-                    self.witnesses.resize(node.number() + 1, false);
-                }
-                self.witnesses[node.number()] = true;
-                return;
-            }
+            What::Witnessed(_) => return self.note_witness(node),
             What::LogImported { topic, index, start, end } => {
                 self.imported.insert(format!("{topic}/{index}"), usize::try_from(end.0 - start.0).unwrap_or(0));
                 return;
@@ -106,6 +107,13 @@ impl Calm {
             | What::Note { .. } => return,
         };
         self.changes.push((entry.time, change));
+    }
+
+    fn note_witness(&mut self, node: NodeId) {
+        if self.witnesses.len() <= node.number() {
+            self.witnesses.resize(node.number() + 1, false);
+        }
+        self.witnesses[node.number()] = true;
     }
 
     pub(super) fn unrest(&self) -> &[Time] {

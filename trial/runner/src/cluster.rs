@@ -7,6 +7,7 @@ pub mod security;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use model::{BrokerId, ClusterId, Endpoint};
 use scenarios::{Cluster, ConfigValue, Fault, FaultKind, NodeFault, OperatorFault, Reconfigure, Roll, Scenario};
@@ -21,6 +22,9 @@ const CLUSTER_ID: &str = "trial-AAAAAAAAAAAAAAAA";
 
 /// The port on which brokers listen for external clients.
 const OUTSIDE_PORT: u16 = 9_192;
+
+/// How long a cluster may take to converge, unless the scenario sets `quiet.within`.
+pub(crate) const CONVERGENCE_DEFAULT: Duration = Duration::from_secs(60);
 
 /// One node, before it starts.
 #[derive(Clone, Debug)]

@@ -8,6 +8,7 @@
 //! old        the past of a cluster that starts old
 //! workload   clients and administrators
 //! nodes      the simulated machines, and what can be done to them
+//! real       servers that are real processes
 //! fork       changes in the middle of a run
 //! view       leaders and in-sync sets, according to the trace
 //! cluster    the configuration of each server
@@ -24,6 +25,7 @@ pub mod files;
 mod fork;
 pub mod nodes;
 mod old;
+pub mod real;
 mod results;
 mod subject;
 pub mod view;

@@ -14,11 +14,14 @@ use std::path::PathBuf;
 use clap::Args;
 use miette::miette;
 use model::Bug;
+use parking_lot::Mutex;
 use reports::{Finding, FindingKind, View, findings};
 use scenarios::{Setting, WordError};
+use trial::real::{self, Broker, Logs};
 use trial::{Branch, Finished, Fork, Options};
 
 use self::summary::Summary;
+use super::campaign::interrupt;
 use super::{
     Exit, NamedScenario, parse_bug, print, print_stderr, read_scenario_with, report_folder, write_file, write_report,
 };
@@ -41,7 +44,7 @@ pub(crate) struct Arguments {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_setting)]
     settings: Vec<Setting>,
     /// Run each seed again in another process, and check that every event is the same
-    #[arg(long)]
+    #[arg(long, conflicts_with = "on")]
     twice: bool,
     /// Write a report of each run to a folder in DIR
     #[arg(long, value_name = "DIR")]
@@ -53,10 +56,10 @@ pub(crate) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Plant a bug in every broker (see docs/bugs.md)
-    #[arg(long, value_name = "BUG", value_parser = parse_bug)]
+    #[arg(long, value_name = "BUG", value_parser = parse_bug, conflicts_with = "on")]
     plant: Option<Bug>,
     /// Change the run at an event, such as 'event 1200: seed 7' or 'event 1200: crash broker 2 for 5s' (see docs/debugging.md)
-    #[arg(long = "fork", value_name = "FORK")]
+    #[arg(long = "fork", value_name = "FORK", conflicts_with = "on")]
     forks: Vec<Fork>,
     /// Continue after an invariant is violated, to see what clients suffer
     #[arg(long)]
@@ -67,6 +70,8 @@ pub(crate) struct Arguments {
     /// Write every simulator event to a file (used by --twice)
     #[arg(long, hide = true, value_name = "FILE")]
     record: Option<PathBuf>,
+    #[command(flatten)]
+    real: super::real::Arguments,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
@@ -74,13 +79,23 @@ pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
         .iter()
         .map(|file| read_scenario_with(file, &arguments.settings))
         .collect::<miette::Result<_>>()?;
+    let Some(broker) = arguments.real.broker()? else { return run_all(&scenarios, None, arguments) };
+    scenarios.iter().try_for_each(|named| runner::real::check(&named.scenario, &named.source))?;
+    let result = Mutex::new(None);
+    let work = || *result.lock() = Some(run_all(&scenarios, Some(&broker), arguments));
+    interrupt::work(1, work, real::interrupt)?;
+    result.into_inner().unwrap_or_else(|| unreachable!("the work has ended without a signal"))
+}
+
+/// `broker` is none for a simulated cluster.
+fn run_all(scenarios: &[NamedScenario], broker: Option<&Broker>, arguments: &Arguments) -> miette::Result<Exit> {
     let (mut exit, mut reached) = (Exit::AsExpected, BTreeSet::new());
     let many = scenarios.len() > 1 || arguments.seeds > 1;
     let mut summary = Summary::default();
-    for named in &scenarios {
+    for named in scenarios {
         let first = arguments.seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
         for seed in (0..arguments.seeds).map(|further| first.wrapping_add(further)) {
-            let (ended, passed) = one(named, seed, arguments, many, &mut summary)?;
+            let (ended, passed) = one((named, seed), broker, arguments, many, &mut summary)?;
             exit = exit.max(ended);
             reached.extend(passed);
         }
@@ -100,8 +115,8 @@ pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
 
 /// How a run ended, and the points that it reached.
 fn one(
-    named: &NamedScenario,
-    seed: u64,
+    (named, seed): (&NamedScenario, u64),
+    broker: Option<&Broker>,
     arguments: &Arguments,
     many: bool,
     summary: &mut Summary,
@@ -112,7 +127,15 @@ fn one(
     let options = Options { source, plant, settings, record, to_the_end, ..Options::default() };
     let run = |seed| trial::run_extended_branch(&named.scenario, seed, &options, &Branch::of(arguments.forks.clone()));
     let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !arguments.forks.is_empty();
-    let finished = if is_exact { run(seed) } else { trial::reach_goals(seed, run, print_stderr) };
+    let (finished, logs) = match broker {
+        Some(broker) => {
+            let (name, seconds) = (broker.profile().name, named.scenario.length().as_secs());
+            print_stderr(&format!("{}: starting {name} for a workload of {seconds} s", named.source));
+            real::run(broker, &named.scenario, seed, &options)?
+        }
+        None if is_exact => (run(seed), Logs::default()),
+        None => (trial::reach_goals(seed, run, print_stderr), Logs::default()),
+    };
     let seed = finished.run.seed;
     // A violation may have ended the run before a fork was due.
     if let Some(error) = finished.branch.errors.first().filter(|_| finished.violation.is_none()) {
@@ -136,7 +159,9 @@ fn one(
         print(&format!("more      --trace prints every event and invariant{page}\n"));
     }
     if let Some(folder) = &arguments.report {
-        let page = write_report(&report_folder(folder, &named.source, seed), &finished)?;
+        let folder = report_folder(folder, &named.source, seed);
+        let page = write_report(&folder, &finished)?;
+        logs.write(&folder)?;
         if !arguments.json {
             print(&format!("report    {}\n", page.display()));
         }
@@ -178,14 +203,12 @@ fn in_short(finished: &Finished, findings: &[Finding]) -> String {
         (0, duplicated) => format!("{duplicated} duplicated"),
         (lost, _) => format!("{lost} lost"),
     };
-    let mut text = format!(
-        "{status:<14} {:<60} seed {:<6} digest {}  {:>8.1} s simulated in {:>6.2} s\n",
-        run.source,
-        run.seed,
-        run.digest,
-        run.stats.simulated.as_secs_f64(),
-        run.stats.wall.as_secs_f64(),
-    );
+    let (simulated, wall) = (run.stats.simulated.as_secs_f64(), run.stats.wall.as_secs_f64());
+    let details = match run.real_cluster() {
+        Some((broker, _)) => format!("on {broker} in {wall:.1} s; it does not replay"),
+        None => format!("digest {}  {simulated:>8.1} s simulated in {wall:>6.2} s", run.digest),
+    };
+    let mut text = format!("{status:<14} {:<60} seed {:<6} {details}\n", run.source, run.seed);
     for finding in suffered(FindingKind::Lost).chain(suffered(FindingKind::Duplicated)) {
         text.push_str(&format!("{:14} {finding}\n", ""));
     }

@@ -307,6 +307,9 @@ fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand,
 pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
     let Header { scenario, source, seed, brokers, is_checked, epoch, plan, .. } = header;
+    if plan.has_real_cluster {
+        return Err(miette!(help = "its report.html has the findings", "a test on a real cluster does not replay"));
+    }
     let scenario = ExtendedScenario::parse_ground(&source, &scenario)?;
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };

@@ -113,6 +113,8 @@ pub(crate) struct Arguments {
     json: bool,
     #[command(flatten)]
     secure: Secure,
+    #[command(flatten)]
+    real: super::real::Arguments,
 }
 
 pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
@@ -123,7 +125,11 @@ pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
         _ => {}
     };
     let (test, results) = (Test::new(arguments.options()?), Mutex::new(None));
-    interrupt::work(1, || *results.lock() = Some(test.run(&say)), || test.interrupt())?;
+    let interrupted = || {
+        trial::real::interrupt();
+        test.interrupt();
+    };
+    interrupt::work(1, || *results.lock() = Some(test.run(&say)), interrupted)?;
     let Some(results) = results.into_inner().transpose()? else { unreachable!("the work has ended without a signal") };
     print(&if arguments.json { format!("{}\n", results.json()) } else { results.conclusion() });
     Ok(if results.has_passed() { Exit::AsExpected } else { Exit::NotAsExpected })
@@ -168,6 +174,7 @@ impl Arguments {
         options.scenario = self.scenario.clone().or(options.scenario);
         options.listen = self.listen.or(options.listen);
         options.security = self.secure.security().or(options.security);
+        options.on = self.real.on().or(options.on);
         options.seed = self.seed.unwrap_or(options.seed);
         options.seeds = self.seeds.unwrap_or(options.seeds);
         options.jobs = self.jobs.unwrap_or(options.jobs);

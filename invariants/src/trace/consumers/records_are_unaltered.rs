@@ -21,6 +21,10 @@ impl Invariant for RecordsAreUnaltered {
         &[Frequent::RecordsCompared]
     }
 
+    fn needs_brokers(&self) -> bool {
+        false
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let What::Witnessed(Event::RecordsCompared { difference, .. }) = &entry.what else { return Ok(()) };
         self.judged += 1;

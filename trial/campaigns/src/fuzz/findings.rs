@@ -38,6 +38,8 @@ pub struct Findings {
     stuck: bool,
     /// What did not run.
     pub(crate) left: Vec<NotRun>,
+    /// The runs are on a real cluster, which has neither coverage points nor a trace.
+    pub(crate) is_real: bool,
 }
 
 /// Failures for one reason: in all likelihood one bug.
@@ -208,6 +210,9 @@ impl Findings {
     /// The totals so far, for a progress line.
     pub fn totals(&self) -> String {
         let (reached, all, failed) = (self.reached.len(), points::all().len(), self.failed.len());
+        if self.is_real {
+            return format!("{failed} not as expected");
+        }
         format!("{} simulated, {reached} of {all} coverage points, {failed} not as expected", hours(self.simulated))
     }
 
@@ -226,8 +231,21 @@ impl Findings {
         for (seed, difference) in &self.different {
             text.push_str(&format!("nondeterminism: seed {seed} differs in another process: {difference}\n"));
         }
+        text.push_str(&match self.is_real {
+            true => "not checked  the invariants that need the brokers' trace; these runs do not replay\n".into(),
+            false => self.coverage(),
+        });
+        for left in &self.left {
+            text.push_str(&format!("not run   {left}\n"));
+        }
+        let (ran, failed, time) = (self.ran.len(), self.failed.len(), hours(self.simulated));
+        let clock = if self.is_real { "on real clusters" } else { "simulated" };
+        text + &format!("{ran} seeds, {failed} not as expected, {time} {clock} in {:.1} s\n", wall.as_secs_f64())
+    }
+
+    fn coverage(&self) -> String {
         let (all, unreached) = (points::all().len(), self.unreached());
-        text.push_str(&format!("reached   {} of {all} coverage points\n", all - unreached.len()));
+        let mut text = format!("reached   {} of {all} coverage points\n", all - unreached.len());
         for point in &unreached {
             text.push_str(&format!("          not reached: {point}\n"));
         }
@@ -238,16 +256,6 @@ impl Findings {
         for (excuse, runs) in self.excuse_counts() {
             text.push_str(&format!("{runs:>9} {excuse}\n"));
         }
-        for left in &self.left {
-            text.push_str(&format!("not run   {left}\n"));
-        }
-        text.push_str(&format!(
-            "{} seeds, {} not as expected, {} simulated in {:.1} s\n",
-            self.ran.len(),
-            self.failed.len(),
-            hours(self.simulated),
-            wall.as_secs_f64()
-        ));
         text
     }
 

@@ -28,7 +28,7 @@ use miette::miette;
 use model::Bug;
 use parking_lot::Mutex;
 use runner::files::write_file;
-use runner::{Options, Reason};
+use runner::{Finished, Options, Reason};
 use scenarios::{ExtendedScenario, Profile};
 
 pub use self::findings::Findings;
@@ -73,6 +73,16 @@ pub struct Settings<'a> {
     pub reaching: Option<&'a String>,
     pub guided: bool,
     pub corpus: Option<&'a Path>,
+    /// None: the cluster is simulated.
+    pub real: Option<RealRuns<'a>>,
+}
+
+/// How to run on a real cluster. Such runs do not replay, so none is shrunk or repeated, and each failure is saved.
+pub struct RealRuns<'a> {
+    /// The flags that select the broker.
+    pub flags: String,
+    /// Runs a scenario with a seed. If it fails, it writes its report beside the scenario's file.
+    pub run: &'a (dyn Fn(&ExtendedScenario, u64, &Path) -> miette::Result<Finished> + Sync),
 }
 
 /// What a campaign reports while it runs.
@@ -136,12 +146,18 @@ impl<'a> Fuzz<'a> {
         let guide = || GuidedSearch::new(settings.profile, corpus, settings.from);
         let guide = settings.guided.then(guide).map(Mutex::new);
         let plan = Plan::new(settings.from, bounded, settings.shard);
-        let header = Header::new(settings.profile, settings.plant, settings.guided)?;
+        let header = Header::new(
+            settings.profile,
+            settings.plant,
+            settings.guided,
+            settings.real.as_ref().map(|real| real.flags.clone()),
+        )?;
         let mut mirror = Mirror::open(settings.out)?;
         let (state, mut before) = State::open(&settings.out.folder, header, plan)?;
         // Report a store that rejects uploads now, and not at the end.
         mirror.as_mut().map_or(Ok(()), Mirror::upload)?;
         before.findings.reached_elsewhere = reached_elsewhere;
+        before.findings.is_real = settings.real.is_some();
         // Another point may have been looked for.
         before.findings.reaching.clear();
         let seeds = Seeds::new(plan, before.findings.ran.clone(), before.again);
@@ -180,7 +196,11 @@ impl<'a> Fuzz<'a> {
         }
         let mut worker = Worker::default();
         while let Some(seed) = self.next() {
-            if let Err(error) = self.one(seed, &mut worker, report) {
+            let result = match &self.settings.real {
+                Some(real) => self.one_real(seed, real, report),
+                None => self.one(seed, &mut worker, report),
+            };
+            if let Err(error) = result {
                 *self.error.lock() = Some(error);
             }
             if let Some(mut mirror) = self.mirror.as_ref().and_then(Mutex::try_lock)
@@ -277,6 +297,21 @@ impl<'a> Fuzz<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    fn one_real(&self, seed: u64, real: &RealRuns<'_>, report: &dyn Fn(Event)) -> miette::Result<()> {
+        let scenario = runner::real::possible_part(ExtendedScenario::random(seed, self.settings.profile));
+        let file = self.settings.out.folder.join(format!("seed-{seed}")).join(state::GENERATED_FILE);
+        let finished = (real.run)(&scenario, seed, &file)?;
+        let response = Response::Completed(Box::new(RunResult::of(&finished)));
+        let findings = &mut *self.findings.lock();
+        self.state.lock().write(&findings.add(seed, &response, None, self.settings.reaching))?;
+        report(Event::Ran(findings));
+        if let Some(reason) = response.reasons().first() {
+            write_file(&file, scenario.to_toml().as_bytes())?;
+            report(Event::Found(&format!("seed {seed}: {reason}\n  {}\n", finished.run.replay)));
+        }
+        Ok(())
     }
 
     /// Saves a scenario as it was generated, and returns its replay command.

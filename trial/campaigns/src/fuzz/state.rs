@@ -43,6 +43,9 @@ pub(crate) struct Header {
     plant: Option<Bug>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     guided: bool,
+    /// The flags of a real cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    on: Option<String>,
     pub(crate) program: String,
 }
 
@@ -141,8 +144,13 @@ impl State {
 
 impl Header {
     /// Of a fuzz by this program.
-    pub(crate) fn new(profile: Profile, plant: Option<Bug>, guided: bool) -> miette::Result<Header> {
-        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided, program: build_id()? })
+    pub(crate) fn new(
+        profile: Profile,
+        plant: Option<Bug>,
+        guided: bool,
+        on: Option<String>,
+    ) -> miette::Result<Header> {
+        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided, on, program: build_id()? })
     }
 
     /// # Errors
@@ -167,7 +175,8 @@ impl Header {
     pub(crate) fn kind(&self) -> String {
         let planted = self.plant.map_or(String::new(), |bug| format!(" and {} planted", bug.name()));
         let guided = if self.guided { "a guided campaign" } else { "a campaign" };
-        format!("{guided} with the {} profile{planted}", self.profile)
+        let on = self.on.as_ref().map_or(String::new(), |flags| format!(", {flags}"));
+        format!("{guided} with the {} profile{planted}{on}", self.profile)
     }
 }
 

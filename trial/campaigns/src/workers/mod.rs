@@ -145,7 +145,7 @@ impl Response {
 }
 
 impl RunResult {
-    fn of(finished: &Finished) -> RunResult {
+    pub(crate) fn of(finished: &Finished) -> RunResult {
         let run = &finished.run;
         let seen = run.reached.iter().map(ToString::to_string);
         let points = run.points.keys().map(|point| (*point).to_owned());

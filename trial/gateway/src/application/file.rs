@@ -11,6 +11,7 @@ use serde::Deserialize;
 use toml::{Spanned, Value};
 
 use super::options::{Mistake, Options, Service, Variable};
+use crate::real::On;
 use crate::serve::Security;
 use runner::files;
 
@@ -56,6 +57,10 @@ struct File {
     jwks: Option<PathBuf>,
     audience: Texts,
     shrink_for: Option<Span>,
+    on: Option<String>,
+    #[serde(rename = "override")]
+    overrides: Texts,
+    feature: Texts,
 }
 
 #[derive(Deserialize)]
@@ -95,7 +100,15 @@ impl Options {
         };
         let setting =
             |text: &str| text.parse::<Setting>().map_err(|error| format!("{}; {}", error.message, error.help));
+        let (overrides, features) =
+            (reader.all(&file.overrides, FromStr::from_str)?, reader.all(&file.feature, FromStr::from_str)?);
+        if let Some(needs_on) = file.overrides.as_ref().or(file.feature.as_ref()).filter(|_| file.on.is_none()) {
+            return Err(reader.0.mistake(needs_on.span(), "only a real cluster has this key", "add on = \"kafka\""));
+        }
+        let is_file = |broker: &String| broker.contains(['.', '/']);
+        let on = file.on.clone().map(|broker| if is_file(&broker) { in_directory(broker) } else { broker });
         let options = Options {
+            on: on.map(|broker| On { broker, overrides, features }),
             services: reader.services(&file)?,
             env: reader.variables(&file.env)?,
             feeds: reader.all(&file.feed, FromStr::from_str)?,

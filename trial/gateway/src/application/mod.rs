@@ -19,7 +19,7 @@ mod owners;
 mod processes;
 mod results;
 mod run;
-mod shell;
+pub(crate) mod shell;
 mod shrink;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod simulated;
@@ -51,6 +51,7 @@ pub use self::options::{COPIES_MAX, JOBS_MAX, Options, SEEDS_MAX, Service, Varia
 pub use self::results::Results;
 use self::results::Run;
 pub use self::time::TimeMode;
+use crate::real::Broker;
 use crate::serve::{FaultProfile, Plan, Terminator};
 use runner::files;
 
@@ -87,6 +88,8 @@ struct Runner<'a> {
     options: &'a Options,
     scenario: ExtendedScenario,
     terminator: Option<Arc<Terminator>>,
+    /// None: the cluster is simulated.
+    broker: Option<Broker>,
     /// False once a run has shown that it does not work.
     has_simulated_time: AtomicBool,
     is_interrupted: &'a AtomicBool,
@@ -142,6 +145,12 @@ impl<'a> Runner<'a> {
         let mut named = files::served_scenario(options.scenario.as_deref(), &options.settings)?;
         plan.complete(&mut named.scenario);
         let scenario = ExtendedScenario::parse_ground(&named.source, &named.scenario.to_toml())?;
+        let broker = options.on.as_ref().map(Broker::find).transpose()?;
+        if let Some(name) = broker.as_ref().map(|broker| broker.profile().name) {
+            runner::real::check(&scenario, &named.source)?;
+            let limits = "no run replays, and the invariants that need the brokers' trace are not checked";
+            say(Message::Progress(&format!("the cluster is real processes of {name}: {limits}")));
+        }
         for feed in &options.feeds {
             feed.check_records(&plan.feed_contents[feed.topic()], &scenario)?;
         }
@@ -151,7 +160,7 @@ impl<'a> Runner<'a> {
             options.security.as_ref().map(|security| security.prepare(&hosts)).transpose()?.unzip();
         plan.users = users.unwrap_or_default();
         let (terminator, has_simulated_time) = (terminator.map(Arc::new), (options.time == TimeMode::Simulated).into());
-        Ok((Runner { options, scenario, terminator, has_simulated_time, is_interrupted, say }, plan))
+        Ok((Runner { options, scenario, terminator, broker, has_simulated_time, is_interrupted, say }, plan))
     }
 
     fn run_all(&self, mut plan: Plan) -> miette::Result<Results> {

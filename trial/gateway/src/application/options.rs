@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use audit::{Comparison, ExtendedExpectation};
 use scenarios::{Setting, Span};
 
 use super::{ExtendedFeed, TimeMode};
+use crate::real::On;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
 
@@ -50,6 +51,8 @@ pub struct Options {
     pub settings: Vec<Setting>,
     pub listen: Option<SocketAddr>,
     pub security: Option<Security>,
+    /// None: the cluster is simulated.
+    pub on: Option<On>,
     pub shrink_for: Duration,
     pub out: PathBuf,
     /// How the commands in the results call `trial`.
@@ -111,6 +114,7 @@ impl Default for Options {
             settings: Vec::new(),
             listen: None,
             security: None,
+            on: None,
             shrink_for: Duration::from_secs(60),
             out: "runs/test".into(),
             program: "trial".into(),
@@ -167,6 +171,20 @@ impl Options {
         if self.explores && (self.has_long_faults || self.profile.is_some() || !self.faults.is_empty()) {
             return refuse("explore", "an exploration places its own faults".into(), "leave out the other faults");
         }
+        let needs_simulated_cluster = [
+            ("time", self.time == TimeMode::Simulated, "simulated time"),
+            ("security_protocol", self.security.is_some(), "TLS and SASL"),
+            (
+                "listen",
+                self.listen.is_some_and(|address| address.ip() != Ipv4Addr::LOCALHOST),
+                "a host other than 127.0.0.1",
+            ),
+        ];
+        if let Some((key, _, what)) =
+            needs_simulated_cluster.into_iter().find(|(_, needs, _)| *needs && self.on.is_some())
+        {
+            return refuse(key, format!("a real cluster cannot be used with {what}"), "leave out one of them");
+        }
         let needs_simulated_time = [
             ("long_faults", self.has_long_faults),
             ("fault", self.plan().needs_simulated_time()),
@@ -193,6 +211,7 @@ impl Options {
     pub(super) fn plan(&self) -> Plan {
         let mut plan = Plan { is_audited: true, has_long_faults: self.has_long_faults, ..Plan::default() };
         (plan.checks.pipelines, plan.checks.comparisons) = (self.expectations.clone(), self.comparisons.clone());
+        plan.has_real_cluster = self.on.is_some();
         plan.checks.has_command = self.check.is_some();
         plan.services = self.services.iter().map(|service| (service.name.clone(), service.copies)).collect();
         let default = if self.faults.is_empty() { FaultProfile::Standard } else { FaultProfile::None };
@@ -277,6 +296,7 @@ impl Options {
             all("--client-files", security.clone().map(|security| security.client_files.display())),
             all("--jwks", security.clone().flat_map(|security| &security.jwks).map(|file| file.display())),
             all("--audience", security.flat_map(|security| &security.audiences)),
+            self.on.iter().flat_map(On::flags).collect(),
             all("--time", [self.time]),
             all("--drain", [Span(self.drain)]),
         ];

@@ -54,9 +54,9 @@ pub(super) struct Run {
     /// Empty if it passed.
     failures: String,
     notes: String,
-    /// The commands that run the application again, and that replay this run.
+    /// The commands that run the application again, and that replay this run. A real cluster does not replay.
     again: String,
-    replay: String,
+    replay: Option<String>,
     json: Value,
 }
 
@@ -109,7 +109,7 @@ impl Run {
                 .as_ref()
                 .map(|test| options.command_line(seed, test, plan.has_long_faults))
                 .unwrap_or_default(),
-            replay: format!("{} replay {}", options.program, quoted(folder.display())),
+            replay: options.on.is_none().then(|| format!("{} replay {}", options.program, quoted(folder.display()))),
             json,
         }
     }
@@ -140,13 +140,9 @@ impl Run {
         judged.finished.history.write(&mut history).into_diagnostic()?;
         write_file(&self.folder.join("history.jsonl"), &history)?;
         let Some(audit) = &judged.audit else { return Ok(()) };
-        let commands = [
-            ("Run the application again", self.again.clone()),
-            (
-                "Replay this run without it, and write a report of what the brokers did",
-                format!("{} --report runs/replay", self.replay),
-            ),
-        ];
+        let mut commands = vec![("Run the application again", self.again.clone())];
+        let purpose = "Replay this run without it, and write a report of what the brokers did";
+        commands.extend(self.replay.iter().map(|replay| (purpose, format!("{replay} --report runs/replay"))));
         let title = format!("{}, seed {}", options.title(), self.seed);
         write_file(&self.folder.join(PAGE), report::page(&title, audit, &commands).as_bytes())
     }
@@ -169,6 +165,7 @@ impl Run {
         });
         let Run { again, replay, folder, .. } = self.shrunk.as_deref().unwrap_or(self);
         let (faults, page) = (faults.collect::<String>(), folder.join(PAGE));
+        let replay = replay.as_deref().unwrap_or("none: a run on a real cluster does not replay");
         format!("{faults}again     {again}\nreplay    {replay}\nreport    {}\n", page.display())
     }
 }

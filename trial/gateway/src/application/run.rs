@@ -1,7 +1,9 @@
 //! One run of the application: its cluster, its environment, and the user's commands before and after it.
 
+use std::error::Error;
 use std::ffi::OsString;
 use std::io::BufWriter;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -14,6 +16,7 @@ use super::results::{self, Run};
 use super::shell::{Environment, Shell, last_lines};
 use super::time::Attempt;
 use super::{Message, Runner, simulated};
+use crate::real::OpenCluster;
 use crate::serve::{Judged, Plan, Served, Site, Venue};
 
 impl Runner<'_> {
@@ -29,7 +32,16 @@ impl Runner<'_> {
         let (started, options) = (Instant::now(), self.options);
         results::clear(folder)?;
         let site = Site { listen: options.listen, terminator: self.terminator.clone(), record: Some(folder), venue };
-        let (served, frontend) = Served::open(&self.scenario, seed, plan, site).map_err(|error| miette!("{error}"))?;
+        let mut cluster = None;
+        let open_cluster = |gateway: &[SocketAddr]| {
+            cluster =
+                self.broker.as_ref().map(|broker| OpenCluster::new(broker, &self.scenario, gateway)).transpose()?;
+            Ok::<_, Box<dyn Error>>(cluster.as_ref().map(|cluster| cluster.servers.clone()))
+        };
+        let opened = Served::open(&self.scenario, seed, plan, site, open_cluster);
+        let (served, frontend) = opened.map_err(|error| miette!("{error}"))?;
+        // If a server did not start, its error says more than the application's would.
+        cluster.take_if(|_| !served.is_running()).map(OpenCluster::close).transpose()?;
         let mut environment = self.environment(&served, seed, folder)?;
         let application = Application::new(options, &environment, folder);
         let set_up = || options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose();
@@ -51,6 +63,7 @@ impl Runner<'_> {
             (judged, Attempt::Done(report)) => (judged, report),
             (_, Attempt::NeedsRealTime(reason)) => return Ok(Attempt::NeedsRealTime(reason)),
         };
+        let logs = cluster.map(OpenCluster::close).transpose()?.unwrap_or_default();
         if let Some(command) =
             options.check.as_deref().filter(|_| report.failure.is_none() && self.check_interruption().is_ok())
         {
@@ -61,7 +74,7 @@ impl Runner<'_> {
         }
         let run = Run::new(options, (seed, plan, folder, venue), &judged, report, started.elapsed());
         match run.has_failed() && self.check_interruption().is_ok() {
-            true => run.save(options, &judged)?,
+            true => run.save(options, &judged).and_then(|()| logs.write(folder))?,
             false => results::clear(folder)?,
         }
         self.check_interruption().map(|()| Attempt::Done(run))

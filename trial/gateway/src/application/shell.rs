@@ -25,14 +25,14 @@ const TAIL_BYTES: u64 = 64 << 10;
 
 /// Where a command runs, and with which variables.
 #[derive(Clone, Default)]
-pub(super) struct Environment {
+pub(crate) struct Environment {
     directory: Option<PathBuf>,
     placeholders: Vec<(&'static str, OsString)>,
     variables: Vec<(String, OsString)>,
 }
 
 impl Environment {
-    pub(super) fn new(directory: Option<PathBuf>, placeholders: Vec<(&'static str, OsString)>) -> Environment {
+    pub(crate) fn new(directory: Option<PathBuf>, placeholders: Vec<(&'static str, OsString)>) -> Environment {
         Environment { directory, placeholders, variables: Vec::new() }
     }
 
@@ -47,7 +47,7 @@ impl Environment {
     }
 
     /// `words` are the program and its arguments.
-    pub(super) fn command(&self, words: &[impl AsRef<OsStr>]) -> Command {
+    pub(crate) fn command(&self, words: &[impl AsRef<OsStr>]) -> Command {
         let mut words = words.iter().map(|word| self.expand(word.as_ref()));
         let program = PathBuf::from(words.next().unwrap_or_default());
         // Whether a relative path starts at `current_dir` depends on the system.
@@ -58,7 +58,7 @@ impl Environment {
         command
     }
 
-    fn expand(&self, word: &OsStr) -> OsString {
+    pub(crate) fn expand(&self, word: &OsStr) -> OsString {
         let Some(mut rest) = word.to_str() else { return word.into() };
         let mut expanded = OsString::new();
         let first = |rest: &str| self.placeholders.iter().filter_map(|one| Some((rest.find(one.0)?, one))).min();
@@ -171,7 +171,7 @@ impl Shell {
 }
 
 /// The end of a log, without characters that would control a terminal.
-pub(super) fn last_lines(log: &Path) -> Vec<String> {
+pub(crate) fn last_lines(log: &Path) -> Vec<String> {
     let mut bytes = Vec::new();
     let _shown_as_empty = File::open(log).and_then(|mut file| {
         file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;

@@ -32,7 +32,7 @@ mod director;
 mod faults;
 mod feed;
 mod final_read;
-mod network;
+pub(crate) mod network;
 mod plan;
 mod recording;
 mod served;

@@ -45,6 +45,10 @@ pub struct Plan {
     /// The test also generates the faults that last for minutes or days.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_long_faults: bool,
+    /// The servers are real processes, so the session cannot be replayed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub has_real_cluster: bool,
 }
 
 /// The course of `trial test`: wait for the application, feed it under faults, heal, and let it drain.

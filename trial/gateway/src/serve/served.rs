@@ -11,9 +11,10 @@ use scenarios::{ExtendedScenario, Scenario};
 
 use super::network::live::{Hand, Live, ServeError, listen, now};
 use super::recording::Recorder;
-use super::session::{Judged, run_extended};
+use super::session::{Judged, run_on};
 use super::{Command, Frontend, Gate, Header, Pace, Plan, Processes, Signal, Terminator};
 use runner::driver::{Options, quoted};
+use runner::real::RealCluster;
 
 const PLAIN: &str =
     "title = \"A cluster for a test\"\nteaches = \"What an application does when its cluster fails.\"\n";
@@ -102,16 +103,18 @@ impl Served {
         record: Option<&Path>,
     ) -> Result<Served, ServeError> {
         let plan = Plan { has_simulated_time: false, ..plan.clone() };
-        Ok(Served::open(scenario, seed, &plan, Site { record, ..Site::default() })?.0)
+        Ok(Served::open(scenario, seed, &plan, Site { record, ..Site::default() }, |_| Ok::<_, ServeError>(None))?.0)
     }
 
-    /// If the plan has simulated time, it returns at once, and the caller has to run the frontend.
-    pub(crate) fn open(
+    /// If the plan has simulated time, it returns at once, and the caller has to run the frontend. `real_cluster` gets
+    /// the addresses that its brokers must advertise, and returns none for a simulated one.
+    pub(crate) fn open<E: From<ServeError>>(
         scenario: &ExtendedScenario,
         seed: u64,
         plan: &Plan,
         site: Site<'_>,
-    ) -> Result<(Served, Option<Frontend>), ServeError> {
+        real_cluster: impl FnOnce(&[SocketAddr]) -> Result<Option<RealCluster>, E>,
+    ) -> Result<(Served, Option<Frontend>), E> {
         let Site { listen: first, terminator, record, venue } = site;
         let first = first.unwrap_or((Ipv4Addr::LOCALHOST, 0).into());
         let others = std::iter::repeat_n(SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
@@ -125,9 +128,10 @@ impl Served {
         let epoch = venue.map_or(start, |venue| venue.epoch);
         let venue = Venue { addresses: addresses.map_err(ServeError::Door)?, epoch };
         let (brokers, source) = (venue.addresses[1..].to_vec(), "the cluster".to_owned());
+        let real = real_cluster(&brokers)?;
         let mut header = Header::new(scenario.to_toml(), source.clone(), seed, brokers.clone(), true, epoch);
         header.plan = plan.clone();
-        let recorder = record.map(|folder| Recorder::begin(folder, &header)).transpose()?;
+        let recorder = record.map(|folder| Recorder::begin(folder, &header)).transpose().map_err(ServeError::from)?;
         let (mut live, hand, frontend) = Live::with_frontend(listeners, recorder)?;
         let (pace, frontend) = match plan.has_simulated_time {
             true => (Pace::default(), Some(frontend)),
@@ -138,7 +142,7 @@ impl Served {
         let gate = Gate { brokers, outside: Box::new(live), is_checked: true, epoch };
         let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
         let (scenario, plan, thread) = (scenario.clone(), plan.clone(), Builder::new().name("session".into()));
-        let session = thread.stack_size(8 << 20).spawn(move || run_extended(&scenario, seed, &options, gate, &plan));
+        let session = thread.stack_size(8 << 20).spawn(move || run_on(real, &scenario, seed, &options, gate, &plan));
         let served =
             Served { venue, hand, pace, signals, processes, session: Some(session.map_err(ServeError::Thread)?) };
         // The first response comes when the cluster has formed.
@@ -224,8 +228,9 @@ impl Judged {
         let of_cluster = (!self.finished.is_as_expected()).then(|| {
             let conclusion = reports::conclusion(run, &reports::findings(run, &self.finished.history));
             let reasons = conclusion.trim_start().trim_start_matches("Not as expected:\n").lines();
-            let reasons: Vec<&str> = reasons.filter(|line| !line.starts_with("replay ")).collect();
-            format!("the simulated cluster failed, which is no mistake of the application:\n{}\n", reasons.join("\n"))
+            let reasons: Vec<&str> = reasons.filter(|line| !line.ends_with(&run.replay)).collect();
+            let kind = if run.is_real() { "real" } else { "simulated" };
+            format!("the {kind} cluster failed, which is no mistake of the application:\n{}\n", reasons.join("\n"))
         });
         of_application.into_iter().chain(of_cluster).collect()
     }

@@ -21,8 +21,9 @@ use super::{Command, Gate, Output, Plan, control, final_read};
 use runner::Finished;
 use runner::cluster;
 use runner::driver::drive::Workload;
-use runner::driver::{Clients, Options, Simulation, recover, setup, simulate};
+use runner::driver::{Clients, Options, Simulation, recover, setup, simulate_on};
 use runner::nodes::Role;
+use runner::real::RealCluster;
 
 /// Replaces the scenario's duration: in practice a session lasts until it is stopped.
 pub(super) const SESSION_MAX: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -53,6 +54,18 @@ pub fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Gate, p
 
 /// As [`run_with`], for everything that a scenario file can say.
 pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
+    run_on(None, scenario, seed, options, gate, plan)
+}
+
+/// The same, with real servers if there is a `real` cluster.
+pub(super) fn run_on(
+    real: Option<RealCluster>,
+    scenario: &ExtendedScenario,
+    seed: u64,
+    options: &Options,
+    gate: Gate,
+    plan: &Plan,
+) -> Judged {
     let is_resumed = gate.outside.is_resumed();
     let scenario = until_stopped(if is_resumed { resume::cluster_only(scenario).into() } else { scenario.clone() });
     let clients = Clients::External { epoch: gate.epoch };
@@ -60,7 +73,7 @@ pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options, g
     let tap = if !is_resumed && (gate.is_checked || !options.without_trace) { Tap::keeping() } else { Tap::default() };
     let audit = Arc::new(Mutex::new(None));
     let (result, plan) = (audit.clone(), plan.clone());
-    let mut finished = simulate(&scenario, seed, options, clients, async move |simulation| {
+    let mut finished = simulate_on(real, &scenario, seed, options, clients, async move |simulation| {
         *result.lock() = steps(simulation, gate, &plan, tap).await?;
         Ok(())
     });
@@ -96,8 +109,12 @@ async fn steps(
     tap: Tap,
 ) -> Result<Option<(Audit, Option<Logs>)>, String> {
     let mut plans = cluster::plans_of(&simulation.scenario);
-    let listeners =
+    let mut listeners =
         cluster::open_outside(&mut plans, &simulation.scenario.cluster, &gate.brokers, plan.advertised_host.as_deref());
+    if plan.has_real_cluster {
+        // A real broker has one listener for all, which advertises the gateway.
+        listeners = cluster::bootstrap(&plans);
+    }
     if !plan.users.is_empty() {
         plans.iter_mut().for_each(|node| access::secure(&mut node.config, &plan.users));
     }

@@ -25,9 +25,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::TopicInfo;
-use evidence::{Entry, History, Recorder};
+use evidence::{Annotation, Entry, History, Recorder};
+use futures_util::future::OptionFuture;
 use invariants::Clue;
 use model::{Bug, Planted, Time, Timestamp};
+use reports::Run;
 use scenarios::{ExtendedScenario, Scenario, Setting};
 use sim::{WORLD_EPOCH, World};
 
@@ -37,9 +39,10 @@ pub use self::judge::quoted;
 use self::monitor::{Monitor, Observations};
 use crate::faults::triggers::Triggers;
 use crate::fork::Branch;
+use crate::real::{self, RealCluster};
 use crate::results::branch::BranchResults;
 use crate::results::reach::Reached;
-use crate::results::{Finished, bounds};
+use crate::results::{Finished, bounds, final_read};
 use crate::view::ClusterView;
 use crate::workload::application::UserCode;
 use crate::workload::clients::Readers;
@@ -94,14 +97,22 @@ pub fn run_with_code(
     branch: &Branch,
     code: &UserCode,
 ) -> Finished {
-    simulate(scenario, seed, options, Clients::Simulated(branch, code), async |simulation| {
-        let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
-        let mut workload = Workload::start(simulation, cluster);
-        workload.run(simulation).await;
-        simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
-        recover::recover(simulation, workload).await;
-        Ok(())
-    })
+    simulate(scenario, seed, options, Clients::Simulated(branch, code), all_steps)
+}
+
+/// Runs a scenario on real processes, in real time. [`real::check`] must have accepted it.
+pub fn run_on(cluster: RealCluster, scenario: &ExtendedScenario, seed: u64, options: &Options) -> Finished {
+    let clients = Clients::Simulated(&Branch::default(), &UserCode::default());
+    simulate_on(Some(cluster), scenario, seed, options, clients, all_steps)
+}
+
+async fn all_steps(simulation: &mut Simulation) -> Result<(), String> {
+    let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
+    let mut workload = Workload::start(simulation, cluster);
+    workload.run(simulation).await;
+    simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
+    recover::recover(simulation, workload).await;
+    Ok(())
 }
 
 /// Which clients use the cluster.
@@ -122,6 +133,7 @@ pub struct Simulation {
     forks: Forks,
     triggers: Triggers,
     code: UserCode,
+    real: Option<RealCluster>,
     progress: Progress,
 }
 
@@ -155,18 +167,34 @@ pub fn simulate(
     clients: Clients,
     steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static,
 ) -> Finished {
+    simulate_on(None, scenario, seed, options, clients, steps)
+}
+
+/// The same, with real servers if there is a `real` cluster.
+pub fn simulate_on(
+    real: Option<RealCluster>,
+    original: &ExtendedScenario,
+    seed: u64,
+    options: &Options,
+    clients: Clients,
+    steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static,
+) -> Finished {
+    let (adapted, left_out) = real.as_ref().map(|real| real::adapt(original, &real.profile)).unzip();
+    let scenario = adapted.as_ref().unwrap_or(original);
     #[allow(clippy::disallowed_methods, reason = "reports say how long a run took in real time")]
     let started = Instant::now();
     let recorder = Recorder::new(claims::claims(scenario));
-    let monitor = Monitor::new(scenario, options, clients);
+    let new_monitor = || Monitor::new(scenario, options, clients, real.as_ref());
+    let monitor = new_monitor();
     let (forks, code) = match clients {
         Clients::Simulated(branch, code) => (Forks::new(branch), code.clone()),
         Clients::External { .. } => (Forks::new(&Branch::default()), UserCode::default()),
     };
     let (triggers, mut events) = (Triggers::new(scenario), Reached::default());
     events.begin();
-    let observers = (forks.clone(), monitor.clone(), triggers.clone());
+    let observers = (forks.clone(), monitor.clone(), triggers.clone(), real.clone());
     let observer = Box::new(move |entry: &Entry| {
+        observers.3.iter().for_each(|real| real.relay.observe(entry));
         observers.0.observe(entry)?;
         observers.2.observe(entry, |transitions| {
             events.observe(entry, transitions);
@@ -174,17 +202,31 @@ pub fn simulate(
         });
         observers.1.observe(entry)
     });
-    let sim_options = sim::Options { observer, ..sim_options(scenario, seed, options, clients) };
-    let moved = (scenario.clone(), recorder.clone());
+    // Only a backstop: `Simulation::execute` enforces the limit, and can still return its results.
+    let time_limit = time_limit(scenario, real.as_ref()) + SLACK;
+    let sim_options = sim::Options { observer, time_limit, ..sim_options(scenario, seed, options, clients) };
+    let moved = (scenario.clone(), recorder.clone(), real.clone());
     #[allow(clippy::disallowed_methods, reason = "a panic in a process is read from the trace and fails the run")]
     let result = sim::run(sim_options, move |world| {
-        let (scenario, recorder) = moved;
+        let (scenario, recorder, real) = moved;
+        if let Some((real, left_out)) = real.as_ref().zip(left_out) {
+            world.note(Annotation::RealCluster { broker: real.profile.name.clone(), left_out }.into());
+        }
         forks.watch_states(&world);
-        Simulation { world, scenario, recorder, monitor, forks, triggers, code, progress: Progress::default() }
+        Simulation { world, scenario, recorder, monitor, forks, triggers, code, real, progress: Progress::default() }
             .execute(steps)
     });
-    let outcome = result.unwrap_or_else(|failure| salvage(failure, Monitor::new(scenario, options, clients)));
-    judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed())
+    let outcome = result.unwrap_or_else(|failure| salvage(failure, new_monitor()));
+    let mut finished = judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed());
+    if let Some(real) = real {
+        let Finished { run, history, last_reader, .. } = &mut finished;
+        // The audit judges the topics of external clients.
+        if let Clients::Simulated(..) = clients {
+            final_read::judge(run, history, *last_reader);
+        }
+        (run.digest, run.replay) = (Run::NO_DIGEST.into(), format!("{} {}", run.replay, real.profile.flags));
+    }
+    finished
 }
 
 impl Simulation {
@@ -217,10 +259,12 @@ impl Simulation {
         mut self,
         steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String>,
     ) -> (Progress, Observations) {
-        let (world, limit) = (self.world.clone(), time_limit(&self.scenario));
+        let (world, limit) = (self.world.clone(), time_limit(&self.scenario, self.real.as_ref()));
+        let pace = OptionFuture::from(self.real.as_ref().map(|real| real.relay.clone().keep_pace(world.clone())));
         let result = tokio::select! {
             biased;
             () = world.stopped() => Ok(()),
+            Some(reason) = pace => Err(reason),
             result = steps(&mut self) => result,
             () = world.sleep_until(Time::ZERO + limit) => {
                 Err(format!("the run did not finish within {} s of simulated time", limit.as_secs()))
@@ -236,8 +280,14 @@ impl Simulation {
     }
 }
 
-fn time_limit(scenario: &ExtendedScenario) -> Duration {
-    setup::STARTUP_MAX + old::duration_max(scenario) + scenario.length() + recover::duration_max(scenario) + SLACK
+fn time_limit(scenario: &ExtendedScenario, real: Option<&RealCluster>) -> Duration {
+    let starts = real.map_or(Duration::ZERO, |real| 2 * real.profile.start_time);
+    starts
+        + setup::STARTUP_MAX
+        + old::duration_max(scenario)
+        + scenario.length()
+        + recover::duration_max(scenario)
+        + SLACK
 }
 
 fn sim_options(scenario: &ExtendedScenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
@@ -246,8 +296,6 @@ fn sim_options(scenario: &ExtendedScenario, seed: u64, options: &Options, client
         Clients::External { epoch } => (&[][..], epoch),
     };
     sim::Options {
-        // Only a backstop: `Simulation::execute` enforces the limit, and can still return its results.
-        time_limit: time_limit(scenario) + SLACK,
         planted: options.plant.iter().chain(more_bugs).copied().fold(Planted::NONE, Planted::with),
         buggify: scenario.cluster.buggify,
         epoch,

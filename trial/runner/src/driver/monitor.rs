@@ -13,6 +13,7 @@ use sim::Confined;
 use super::{Clients, Options, claims};
 use crate::cluster;
 use crate::nodes::{Nodes, stored_logs};
+use crate::real::RealCluster;
 use crate::results::WORKLOAD_BEGINS;
 use crate::results::reach::Reached;
 use crate::view::ClusterView;
@@ -51,9 +52,15 @@ pub(super) struct Observations {
 }
 
 impl Monitor {
-    pub(super) fn new(scenario: &ExtendedScenario, options: &Options, clients: Clients) -> Monitor {
+    pub(super) fn new(
+        scenario: &ExtendedScenario,
+        options: &Options,
+        clients: Clients,
+        real: Option<&RealCluster>,
+    ) -> Monitor {
         let expectations = claims::expectations(scenario);
         let mut invariants = match clients {
+            _ if real.is_some() => Watch::of_real_cluster(expectations),
             Clients::Simulated(..) if scenario.applications.is_empty() => Watch::new(expectations),
             Clients::Simulated(..) | Clients::External { .. } => Watch::with_external_clients(expectations),
         };

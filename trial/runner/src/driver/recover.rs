@@ -17,14 +17,14 @@ use scenarios::{Change, ChangeKind, ExtendedKind, ExtendedScenario, Scenario};
 use super::Simulation;
 use super::degraded::{self, Conditions};
 use super::drive::Workload;
+use super::setup;
+use crate::cluster::CONVERGENCE_DEFAULT;
 use crate::faults::{intact_records, operator, restart_if_failed};
 use crate::nodes::stored_logs;
 use crate::workload::clients::{Finishing, IN_FLIGHT_MAX, READING_MAX, Stage, Unfinished};
 use crate::workload::consumer::EndOffsets;
 use crate::workload::tasks::{self, Probed, ReadAll, probe, read_all};
 
-/// How long the cluster may take to converge, unless the scenario sets `quiet.within`.
-const CONVERGENCE_DEFAULT: Duration = Duration::from_secs(60);
 const CONVERGENCE_POLL: Duration = Duration::from_millis(250);
 
 /// Idle time after the last write, in which brokers report that no request is left waiting.
@@ -50,6 +50,8 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
 pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     let conditions = Conditions::of(&workload.nodes);
     heal(simulation, &mut workload);
+    let started = setup::wait_for_real_servers(&workload.nodes).await;
+    simulation.progress.missed.extend(started.err());
     let is_operator_done = workload.operator.finish(&simulation.world).await;
     simulation.miss_all(workload.operator.problems(), &Clue::UnfinishedProcedure);
     if !is_operator_done {
@@ -62,6 +64,9 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     simulation.world.sleep(if has_groups { IDLE_WITH_GROUPS } else { IDLE }).await;
     read_everything(simulation, &mut workload).await;
 
+    if simulation.real.is_some() {
+        return;
+    }
     if simulation.scenario.operator_faults().next().is_some() {
         workload.operator.inspect(&workload.nodes);
     } else if simulation.scenario.all_faults().iter().any(|fault| matches!(fault.kind, ExtendedKind::DamagedFile(_))) {
@@ -99,7 +104,8 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
 /// Waits until all servers but `broken` agree, and each available partition has accepted and served a record. A server
 /// that stops with an error meanwhile is restarted.
 ///
-/// An invariant reports a cluster that does not converge. This reports only a record that cannot be read back.
+/// An invariant reports a simulated cluster that does not converge. This reports a real one, and a record that cannot be
+/// read back.
 async fn wait_for_convergence(
     simulation: &Simulation,
     workload: &Workload,
@@ -109,8 +115,8 @@ async fn wait_for_convergence(
     let nodes = &workload.nodes;
     let core: Vec<usize> =
         nodes.servers().filter(|member| !broken.contains(member) && !nodes.is_held(*member)).collect();
-    let names = core.iter().map(|&member| NodeName(nodes.node(member).name().into()));
-    world.note(What::QuietBegan { core: names.collect() });
+    let names: Vec<NodeName> = core.iter().map(|&member| NodeName(nodes.node(member).name().into())).collect();
+    world.note(What::QuietBegan { core: names.clone() });
     let probes: Arc<Mutex<BTreeMap<_, Probed>>> = Arc::default();
     let (mut context, shared) = (workload.context.clone(), probes.clone());
     if !scenario.applications.is_empty() {
@@ -121,6 +127,12 @@ async fn wait_for_convergence(
             world.sleep(convergence_max(scenario)).await;
         }
     }
+    let probed = context.all_of(&Vec::from_iter(context.topics.keys().cloned()));
+    let stall = || {
+        let unwritten = probed.iter().find(|partition| !probes.lock().contains_key(*partition));
+        simulation.real.as_ref()?.stall(&names).or(unwritten.map(|partition| format!("{partition} accepts no record")))
+    };
+    let has_converged = || if simulation.real.is_some() { stall().is_none() } else { monitor.has_converged() };
     let prober = tasks::start(world, tasks::PROBE, move |host| probe(host, context.clone(), shared.clone()));
     let unread = || {
         let probes = probes.lock();
@@ -131,13 +143,16 @@ async fn wait_for_convergence(
     loop {
         let view = monitor.view();
         let down = core.iter().filter(|&&member| !restart_if_failed(member, nodes, &view)).count();
-        if deadline <= world.now() || down == 0 && monitor.has_converged() && unread().is_none() {
+        if deadline <= world.now() || down == 0 && has_converged() && unread().is_none() {
             break;
         }
         world.sleep(CONVERGENCE_POLL).await;
     }
     prober.crash();
     world.note(What::QuietEnded);
+    if let Some(stall) = stall() {
+        return Err(format!("the cluster had not recovered {} s after the faults ended: {stall}", within.as_secs()));
+    }
     let Some(partition) = unread() else { return Ok(()) };
     Err(format!(
         "{partition} accepted a record but did not serve it within {} s after the faults ended",
@@ -164,7 +179,15 @@ async fn read_everything(simulation: &mut Simulation, workload: &mut Workload) {
         tasks::run(&simulation.world, tasks::AUDITOR, READING_MAX, read).await
     else {
         let seconds = READING_MAX.as_secs();
-        return simulation.miss(format!("not everything could be read within {seconds} s after the faults ended"));
+        simulation.miss(format!("not everything could be read within {seconds} s after the faults ended"));
+        // In a simulated cluster, an invariant reports them.
+        if simulation.real.is_some() {
+            let context = workload.context.clone();
+            let find = move |host| tasks::hanging_transactions(host, context.clone());
+            let found = tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, find).await;
+            simulation.progress.missed.extend(found.into_iter().flatten());
+        }
+        return;
     };
     (simulation.progress.last_reader, simulation.progress.records) = (Some(process), Some(records));
     finish_clients(simulation, workload, Stage::Read, Some(Arc::new(ends))).await;

@@ -15,6 +15,7 @@ use crate::workload::tasks::{self, create_topics};
 
 /// How long the cluster may take to form and to create its topics.
 pub(super) const STARTUP_MAX: Duration = Duration::from_secs(120);
+const START_POLL: Duration = Duration::from_millis(50);
 
 /// A cluster in which every partition has a leader and a full in-sync set.
 pub struct ReadyCluster {
@@ -25,9 +26,10 @@ pub struct ReadyCluster {
 
 /// Starts the servers of `plans`, except those that the operator adds later, and waits until the topics are ready.
 pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) -> Result<ReadyCluster, String> {
-    let Simulation { world, scenario, monitor, progress, code, .. } = simulation;
+    let Simulation { world, scenario, monitor, progress, code, real, .. } = simulation;
     code.check_covers(scenario)?;
     let mut nodes = Nodes::new(world.clone());
+    nodes.real.clone_from(real);
     operator::prepare(&mut plans, scenario);
     let late = scenario.late_brokers();
     for plan in &plans {
@@ -38,6 +40,7 @@ pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) ->
     }
     let old_logs = OldLogs::write(&nodes, scenario).await?;
     nodes.servers().for_each(|member| nodes.start_if_down(member));
+    wait_for_real_servers(&nodes).await?;
     let mut bootstrap = cluster::bootstrap(&plans);
     bootstrap.extend(operator::later_addresses(&bootstrap, scenario));
 
@@ -50,4 +53,23 @@ pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) ->
     progress.topics.clone_from(&topics);
     old::finish(&nodes, scenario, &bootstrap, old_logs).await?;
     Ok(ReadyCluster { nodes, bootstrap, topics })
+}
+
+/// Real processes take seconds to start. No other time limit should have to allow for that.
+pub(super) async fn wait_for_real_servers(nodes: &Nodes) -> Result<(), String> {
+    let (Some(real), world) = (&nodes.real, &nodes.world) else { return Ok(()) };
+    let limit = real.profile.start_time;
+    let deadline = world.now() + limit;
+    let names = || nodes.servers().filter(|&member| nodes.is_running(member)).map(|member| nodes.node(member).name());
+    loop {
+        // First, because a node that has just been started still has the responses of its last process.
+        world.sleep(START_POLL).await;
+        match names().find(|name| !real.has_responded(name)) {
+            None => return Ok(()),
+            Some(name) if deadline <= world.now() => {
+                return Err(format!("{name} did not respond to a request within {} s of its start", limit.as_secs()));
+            }
+            Some(_) => {}
+        }
+    }
 }

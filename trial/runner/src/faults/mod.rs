@@ -35,6 +35,7 @@ use crate::faults::operator::{Job, Operator};
 use crate::faults::selection::select;
 use crate::faults::triggers::Triggers;
 use crate::nodes::{Nodes, Role};
+use crate::real;
 use crate::view::ClusterView;
 use crate::workload::clients::SleepingConsumer;
 use crate::workload::phases::{Windows, draw};
@@ -338,6 +339,9 @@ impl Faults {
     /// # Errors
     /// If it would hit no node, or if its end and that of another fault would cancel each other.
     pub(crate) fn begin_now(&mut self, fault: Fault, nodes: &mut Nodes, view: &ClusterView) -> Result<u32, String> {
+        if let Some(what) = nodes.real.as_ref().and_then(|_| real::impossible_fault(&fault.clone().into())) {
+            return Err(format!("{what} is not possible on a real cluster"));
+        }
         let (index, id) = (self.faults.len(), self.next_id);
         let stream = nodes.world.stream(&format!("faults/by hand/{index}"));
         let stops = matches!(&fault.kind, FaultKind::Node(fault) if !matches!(fault, NodeFault::Reconfigure(_)));

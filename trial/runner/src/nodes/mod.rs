@@ -20,6 +20,7 @@ use sim::{LinkSettings, Links, Node, NodeIndex, Operation, SimHost, World};
 use tokio::sync::watch;
 
 use crate::cluster::{self, Plan};
+use crate::real::RealCluster;
 use crate::view::ClusterView;
 
 /// Well above the time for which a leader takes a silent voter for a live one.
@@ -43,6 +44,8 @@ pub struct Nodes {
     voter_without_state: Option<usize>,
     /// When an administrator first asks to remove a voter.
     pub(crate) first_voter_removal: Option<Time>,
+    /// None if the servers are simulated.
+    pub(crate) real: Option<RealCluster>,
 }
 
 #[derive(Clone)]
@@ -150,6 +153,7 @@ impl Nodes {
             reset_logs: Arc::default(),
             voter_without_state: None,
             first_voter_removal: None,
+            real: None,
         }
     }
 
@@ -352,7 +356,10 @@ impl Nodes {
         // The last program on a server may have been an offline command.
         let Some(config) = config else { return node.restart() };
         let config = config.lock().clone();
-        sim_server::start_server(node, config, stop.subscribe());
+        match &self.real {
+            Some(real) => real.start_server(node, config, stop.subscribe()),
+            None => sim_server::start_server(node, config, stop.subscribe()),
+        }
     }
 
     /// From now on [`Nodes::start_if_down`] leaves this member down.

@@ -2,6 +2,7 @@
 
 pub(crate) mod bounds;
 pub(crate) mod branch;
+pub(crate) mod final_read;
 pub(crate) mod lesson;
 pub(crate) mod reach;
 pub(crate) mod reason;

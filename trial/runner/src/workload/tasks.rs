@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{
-    Admin, ClientError, Consumer, ConsumerConfig, Isolation, Message, Position, Producer, ProducerConfig, SendError,
-    TopicInfo, TopicPartition,
+    Admin, ClientError, Consumer, ConsumerConfig, HangingTransaction, Isolation, Message, Position, Producer,
+    ProducerConfig, SendError, TopicInfo, TopicPartition,
 };
 use evidence::{Action, MicroOperation, Recorder};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -232,6 +232,17 @@ pub(crate) async fn read_all(host: SimHost, context: WorkloadContext, keeps_reco
         }
     }
     ReadAll { process: identity.process(), ends, records }
+}
+
+/// A sentence for each open transaction that no coordinator knows.
+pub(crate) async fn hanging_transactions(host: SimHost, context: WorkloadContext) -> Vec<String> {
+    let found = Admin::new(host.clone(), context.client(&host)).hanging_transactions().await;
+    let describe = |HangingTransaction { partition, producer, first, .. }| {
+        format!(
+            "a transaction of producer {producer} hangs at offset {first} of {partition}: no coordinator will end it"
+        )
+    };
+    found.into_iter().flatten().map(describe).collect()
 }
 
 /// The result of [`read_all`].

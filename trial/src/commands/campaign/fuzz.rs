@@ -1,20 +1,22 @@
 //! `trial fuzz`: its flags and its output. [`campaigns::fuzz`] does the work.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use campaigns::fuzz::{Event, Findings, Fuzz, Location, Settings, merge, parse_profile, table};
+use campaigns::fuzz::{Event, Findings, Fuzz, Location, RealRuns, Settings, merge, parse_profile, table};
 use campaigns::points;
 use campaigns::shard::Shard;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use miette::miette;
 use model::Bug;
-use scenarios::Profile;
+use scenarios::{ExtendedScenario, Profile};
+use trial::real::{self, Broker};
+use trial::{Finished, Options};
 
 use super::interrupt;
 use super::progress::Progress;
-use crate::commands::{Exit, cores, parse_bug, parse_span, print, print_stderr};
+use crate::commands::{Exit, cores, parse_bug, parse_span, print, print_stderr, write_report};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -39,7 +41,7 @@ pub(crate) struct Arguments {
     /// The number of shards, with --shard-index
     #[arg(long, value_name = "N", requires = "shard_index", value_parser = clap::value_parser!(u64).range(1..))]
     shards: Option<u64>,
-    /// The number of processes [default: one per CPU]
+    /// The number of processes [default: one per CPU; with --on, one cluster at a time]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
     /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk or steady (two days)
@@ -53,7 +55,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
     /// Plant a bug in every broker (see docs/bugs.md)
-    #[arg(long, value_name = "BUG", value_parser = parse_bug)]
+    #[arg(long, value_name = "BUG", value_parser = parse_bug, conflicts_with = "on")]
     plant: Option<Bug>,
     /// Stop at the first run that is not as expected, or that reaches the point given with --reaching
     #[arg(long)]
@@ -62,14 +64,14 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with = "shrink_for")]
     no_shrink: bool,
     /// The time limit for shrinking one failing scenario [default: 2min]
-    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    #[arg(long, value_name = "SPAN", value_parser = parse_span, conflicts_with = "on")]
     shrink_for: Option<Duration>,
     /// List the seeds that reach this coverage point
-    #[arg(long, value_name = "POINT", value_parser = parse_point)]
+    #[arg(long, value_name = "POINT", value_parser = parse_point, conflicts_with = "on")]
     reaching: Option<String>,
     /// Mutate scenarios that reach new coverage instead of generating each from scratch. Runs are then numbered, and
     /// the numbers are not seeds
-    #[arg(long)]
+    #[arg(long, conflicts_with = "on")]
     guided: bool,
     /// Start the guided search from the results of an earlier campaign in this folder
     #[arg(long, value_name = "DIR", requires = "guided")]
@@ -77,6 +79,8 @@ pub(crate) struct Arguments {
     /// Print one JSON object and nothing else
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    real: crate::commands::real::Arguments,
 }
 
 #[derive(Subcommand)]
@@ -162,6 +166,12 @@ fn run(arguments: &Arguments) -> miette::Result<Exit> {
         *arguments;
     let (points, corpus) = (arguments.points.as_deref(), arguments.corpus.as_deref());
     let (shard, reaching) = (arguments.shard()?, arguments.reaching.as_ref());
+    let broker = arguments.real.broker()?;
+    let run_real =
+        broker.as_ref().map(|broker| move |scenario: &_, seed, file: &_| run_on(broker, scenario, seed, file));
+    let real =
+        broker.as_ref().zip(run_real.as_ref()).map(|(broker, run)| RealRuns { flags: broker.profile().flags, run });
+    let jobs = arguments.jobs.unwrap_or_else(|| if broker.is_some() { 1 } else { cores() });
     let fuzz = Fuzz::open(Settings {
         from,
         seeds,
@@ -177,6 +187,7 @@ fn run(arguments: &Arguments) -> miette::Result<Exit> {
         reaching,
         guided,
         corpus,
+        real,
     })?;
     let progress = match fuzz.seeds_left() {
         Some(left) => Progress::new(Some(left), "{wide_bar} {pos} of {len} seeds, {msg}"),
@@ -198,10 +209,23 @@ fn run(arguments: &Arguments) -> miette::Result<Exit> {
         bar.finish_and_clear();
         fuzz.end(is_interrupted, printer(arguments.json))
     };
-    let interrupted = || end(true).unwrap_or_else(|error| print_stderr(&format!("{error:?}")));
-    interrupt::work(arguments.jobs.unwrap_or_else(cores), || fuzz.work(&report), interrupted)?;
+    let interrupted = || {
+        real::interrupt();
+        end(true).unwrap_or_else(|error| print_stderr(&format!("{error:?}")));
+    };
+    interrupt::work(jobs, || fuzz.work(&report), interrupted)?;
     end(false)?;
     fuzz.finish()
+}
+
+fn run_on(broker: &Broker, scenario: &ExtendedScenario, seed: u64, file: &Path) -> miette::Result<Finished> {
+    let options = Options { source: file.display().to_string(), ..Options::default() };
+    let (finished, logs) = real::run(broker, scenario, seed, &options)?;
+    if let Some(folder) = file.parent().filter(|_| !finished.is_as_expected()) {
+        write_report(folder, &finished)?;
+        logs.write(folder)?;
+    }
+    Ok(finished)
 }
 
 fn printer(as_json: bool) -> impl Fn(&Findings, Duration) {

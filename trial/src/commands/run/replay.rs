@@ -27,6 +27,9 @@ pub(crate) fn read_saved(path: &Path) -> miette::Result<LoadedRun> {
 
 pub(crate) fn replay_of(scenario: &ExtendedScenario, run: &Run) -> miette::Result<Replay> {
     let invalid = |why: String| miette!("cannot repeat the run of `{}`: {why}", run.replay);
+    if run.is_real() {
+        return Err(invalid("a run on a real cluster does not replay; run the scenario without --on".into()));
+    }
     // The source is not quoted, so it is not split into words.
     let words = run.replay.strip_prefix(&format!("trial run {} ", run.source)).and_then(shlex::split);
     let words = words.ok_or_else(|| invalid("only a run of a scenario can be repeated".into()))?;

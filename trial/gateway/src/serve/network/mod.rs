@@ -3,7 +3,7 @@
 mod connections;
 pub(super) mod frontend;
 pub(super) mod live;
-mod port;
+pub(crate) mod port;
 pub(super) mod secure;
 pub(super) mod sockets;
 pub(super) mod terminator;

@@ -92,7 +92,7 @@ fn count(failures: &mut u32, result: io::Result<()>, address: SocketAddr) {
     }
 }
 
-fn bound(address: SocketAddr) -> io::Result<TcpListener> {
+pub(crate) fn bound(address: SocketAddr) -> io::Result<TcpListener> {
     // Closed on exec, or an application that `trial test` restarts would keep the port.
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     // Its connections may still be there.
