@@ -29,7 +29,6 @@ from confluent_kafka import (
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient, NewTopic
-from fifty_faults import judged
 from kafka import KafkaConsumer
 from kafka import TopicPartition as Place
 
@@ -163,7 +162,7 @@ class Reader:
     def count(self) -> int:
         return sum(map(len, self.found))
 
-    # Not by librdkafka: see fifty_faults.py.
+    # Not librdkafka: 2.16 sometimes hangs if a leader is lost during an OffsetForLeaderEpoch request.
     def read(self, is_over: Callable[[], bool]) -> None:
         """Until it is over and nothing more comes."""
         reader = KafkaConsumer(bootstrap_servers=self.bootstrap.split(","), auto_offset_reset="earliest", isolation_level="read_committed")
@@ -286,6 +285,12 @@ def must_be_judged_right(trial: str, history: pathlib.Path) -> None:
     if code != 1 or not broken:
         sys.exit(f"`trial check {poorer}` exited with code {code}; it should report the read of an aborted record")
     print("  `trial check` found no violation in the history", flush=True)
+
+
+def judged(trial, path):
+    """The exit code of `trial check`, and the invariants that are violated."""
+    said = subprocess.run([trial, "check", path, "--json"], check=False, stdout=subprocess.PIPE, text=True)
+    return said.returncode, [one for one in json.loads(said.stdout)["promises"] if one["verdict"] == "broken"]
 
 
 def main() -> None:
