@@ -225,6 +225,7 @@ const LESSONS: &[(&str, &str, &str)] = lessons![
     "13-exactly-once",
     "14-debugging",
     "15-queues",
+    "16-real",
 ];
 
 /// The lessons in order.
