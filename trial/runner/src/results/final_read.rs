@@ -15,7 +15,7 @@ use super::records::Records;
 pub(crate) fn judge(run: &mut Run, history: &History, last_reader: Option<u64>) {
     run.missed.extend(unexplained_deletion(&run.scenario, history));
     // No goal is checked, so nothing else would fail a run on a machine that is far too slow.
-    if !run.scenario.producers.is_empty() && Records::of(history, &[], None).acknowledged.is_empty() {
+    if lacks_acknowledgements(&run.scenario, history) {
         run.missed.push("no record of the producers was acknowledged, so the run shows nothing".into());
     }
     let records = last_reader.map(|reader| missing(&run.scenario, history, reader)).unwrap_or_default();
@@ -33,6 +33,13 @@ pub(crate) fn judge(run: &mut Run, history: &History, last_reader: Option<u64>) 
         verdict.outcome = verdict.outcome.max(if is_allowed { Outcome::Allowed } else { Outcome::Broken });
         verdict.detail = format!("the final read lacks {count} of them");
     }
+}
+
+/// The history has nothing of a topic that was deleted or created again.
+fn lacks_acknowledgements(scenario: &Scenario, history: &History) -> bool {
+    let is_lost = |topic: &str| scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(topic));
+    scenario.producers.iter().any(|producer| !is_lost(&producer.topic))
+        && Records::of(history, &[], None).acknowledged.is_empty()
 }
 
 fn missing(scenario: &Scenario, history: &History, reader: u64) -> BTreeMap<Key, u64> {
@@ -121,6 +128,13 @@ mod tests {
         assert_eq!(count("", history((0, 4), &[(0, 10), (1, 11), (2, 12), (3, 13)])), 0);
         assert_eq!(count("", history((1, 3), &[(1, 11), (2, 99)])), 3);
         assert_eq!(count(DELETION, history((1, 3), &[(1, 11), (2, 99)])), 2);
+    }
+
+    #[test]
+    fn a_run_needs_an_acknowledgement_unless_its_topic_is_created_again() {
+        let empty = Recorder::new(Claims::default()).into_history();
+        assert!(lacks_acknowledgements(&scenario(""), &empty));
+        assert!(!lacks_acknowledgements(&scenario("changes = [{ at = '1s', remake_topic = 'orders' }]"), &empty));
     }
 
     #[test]
