@@ -23,7 +23,7 @@ fn is_empty(folder: &Path) -> bool {
 #[test]
 fn what_cannot_run_is_bad_input_with_its_reason() {
     let home = tempfile::tempdir().unwrap();
-    let fails = "['sh', '-c', 'echo no licence for $(cat {config}); exit 7']";
+    let fails = "['sh', '-c', 'echo no licence for $(cat {config}); seq -f \"\tat frame %g\" 20; exit 7']";
     for (command, arguments, because) in [
         (fails, "run one-produce --on kafak", "there is no broker or file called \"kafak\""),
         (fails, "run one-produce --on kafka", "KAFKA_HOME is not set"),

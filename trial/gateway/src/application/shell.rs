@@ -171,7 +171,11 @@ impl Shell {
 }
 
 /// The end of a log, without characters that would control a terminal.
-pub(crate) fn last_lines(log: &Path) -> Vec<String> {
+pub(super) fn last_lines(log: &Path) -> Vec<String> {
+    last_lines_where(log, |_| true)
+}
+
+pub(crate) fn last_lines_where(log: &Path, is_wanted: impl Fn(&&str) -> bool) -> Vec<String> {
     let mut bytes = Vec::new();
     let _shown_as_empty = File::open(log).and_then(|mut file| {
         file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
@@ -179,5 +183,6 @@ pub(crate) fn last_lines(log: &Path) -> Vec<String> {
     });
     let text = String::from_utf8_lossy(&bytes);
     let shown = |line: &str| line.chars().take(LINE_CHARS_MAX).collect::<String>().replace(char::is_control, " ");
-    text.lines().skip(text.lines().count().saturating_sub(LINES_SHOWN)).map(shown).collect()
+    let lines = || text.lines().filter(&is_wanted);
+    lines().skip(lines().count().saturating_sub(LINES_SHOWN)).map(shown).collect()
 }

@@ -27,11 +27,10 @@ use tempfile::TempDir;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::addresses::{Addresses, Listener};
-use super::machine::{Machine, Order, disk_in, log_in};
+use super::machine::{Machine, Order, disk_in, end_of_output, log_in};
 use super::sockets::Sockets;
 use super::template::Template;
 use super::{Broker, Failure, Logs};
-use crate::application::shell::last_lines;
 use crate::serve::TICK;
 use crate::serve::network::port::{Port, bound};
 
@@ -195,7 +194,7 @@ impl Cluster {
         if was_stopped && (status.success() || by_signal || !has_listened.into_inner()) {
             return Ok(());
         }
-        let output = last_lines(&log_in(folder)).join("\n");
+        let output = end_of_output(&log_in(folder));
         if !node.has_ever_listened.load(Ordering::Relaxed) {
             self.failure.set(format!("{} did not start ({status}). The end of its output:\n{output}", host.name()));
         }

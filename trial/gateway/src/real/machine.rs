@@ -15,7 +15,7 @@ use tracer::{Disk, Server};
 
 use super::Failure;
 use super::template::Launch;
-use crate::application::shell::last_lines;
+use crate::application::shell::last_lines_where;
 
 /// How often the thread looks whether its process has exited.
 const POLL: Duration = Duration::from_millis(10);
@@ -78,6 +78,11 @@ pub(super) fn log_in(folder: &Path) -> PathBuf {
     folder.join("server.log")
 }
 
+/// It leaves out the frames of Java's stack traces, which would hide the message above them.
+pub(super) fn end_of_output(log: &Path) -> String {
+    last_lines_where(log, |line| !line.starts_with("\tat ") && !line.starts_with("\t... ")).join("\n")
+}
+
 impl Worker {
     fn run(mut self, orders: &Receiver<Order>) {
         loop {
@@ -129,7 +134,7 @@ impl Worker {
             match server.status() {
                 Some(status) if status.success() => return Ok(()),
                 Some(status) => {
-                    let output = last_lines(&self.log).join("\n");
+                    let output = end_of_output(&self.log);
                     return Err(io::Error::other(format!("`prepare` ended with {status}:\n{output}")));
                 }
                 None => std::thread::sleep(POLL),
