@@ -32,6 +32,10 @@ pub enum Annotation {
     Responds,
     /// How many acknowledged records each partition of a real cluster lacks at the end of the run.
     Missing { records: Vec<(String, u64)> },
+    /// A member of a streams group sends a heartbeat while it runs these tasks. It joins with epoch 0, and leaves with -1.
+    StreamsHeartbeat { group: String, process: String, epoch: i32, active: Vec<String>, standby: Vec<String> },
+    /// Its last heartbeat has succeeded.
+    StreamsHeartbeatAccepted,
 }
 
 /// What a fault does to one node.
@@ -81,6 +85,11 @@ impl fmt::Display for Annotation {
                 f.write_str("acknowledged records are missing:")?;
                 records.iter().try_for_each(|(partition, count)| write!(f, " {count} of {partition}"))
             }
+            Annotation::StreamsHeartbeat { group, epoch, active, standby, .. } => {
+                let [active, standby] = [active, standby].map(|tasks| tasks.join(" "));
+                write!(f, "heartbeat in streams group {group}: epoch {epoch}, active [{active}], standby [{standby}]")
+            }
+            Annotation::StreamsHeartbeatAccepted => f.write_str("its heartbeat is accepted"),
             Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

@@ -183,6 +183,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<consumers::ListedOffsetsAreTrue>::default(),
         Box::<share::WritesAreBounded>::default(),
         Box::<replication::CommitsGoOn>::default(),
+        Box::<groups::TasksHaveOneOwner>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];
     // With acks=0 there are no acknowledgements.

@@ -85,7 +85,7 @@ impl Cluster {
     /// Timeouts that suit faults of a few seconds, and few, small logs.
     pub(crate) fn default_config(&self) -> Config {
         let replication_factor = Some(self.brokers.min(3) as i16);
-        Config {
+        let mut config = Config {
             // A topic that is created by a metadata request would hide a mistake in the scenario.
             auto_create_topics: false,
             flush_policy: match self.flush_policy {
@@ -128,7 +128,12 @@ impl Cluster {
                 ..Default::default()
             },
             ..Config::default()
-        }
+        };
+        let streams = &mut config.topic_defaults.added.streams;
+        streams.session_timeout = config.groups.consumer_session_timeout;
+        streams.heartbeat_interval = config.groups.consumer_heartbeat_interval;
+        streams.initial_rebalance_delay = config.groups.initial_rebalance_delay;
+        config
     }
 }
 

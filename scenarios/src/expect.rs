@@ -352,6 +352,7 @@ pub const INVARIANTS: &[&str] = &[
     "clients read only what is committed",
     "clients hear only what brokers vouched for",
     "the cluster converges after healing",
+    "an active task has one owner",
 ];
 
 /// People say it shorter.

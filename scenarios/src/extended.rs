@@ -10,6 +10,7 @@ use toml::Table;
 
 use crate::fault::{ExtendedFault, Trigger};
 use crate::scenario::Scenario;
+use crate::streams::StreamsGroup;
 use crate::workload::{Application, Traffic};
 
 /// Everything that a scenario file can say.
@@ -23,6 +24,7 @@ pub struct ExtendedScenario {
     /// faults, use [`set_faults`](Self::set_faults).
     pub base: Scenario,
     pub applications: Vec<Application>,
+    pub streams_groups: Vec<StreamsGroup>,
     pub traffic: Traffic,
     /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
     slots: Vec<Slot>,
@@ -43,6 +45,8 @@ enum Slot {
 pub(crate) struct Additions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     applications: Vec<Application>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    streams_groups: Vec<StreamsGroup>,
     #[serde(default, skip_serializing_if = "Traffic::is_default")]
     traffic: Traffic,
     #[schemars(skip)]
@@ -51,13 +55,14 @@ pub(crate) struct Additions {
 }
 
 impl Additions {
-    pub(crate) const KEYS: &[&str] = &["applications", "traffic", "faults"];
+    pub(crate) const KEYS: &[&str] = &["applications", "streams_groups", "traffic", "faults"];
 }
 
 impl ExtendedScenario {
     pub(crate) fn new(base: Scenario, additions: Additions) -> ExtendedScenario {
         let mut scenario = ExtendedScenario::from(base);
         (scenario.applications, scenario.traffic) = (additions.applications, additions.traffic);
+        scenario.streams_groups = additions.streams_groups;
         scenario.set_faults(additions.faults);
         scenario
     }
@@ -99,7 +104,10 @@ impl ExtendedScenario {
 
     /// Whether `base` is the whole scenario.
     pub fn is_base(&self) -> bool {
-        self.slots.is_empty() && self.applications.is_empty() && self.traffic.is_default()
+        self.slots.is_empty()
+            && self.applications.is_empty()
+            && self.streams_groups.is_empty()
+            && self.traffic.is_default()
     }
 
     pub(crate) fn to_table(&self) -> Table {
@@ -107,7 +115,12 @@ impl ExtendedScenario {
         let mut table = Table::try_from(&self.base).unwrap_or_default();
         if !self.is_base() {
             let (applications, traffic) = (self.applications.clone(), self.traffic.clone());
-            let additions = Additions { applications, traffic, faults: self.all_faults() };
+            let additions = Additions {
+                applications,
+                streams_groups: self.streams_groups.clone(),
+                traffic,
+                faults: self.all_faults(),
+            };
             table.extend(Table::try_from(additions).unwrap_or_default());
         }
         table
@@ -122,7 +135,13 @@ impl ExtendedScenario {
 
 impl From<Scenario> for ExtendedScenario {
     fn from(base: Scenario) -> ExtendedScenario {
-        ExtendedScenario { base, applications: Vec::new(), traffic: Traffic::default(), slots: Vec::new() }
+        ExtendedScenario {
+            base,
+            applications: Vec::new(),
+            streams_groups: Vec::new(),
+            traffic: Traffic::default(),
+            slots: Vec::new(),
+        }
     }
 }
 

@@ -30,6 +30,7 @@ mod scenario;
 mod security;
 mod set;
 mod shrink;
+mod streams;
 mod words;
 mod workload;
 mod write;
@@ -57,6 +58,7 @@ pub use scenario::{Format, Phase, Scenario, schema};
 pub use security::{SaslMechanism, Security, SecurityAction, SecurityChange};
 pub use set::Setting;
 pub use shrink::{Happened, Step, unroll};
+pub use streams::StreamsGroup;
 pub use words::{
     Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
 };

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use conform::{Alteration, Broker, Case, Coverage, Finding, Intended, Pace, compare, explain, read_cases};
-use protocol::{Listeners, SUPPORTED};
+use protocol::{APIS, Listeners};
 use trial::SimulatedBroker;
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/conform/recorded");
@@ -45,7 +45,7 @@ fn the_broker_responds_as_kafka_did_except_where_it_is_meant_not_to() {
     assert!(gone.is_empty(), "no recorded program shows these entries of trial/conform/intended.toml: {gone:#?}");
 
     let reached = coverage.versions();
-    let for_clients = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller);
+    let for_clients = APIS.iter().filter(|api| api.listeners != Listeners::Controller);
     let served = for_clients.flat_map(|api| (api.min..=api.max).map(|version| (format!("{:?}", api.key), version)));
     let missing: Vec<_> = served.filter(|(api, version)| !reached.contains(&(api.as_str(), *version))).collect();
     assert!(missing.is_empty(), "no recorded program uses {missing:?}; see docs/conform.md, \"Recording\"");
@@ -61,7 +61,7 @@ fn the_comparison_notices_the_documented_share_of_changed_fields() {
         !compare(&case.program, case.expected.as_ref().unwrap(), &actual, &intended).differences.is_empty()
     };
     let (mut noticed, mut missed, mut absent) = (0, Vec::new(), Vec::new());
-    let for_clients = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller);
+    let for_clients = APIS.iter().filter(|api| api.listeners != Listeners::Controller);
     for alteration in for_clients.flat_map(|api| Alteration::all(&format!("{:?}", api.key))) {
         let mut candidates = cases.iter().filter(|case| alteration.applies_to(case)).take(PROGRAMS_TRIED).peekable();
         if candidates.peek().is_none() {

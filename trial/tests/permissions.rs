@@ -14,8 +14,7 @@ fn guests_tell_allowed_from_denied_in_every_api_of_the_table() {
     let file = catalogue().iter().find(|file| file.name() == "every-api-checks-its-permissions").unwrap();
     let finished = trial::run(&file.scenario().unwrap(), 1, &Options::default());
     assert!(finished.is_as_expected(), "{:?}", finished.run.disappointments());
-    let guarded =
-        protocol::SUPPORTED.iter().filter(|api| !api.permissions.is_empty()).map(|api| format!("{:?}", api.key));
+    let guarded = protocol::APIS.iter().filter(|api| !api.permissions.is_empty()).map(|api| format!("{:?}", api.key));
     let mut unseen: BTreeSet<_> =
         guarded.flat_map(|api| [(api.clone(), LISTINGS.contains(&&*api)), (api, true)]).collect();
     for entry in &finished.run.entries {

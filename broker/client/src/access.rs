@@ -13,9 +13,9 @@ use protocol::messages::create_acls_request::AclCreation;
 use protocol::messages::delete_acls_request::DeleteAclsFilter;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::{
-    AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest,
+    AlterClientQuotasRequest, AlterUserScramCredentialsRequest, AnyRequest, CreateAclsRequest, DeleteAclsRequest,
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeUserScramCredentialsRequest,
-    RequestMessage, StrBytes, string,
+    StrBytes, string,
 };
 use security::scram;
 
@@ -60,7 +60,7 @@ fn acl([resource, pattern, operation, permission]: [i8; 4], [name, principal, ho
 /// Each of these fails with `Refused` and the reason, or with another error once the operation has timed out. After a
 /// timeout a change may have been made.
 impl<H: Host> Admin<H> {
-    async fn ask_and_read<R: RequestMessage + Clone + Sync, T>(
+    async fn ask_and_read<R: AnyRequest + Clone + Sync, T>(
         &self,
         request: R,
         read: impl Fn(R::Response) -> Result<T, ClientError>,

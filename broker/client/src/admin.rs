@@ -15,9 +15,9 @@ use protocol::messages::describe_configs_response::DescribeConfigsResourceResult
 use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{
-    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse,
-    DescribeClusterRequest, DescribeConfigsRequest, IncrementalAlterConfigsRequest, MetadataRequest, RequestMessage,
-    StrBytes, string, topic_id, topic_name, uuid,
+    AnyRequest, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, DeleteTopicsRequest,
+    DeleteTopicsResponse, DescribeClusterRequest, DescribeConfigsRequest, IncrementalAlterConfigsRequest,
+    MetadataRequest, StrBytes, string, topic_id, topic_name, uuid,
 };
 
 use crate::{ClientConfig, ClientError, Cluster, TopicInfo};
@@ -179,7 +179,7 @@ impl<H: Host> Admin<H> {
 
     /// Retries a change to `name` until it is confirmed. The error `is_done_already` counts as success if an earlier
     /// attempt may have applied the change.
-    pub(crate) async fn change_named<R: RequestMessage + Sync>(
+    pub(crate) async fn change_named<R: AnyRequest + Sync>(
         &self,
         name: &str,
         request: impl Fn(i16) -> R,

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt;
 use host::{Connection, Elapsed, Host, Reader, Writer, timeout};
 use model::{Endpoint, Time};
-use protocol::messages::{RequestMessage, StrBytes};
+use protocol::messages::{AnyRequest, StrBytes};
 use protocol::{correlation_id, decode_response, encode_request, next_frame};
 use thiserror::Error;
 
@@ -172,7 +172,7 @@ impl<H: Host> Channel<H> {
     }
 
     /// One request of a login and its response.
-    pub(crate) async fn exchange<R: RequestMessage>(
+    pub(crate) async fn exchange<R: AnyRequest>(
         &mut self,
         version: i16,
         request: &R,
@@ -186,7 +186,7 @@ impl<H: Host> Channel<H> {
     ///
     /// # Errors
     /// `Request`, `Closed`, `Reset`. Once cancelled, the channel must be dropped: the stream may end within a frame.
-    pub async fn send<R: RequestMessage>(&mut self, version: i16, request: &R) -> Result<i32, CallError> {
+    pub async fn send<R: AnyRequest>(&mut self, version: i16, request: &R) -> Result<i32, CallError> {
         self.renew_session().await?;
         let correlation_id = self.write(version, request).await?;
         self.unanswered.push_back(correlation_id);
@@ -211,7 +211,7 @@ impl<H: Host> Channel<H> {
     ///
     /// # Errors
     /// As [`send`](Channel::send).
-    pub async fn send_unanswered<R: RequestMessage>(&mut self, version: i16, request: &R) -> Result<(), CallError> {
+    pub async fn send_unanswered<R: AnyRequest>(&mut self, version: i16, request: &R) -> Result<(), CallError> {
         self.renew_session().await?;
         self.write(version, request).await.map(|_correlation_id| ())
     }
@@ -249,7 +249,7 @@ impl<H: Host> Channel<H> {
     ///
     /// # Errors
     /// Any but `Connect` and `Refused`.
-    pub async fn call<R: RequestMessage + Sync>(
+    pub async fn call<R: AnyRequest + Sync>(
         &mut self,
         version: i16,
         request: &R,
@@ -276,7 +276,7 @@ impl<H: Host> Channel<H> {
         self.unanswered.len() + self.received.len()
     }
 
-    async fn write<R: RequestMessage>(&mut self, version: i16, request: &R) -> Result<i32, CallError> {
+    async fn write<R: AnyRequest>(&mut self, version: i16, request: &R) -> Result<i32, CallError> {
         let correlation_id = self.next_correlation_id;
         let frame = encode_request(version, correlation_id, &self.client_id, request)
             .map_err(|error| CallError::Request(error.to_string()))?;

@@ -9,7 +9,7 @@ use host::Host;
 use model::{BrokerId, Endpoint, LeaderEpoch, Time, TopicId};
 use parking_lot::Mutex;
 use protocol::messages::{
-    MetadataRequest, MetadataResponse, RequestMessage, metadata_request::MetadataRequestTopic,
+    AnyRequest, MetadataRequest, MetadataResponse, metadata_request::MetadataRequestTopic,
     metadata_response::MetadataResponseTopic, topic_id, topic_name,
 };
 use protocol::{ErrorCode, NO_ERROR};
@@ -217,7 +217,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// Sends a request to the broker that responded last, or else to each known broker in turn.
-    pub(crate) async fn ask_any<R: RequestMessage + Sync>(
+    pub(crate) async fn ask_any<R: AnyRequest + Sync>(
         &self,
         request: impl Fn(i16) -> R,
     ) -> Result<R::Response, ClientError> {
@@ -225,7 +225,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// As `ask_any`, with the address that responded. A bootstrap server may be a node that is only a controller.
-    pub(crate) async fn ask_any_node<R: RequestMessage + Sync>(
+    pub(crate) async fn ask_any_node<R: AnyRequest + Sync>(
         &self,
         request: impl Fn(i16) -> R,
     ) -> Result<(Endpoint, R::Response), ClientError> {
@@ -292,7 +292,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// Sends a request to the controller if one is known, or else to any broker.
-    pub(crate) async fn ask_controller<R: RequestMessage + Sync>(
+    pub(crate) async fn ask_controller<R: AnyRequest + Sync>(
         &self,
         request: impl Fn(i16) -> R,
         wait_max: Duration,

@@ -3,12 +3,14 @@
 //! This client reports each as a trace event, so that the simulator notices a broker that returns one without a cause,
 //! even where this client could carry on.
 
+use std::fmt::Debug;
+
 use host::Host;
 use model::{Event, FatalError};
 use protocol::ErrorCode::{self, *};
 use protocol::messages::ApiKey;
 
-pub(crate) fn report<H: Host>(host: &H, api: ApiKey, code: ErrorCode, kind: FatalError) {
+pub(crate) fn report<H: Host>(host: &H, api: impl Debug, code: ErrorCode, kind: FatalError) {
     host.witness(Event::ClientFailed { request: format!("{api:?}"), error: format!("{code:?}"), kind });
 }
 
@@ -28,6 +30,17 @@ pub(crate) fn of_member(api: ApiKey, code: ErrorCode) -> Option<FatalError> {
         ) => Some(FatalError::Excluded),
         (ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::ConsumerGroupHeartbeat, _) => Some(FatalError::Unexpected),
         _ => None,
+    }
+}
+
+/// For the heartbeat of a Kafka Streams thread.
+pub(crate) fn of_streams_member(code: ErrorCode) -> Option<FatalError> {
+    match code {
+        NotCoordinator | CoordinatorNotAvailable | CoordinatorLoadInProgress | UnknownMemberId | FencedMemberEpoch => {
+            None
+        }
+        GroupMaxSizeReached => Some(FatalError::Excluded),
+        _ => Some(FatalError::Unexpected),
     }
 }
 

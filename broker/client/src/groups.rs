@@ -1,13 +1,17 @@
 //! Groups as an operator sees them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use host::Host;
+use model::streams::Task;
 use protocol::ErrorCode;
 use protocol::consumer_protocol::{Partitions, decode_assignment};
 use protocol::messages::{
-    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest, group_id,
+    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest,
+    StreamsGroupDescribeRequest, group_id,
 };
+use protocol::streams::DescribedMember;
 
 use crate::group::Coordinator;
 use crate::{Admin, ClientError, GroupOffset, TopicPartition};
@@ -18,7 +22,7 @@ pub struct GroupListing {
     pub name: String,
     /// In Kafka's words, such as `Stable` or `Empty`.
     pub state: String,
-    /// `classic`, `consumer` or `share`; empty where the broker does not say.
+    /// `classic`, `consumer`, `share` or `streams`; empty where the broker does not say.
     pub kind: String,
 }
 
@@ -161,7 +165,9 @@ async fn group_once<H: Host>(
     };
     let group = answer.groups.into_iter().next().ok_or(ClientError::Missing)?;
     match coordinator.check(group.error_code) {
-        Err(ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. }) => return Ok(None),
+        Err(ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
+            return streams_group_once(admin, coordinator, name).await;
+        }
         checked => checked?,
     }
     let member = |member: protocol::messages::consumer_group_describe_response::Member| {
@@ -177,6 +183,47 @@ async fn group_once<H: Host>(
     let members = group.members.into_iter().map(member).collect();
     let (state, assignor) = (group.group_state.to_string(), group.assignor_name.to_string());
     Ok(Some(GroupInfo { state, assignor, members }))
+}
+
+/// A member's partitions are the inputs of its active tasks.
+async fn streams_group_once<H: Host>(
+    admin: &Admin<H>,
+    coordinator: &mut Coordinator<H>,
+    name: &str,
+) -> Result<Option<GroupInfo>, ClientError> {
+    let request = StreamsGroupDescribeRequest { group_ids: vec![name.into()], ..Default::default() };
+    let response = match coordinator.ask(|_version| request.clone(), admin.cluster.config().request_timeout).await {
+        Err(ClientError::Version(_)) => return Ok(None),
+        response => response?,
+    };
+    let group = response.groups.into_iter().next().ok_or(ClientError::Missing)?;
+    match coordinator.check(group.error_code) {
+        Err(ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. }) => return Ok(None),
+        checked => checked?,
+    }
+    let mut inputs: BTreeMap<Arc<str>, Vec<Arc<str>>> = BTreeMap::new();
+    for one in group.topology.and_then(|topology| topology.subtopologies).into_iter().flatten() {
+        let repartitioned = one.repartition_source_topics.into_iter().map(|topic| topic.name);
+        inputs.insert(one.subtopology_id, repartitioned.chain(one.source_topics).collect());
+    }
+    // A task may have more partitions than one of its topics.
+    admin.cluster.refresh(Some(&inputs.values().flatten().cloned().collect::<Vec<_>>())).await?;
+    let partitions = |(subtopology, partition): Task<'_>| {
+        let topics = inputs.get(subtopology).into_iter().flatten();
+        let has_it = move |topic: &&Arc<str>| {
+            admin.cluster.topic(topic).is_some_and(|topic| (partition as usize) < topic.partitions.len())
+        };
+        topics.filter(has_it).map(move |topic| TopicPartition::new(topic, partition))
+    };
+    let member = |member: DescribedMember| GroupMember {
+        member: member.member_id.to_string(),
+        instance: None,
+        client_id: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        partitions: member.assignment.active_tasks.iter().flat_map(partitions).collect(),
+    };
+    let members = group.members.into_iter().map(member).collect();
+    Ok(Some(GroupInfo { state: group.group_state.to_string(), assignor: "streams".into(), members }))
 }
 
 pub(crate) fn as_set(partitions: Partitions) -> BTreeSet<TopicPartition> {

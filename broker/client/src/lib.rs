@@ -42,6 +42,7 @@ pub use features::{FeaturesInfo, LevelUpdate};
 pub use fetch_session::{Ask, FetchSession};
 pub use group::{
     Assignor, Change, ChangeKind, GroupConfig, GroupConsumer, GroupError, GroupOffset, GroupProtocol, Standing,
+    StreamsEvent, StreamsThread,
 };
 pub use groups::{GroupInfo, GroupListing, GroupMember};
 pub use hanging::HangingTransaction;

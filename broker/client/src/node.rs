@@ -2,7 +2,8 @@
 
 use host::{Host, buggify};
 use model::Endpoint;
-use protocol::messages::{ApiKey, RequestMessage};
+use protocol::ExtendedKey;
+use protocol::messages::{AnyRequest, ApiKey};
 
 use crate::{CallError, Channel, ClientConfig, ClientError, TransactionVersion, features};
 
@@ -66,6 +67,10 @@ const SPOKEN: &[(ApiKey, i16, i16)] = &[
     (ApiKey::AlterUserScramCredentials, 0, 0),
 ];
 
+/// The same for the APIs that `ApiKey` lacks.
+const SPOKEN_ADDED: &[(ExtendedKey, i16, i16)] =
+    &[(ExtendedKey::StreamsGroupHeartbeat, 0, 0), (ExtendedKey::StreamsGroupDescribe, 0, 0)];
+
 /// Overrides for transaction version 1. From Produce 12 on, leaders add partitions to the transaction implicitly.
 const SPOKEN_IN_ONE_EPOCH: &[(ApiKey, i16, i16)] = &[
     (ApiKey::Produce, 3, 11),
@@ -111,9 +116,11 @@ impl Versions {
             TransactionVersion::Two => &[],
         };
         let common = advertised.into_iter().filter_map(|(key, min, max)| {
-            let (_, our_min, our_max) = first.iter().chain(SPOKEN).find(|(spoken, _, _)| *spoken as i16 == key)?;
-            let newest = max.min(*our_max);
-            (min.max(*our_min) <= newest).then_some((key, newest))
+            let base = first.iter().chain(SPOKEN).map(|&(key, min, max)| (key as i16, min, max));
+            let added = SPOKEN_ADDED.iter().map(|&(key, min, max)| (key as i16, min, max));
+            let (_, our_min, our_max) = base.chain(added).find(|(spoken, _, _)| *spoken == key)?;
+            let newest = max.min(our_max);
+            (min.max(our_min) <= newest).then_some((key, newest))
         });
         Versions(common.collect())
     }
@@ -134,7 +141,7 @@ impl Versions {
     ///
     /// # Errors
     /// `Version` if there is none.
-    pub(crate) fn of<R: RequestMessage>(&self) -> Result<i16, ClientError> {
+    pub(crate) fn of<R: AnyRequest>(&self) -> Result<i16, ClientError> {
         let found = self.0.iter().find(|(key, _)| *key == R::KEY);
         found.map(|(_, version)| *version).ok_or(ClientError::Version(short_name::<R>()))
     }
@@ -170,7 +177,7 @@ impl<H: Host> Node<H> {
     }
 
     /// Sends a request and waits for its response.
-    pub(crate) async fn ask<R: RequestMessage + Sync>(
+    pub(crate) async fn ask<R: AnyRequest + Sync>(
         &mut self,
         request: impl FnOnce(i16) -> R,
         wait_max: std::time::Duration,

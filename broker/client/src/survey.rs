@@ -7,8 +7,8 @@ use model::{BrokerId, ClusterId, Endpoint, MetadataVersion, MetadataVersions};
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use protocol::messages::{
-    ApiKey, ApiVersionsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
-    DescribeLogDirsRequest, RequestMessage, string,
+    AnyRequest, ApiKey, ApiVersionsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
+    DescribeLogDirsRequest, string,
 };
 use protocol::{ErrorCode, NO_ERROR};
 
@@ -138,7 +138,7 @@ impl<H: Host> Admin<H> {
 
 impl<H: Host> Survey<H> {
     /// Sends a request in the newest version that the node has, up to `newest`.
-    async fn call<R: RequestMessage + Sync>(
+    async fn call<R: AnyRequest + Sync>(
         &mut self,
         newest: i16,
         request: impl FnOnce(i16) -> R,

@@ -15,6 +15,7 @@
 #[macro_use]
 mod table;
 
+mod added;
 mod dynamic;
 mod entries;
 pub mod groups;

@@ -53,6 +53,13 @@ const LIMITS: &[Limit] = &[
         consequence: "members of consumer groups are removed between two heartbeats",
     },
     Limit {
+        smaller: "group.streams.heartbeat.interval.ms",
+        larger: "group.streams.session.timeout.ms",
+        may_be_equal: false,
+        severity: Severity::Warning,
+        consequence: "members of streams groups are removed between two heartbeats",
+    },
+    Limit {
         smaller: "message.max.bytes",
         larger: "socket.request.max.bytes",
         may_be_equal: false,

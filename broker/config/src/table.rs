@@ -34,12 +34,30 @@ macro_rules! table {
             }
         }
 
-        pub(crate) const KEYS: &[$crate::keys::Key] = &[$($crate::keys::Key {
+        pub(crate) const KEYS: &[$crate::keys::Key] = keys! {
+            in $section {
+                $($(#[doc = $means])+ $key $(=> $field: $type)?, $shape $arguments $(, absent $absent)?;)*
+            }
+        };
+    };
+}
+
+/// The keys of a struct that exists. Its rows are those of `table!`, without defaults. `in` has the path of the struct.
+macro_rules! keys {
+    (
+        in $section:tt {
+            $(
+                $(#[doc = $means:literal])+
+                $key:literal $(=> $field:ident: $type:ty)?, $shape:ident $arguments:tt $(, absent $absent:literal)?;
+            )*
+        }
+    ) => {
+        &[$($crate::keys::Key {
             name: $key,
             shape: $shape!($section [$($field: $type)?] $arguments),
             absent: some!($($absent)?),
             means: concat!($($means),+).trim_ascii_start(),
-        }),*];
+        }),*]
     };
 }
 
@@ -54,18 +72,18 @@ macro_rules! some {
 
 /// A whole number from `from` to `to`, with the conversions from and to its field.
 macro_rules! integer {
-    ([$($section:ident)?] [$field:ident: $type:ty] ($unit:ident, $from:expr, $to:expr, $get:expr, $set:expr)) => {
+    ([$($section:ident)*] [$field:ident: $type:ty] ($unit:ident, $from:expr, $to:expr, $get:expr, $set:expr)) => {
         $crate::keys::Shape::Integer {
             unit: $crate::keys::Unit::$unit,
             from: $from,
             to: $to,
             get: |config| {
                 const GET: fn($type) -> i64 = $get;
-                GET(config.$($section.)?$field)
+                GET(config.$($section.)*$field)
             },
             set: |config, value| {
                 const SET: fn(i64) -> $type = $set;
-                config.$($section.)?$field = SET(value);
+                config.$($section.)*$field = SET(value);
             },
         }
     };
@@ -115,43 +133,43 @@ macro_rules! replicas_or_automatic {
 }
 
 macro_rules! boolean {
-    ([$($section:ident)?] [$field:ident: $type:ty] ()) => {
+    ([$($section:ident)*] [$field:ident: $type:ty] ()) => {
         $crate::keys::Shape::Boolean {
-            get: |config| config.$($section.)?$field,
-            set: |config, value| config.$($section.)?$field = value,
+            get: |config| config.$($section.)*$field,
+            set: |config, value| config.$($section.)*$field = value,
         }
     };
 }
 
 /// One word of a list of `(word, value)`, in any letter case.
 macro_rules! one_of {
-    ([$($section:ident)?] [$field:ident: $type:ty] ($form:expr, $words:expr)) => {
+    ([$($section:ident)*] [$field:ident: $type:ty] ($form:expr, $words:expr)) => {
         $crate::keys::Shape::Text {
             form: $form,
-            get: |config| $crate::text::word_of(&$words, &config.$($section.)?$field),
-            set: |draft, text| $crate::text::word(&$words, text).map(|value| draft.config.$($section.)?$field = value),
+            get: |config| $crate::text::word_of(&$words, &config.$($section.)*$field),
+            set: |draft, text| $crate::text::word(&$words, text).map(|value| draft.config.$($section.)*$field = value),
         }
     };
 }
 
 /// An `Option` of something that `parse` reads and `Display` writes.
 macro_rules! optional {
-    ([$($section:ident)?] [$field:ident: $type:ty] ($form:expr, $parse:path)) => {
+    ([$($section:ident)*] [$field:ident: $type:ty] ($form:expr, $parse:path)) => {
         $crate::keys::Shape::Text {
             form: $form,
-            get: |config| config.$($section.)?$field.as_ref().map(ToString::to_string),
-            set: |draft, text| $parse(text).map(|value| draft.config.$($section.)?$field = Some(value)),
+            get: |config| config.$($section.)*$field.as_ref().map(ToString::to_string),
+            set: |draft, text| $parse(text).map(|value| draft.config.$($section.)*$field = Some(value)),
         }
     };
 }
 
 /// A `Vec` of things that `Display` writes, separated by commas. `parse` reads the whole list.
 macro_rules! list {
-    ([$($section:ident)?] [$field:ident: $type:ty] ($form:expr, $parse:path)) => {
+    ([$($section:ident)*] [$field:ident: $type:ty] ($form:expr, $parse:path)) => {
         $crate::keys::Shape::Text {
             form: $form,
-            get: |config| $crate::text::joined(&config.$($section.)?$field),
-            set: |draft, text| $parse(text).map(|value| draft.config.$($section.)?$field = value),
+            get: |config| $crate::text::joined(&config.$($section.)*$field),
+            set: |draft, text| $parse(text).map(|value| draft.config.$($section.)*$field = value),
         }
     };
 }

@@ -21,6 +21,7 @@ mod quota;
 mod security_change;
 mod share;
 mod state;
+pub mod streams;
 mod time;
 mod transactions;
 

@@ -2,11 +2,11 @@
 
 use model::MetadataVersion;
 
-use crate::apis::{Listeners, SUPPORTED};
+use crate::apis::{APIS, ExtendedKey, Listeners};
 use crate::errors::{ErrorCode, NO_ERROR};
 use crate::messages::{ApiKey, ApiVersionsResponse, api_versions_response::ApiVersion};
+use crate::released::Response;
 use crate::request::Header;
-use crate::response::Response;
 
 /// The versions of a release with `metadata.version` up to `newest`. The response lists no features.
 pub fn api_versions_response(newest: MetadataVersion) -> ApiVersionsResponse {
@@ -23,9 +23,9 @@ pub fn refuse_api_versions(newest: MetadataVersion, header: &Header) -> (Header,
 }
 
 fn response(newest: MetadataVersion, error_code: i16) -> ApiVersionsResponse {
-    let advertised = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller).filter_map(|api| {
+    let advertised = APIS.iter().filter(|api| api.listeners != Listeners::Controller).filter_map(|api| {
         // librdkafka disables compression unless Produce is advertised from version 0 (KAFKA-18659).
-        let min = if api.key == ApiKey::Produce { 0 } else { api.min };
+        let min = if api.key == ExtendedKey::Produce { 0 } else { api.min };
         let max = api.newest(newest)?;
         Some(ApiVersion::default().with_api_key(api.key as i16).with_min_version(min).with_max_version(max))
     });

@@ -1,19 +1,32 @@
 //! The table of APIs, from which the enums of requests and responses, ApiVersions, the server's dispatcher and the table
-//! in docs/clients.md are generated. To add an API, add its row, and implement the server's `Handler` and `Guarded` for
-//! its request.
+//! in docs/clients.md are generated. To add an API, add its row to `for_each_extended_api!`, and implement the server's
+//! `Handler` and `Guarded` for its request.
 
 use model::MetadataVersion;
 pub use model::{AclOperation as Operation, ResourceType as Resource};
+use proto_kafka::protocol::Request;
 
-use crate::messages::ApiKey;
+use crate::messages::*;
 
 /// Calls a macro with the table of APIs. A row is
-/// `Name(RequestType) oldest..=newest, Listeners, Processing, [Operation Resource, ...];`, in the order of the keys.
+/// `Name(RequestType) oldest..=newest, Listeners, Processing, [Operation Resource, ...];`.
 ///
 /// Versions are those of Kafka 4.2, except where a comment says otherwise.
 #[macro_export]
-macro_rules! for_each_api {
+macro_rules! for_each_extended_api {
     ($callback:ident) => {
+        $crate::for_each_api! { $callback,
+            StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) 0..=0, Broker, Exclusive,
+                [Read Group, Describe Topic, Create Topic, Create Cluster];
+            StreamsGroupDescribe(StreamsGroupDescribeRequest) 0..=0, Broker, Query, [Describe Group, Describe Topic];
+        }
+    };
+}
+
+/// The rows that the exhaustive [`Request`](crate::Request) has, followed by any that are given.
+#[macro_export]
+macro_rules! for_each_api {
+    ($callback:ident $(, $($added:tt)*)?) => {
         $callback! {
             Produce(ProduceRequest) 3..=13, Broker, Overlapping, [Write Topic, Write TransactionalId];
             Fetch(FetchRequest) 4..=18, All, Exclusive, [Read Topic, ClusterAction Cluster];
@@ -107,14 +120,16 @@ macro_rules! for_each_api {
                 [Describe Group, Describe Topic];
             AlterShareGroupOffsets(AlterShareGroupOffsetsRequest) 0..=0, Broker, Exclusive, [Read Group, Read Topic];
             DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
+            $($($added)*)?
         }
     };
 }
 
 /// One row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Api {
-    pub key: ApiKey,
+#[non_exhaustive]
+pub struct ExtendedApi {
+    pub key: ExtendedKey,
     /// The oldest version that is served.
     pub min: i16,
     /// The newest version that is served.
@@ -151,9 +166,17 @@ pub enum Processing {
 macro_rules! supported {
     ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident,
         [$($operation:ident $resource:ident),*];)+) => {
-        /// Every API that is served, in the order of the keys.
-        pub const SUPPORTED: &[Api] = &[$(Api {
-            key: ApiKey::$name,
+        /// The key of an API that is served. `ApiKey` lacks some of them.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[repr(i16)]
+        #[non_exhaustive]
+        pub enum ExtendedKey {
+            $($name = $request::KEY,)+
+        }
+
+        /// Every API that is served.
+        pub const APIS: &[ExtendedApi] = &[$(ExtendedApi {
+            key: ExtendedKey::$name,
             min: $min,
             max: $max,
             listeners: Listeners::$listeners,
@@ -163,29 +186,31 @@ macro_rules! supported {
     };
 }
 
-for_each_api!(supported);
+for_each_extended_api!(supported);
 
 /// The row of `key`, if that API is served.
-pub fn api(key: i16) -> Option<&'static Api> {
-    SUPPORTED.iter().find(|api| api.key as i16 == key)
+pub fn extended_api(key: i16) -> Option<&'static ExtendedApi> {
+    APIS.iter().find(|api| api.key as i16 == key)
 }
 
-impl Api {
+impl ExtendedApi {
     /// The newest version that a release with `metadata.version` up to `newest` serves; none if it lacks the API.
     pub fn newest(&self, newest: MetadataVersion) -> Option<i16> {
         match self.key {
-            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
+            ExtendedKey::AddRaftVoter | ExtendedKey::RemoveRaftVoter | ExtendedKey::UpdateRaftVoter => {
                 newest.has_voters().then_some(self.max)
             }
-            ApiKey::Envelope => newest.has_security().then_some(self.max),
+            ExtendedKey::Envelope => newest.has_security().then_some(self.max),
             // Later versions carry the directory ids of voters and the endpoints of leaders (KIP-853).
-            ApiKey::Fetch if !newest.has_voters() => Some(16),
-            ApiKey::FetchSnapshot | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch if !newest.has_voters() => {
+            ExtendedKey::Fetch if !newest.has_voters() => Some(16),
+            ExtendedKey::FetchSnapshot | ExtendedKey::BeginQuorumEpoch | ExtendedKey::EndQuorumEpoch
+                if !newest.has_voters() =>
+            {
                 Some(0)
             }
-            ApiKey::Produce if !newest.has_voters() => Some(12),
-            ApiKey::ListOffsets if !newest.has_voters() => Some(9),
-            ApiKey::DescribeQuorum | ApiKey::WriteTxnMarkers if !newest.has_voters() => Some(1),
+            ExtendedKey::Produce if !newest.has_voters() => Some(12),
+            ExtendedKey::ListOffsets if !newest.has_voters() => Some(9),
+            ExtendedKey::DescribeQuorum | ExtendedKey::WriteTxnMarkers if !newest.has_voters() => Some(1),
             _ => Some(self.max),
         }
     }
@@ -195,11 +220,18 @@ impl Api {
 mod tests {
     use super::*;
 
+    macro_rules! decodable {
+        ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
+            const DECODABLE: &[proto_kafka::protocol::VersionRange] =
+                &[$(<$request as proto_kafka::protocol::Message>::VERSIONS),+];
+        };
+    }
+
+    for_each_extended_api!(decodable);
+
     #[test]
-    fn keys_rise_and_ranges_lie_within_what_can_be_decoded() {
-        assert!(SUPPORTED.windows(2).all(|pair| (pair[0].key as i16) < pair[1].key as i16));
-        for api in SUPPORTED {
-            let valid = api.key.valid_versions();
+    fn ranges_lie_within_what_can_be_decoded() {
+        for (api, valid) in APIS.iter().zip(DECODABLE) {
             let max = crate::newer_versions::response_layout(api.key as i16, api.max);
             assert!(valid.min <= api.min && api.min <= api.max && max <= valid.max, "{:?}", api.key);
         }

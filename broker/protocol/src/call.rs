@@ -1,5 +1,7 @@
 //! The client's side: requests to frames, frames to answers.
 
+use std::any::Any;
+
 use bytes::{BufMut, Bytes};
 use proto_kafka::ProtoError;
 use proto_kafka::messages::ResponseHeader;
@@ -9,9 +11,10 @@ use thiserror::Error;
 use crate::bounded::Bounded;
 use crate::errors::ErrorCode;
 use crate::limits::ANSWER_STRUCTURE_BYTES_MAX;
-use crate::messages::{ApiKey, RequestMessage, StrBytes};
-use crate::newer_versions;
+use crate::messages::{AnyRequest, ApiKey, StrBytes};
+use crate::request_message::cast;
 use crate::response::{EncodeError, begin_frame, end_frame};
+use crate::{fetch_plain, newer_versions};
 
 /// How the answer to an ApiVersions request begins that was too new for its server: it is written as version 0 (KIP-511).
 const UNSUPPORTED_VERSION: [u8; 2] = ErrorCode::UnsupportedVersion.code().to_be_bytes();
@@ -31,7 +34,7 @@ pub enum CallFormatError {
 ///
 /// # Errors
 /// If a field is set that the version does not have.
-pub fn encode_request<R: RequestMessage>(
+pub fn encode_request<R: AnyRequest>(
     version: i16,
     correlation_id: i32,
     client_id: &StrBytes,
@@ -47,7 +50,8 @@ pub fn encode_request<R: RequestMessage>(
     out.put_i16(client_id_length);
     out.put_slice(client_id.as_bytes());
     out.put_bytes(0, tagged_fields);
-    if !request.encode_plainly(version, &mut out) {
+    let fetch = (request as &dyn Any).downcast_ref();
+    if !fetch.is_some_and(|fetch| fetch_plain::encode_request(fetch, version, &mut out)) {
         newer_versions::encode_request(request, version, &mut out).map_err(failed)?;
     }
     end_frame(out)
@@ -66,16 +70,18 @@ pub fn correlation_id(frame: &Bytes) -> Result<i32, CallFormatError> {
 ///
 /// # Errors
 /// See [`CallFormatError`].
-pub fn decode_response<R: RequestMessage>(version: i16, frame: Bytes) -> Result<R::Response, CallFormatError> {
+pub fn decode_response<R: AnyRequest>(version: i16, frame: Bytes) -> Result<R::Response, CallFormatError> {
     let mut body = Bounded::new(frame, ANSWER_STRUCTURE_BYTES_MAX);
     ResponseHeader::decode(&mut body, R::Response::header_version(version))?;
-    if let Some(plain) = R::decode_plain_response(body.bytes(), version) {
+    if R::KEY == ApiKey::Fetch as i16
+        && let Some(plain) = fetch_plain::decode_response(body.bytes(), version).and_then(cast)
+    {
         return Ok(plain);
     }
     let is_other_version = R::KEY == ApiKey::ApiVersions as i16 && body.bytes().starts_with(&UNSUPPORTED_VERSION);
     let layout = if is_other_version { 0 } else { newer_versions::response_layout(R::KEY, version) };
-    let response = match newer_versions::decode_response(R::KEY, version, &mut body) {
-        Some(response) => response.ok().and_then(R::from_response).ok_or(CallFormatError::Short)?,
+    let response = match newer_versions::decode_response::<R>(version, &mut body) {
+        Some(response) => response.ok_or(CallFormatError::Short)?,
         None => R::Response::decode(&mut body, layout)?,
     };
     if !body.is_empty() {

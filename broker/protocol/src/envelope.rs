@@ -5,7 +5,7 @@ use proto_kafka::protocol::{Decodable, Encodable};
 
 use crate::bounded::Bounded;
 use crate::limits::STRUCTURE_BYTES_MAX;
-use crate::messages::{DefaultPrincipalData, EnvelopeRequest, RequestMessage, StrBytes, string};
+use crate::messages::{AnyRequest, DefaultPrincipalData, EnvelopeRequest, StrBytes, string};
 use crate::{EncodeError, encode_request};
 
 /// The client whose request is forwarded.
@@ -19,7 +19,7 @@ pub struct Sender {
 
 /// # Errors
 /// If `request` cannot be encoded in `version`.
-pub fn wrap<R: RequestMessage>(
+pub fn wrap<R: AnyRequest>(
     sender: &Sender,
     client_id: &StrBytes,
     version: i16,

@@ -1,10 +1,10 @@
 //! Kafka's wire protocol: bytes to requests and back, the versions we speak, error codes, and record batches.
 //!
 //! ```text
-//! socket ── next_frame ── decode_request ──> (Header, Request)          a server
-//! socket <───────────── encode_response ──── (Header, Response)
+//! socket ── next_frame ── decode_extended_request ──> (Header, ExtendedRequest)     a server
+//! socket <───────────── encode_extended_response ──── (Header, ExtendedResponse)
 //!
-//! socket <───────────── encode_request ────── R                         a client or a peer
+//! socket <───────────── encode_request ────── R                                     a client or a peer
 //! socket ── next_frame ── decode_response ──> R::Response
 //! ```
 //! Whatever comes from the wire is refused with a named error and never costs more memory than [`limits`] say.
@@ -21,24 +21,30 @@ pub mod envelope;
 mod errors;
 mod fetch_parts;
 mod fetch_plain;
+mod flexible;
 mod frame;
 pub mod limits;
 pub mod messages;
 mod newer_versions;
 mod offsets_by_id;
 pub mod records;
+mod released;
 mod request;
 mod request_message;
 mod response;
 pub mod share;
+pub mod streams;
 mod throttle_time;
 pub mod txn_markers;
 
 pub use api_versions::{api_versions_response, refuse_api_versions};
-pub use apis::{Api, Listeners, Operation, Processing, Resource, SUPPORTED, api};
+pub use apis::{APIS, ExtendedApi, ExtendedKey, Listeners, Operation, Processing, Resource, extended_api};
 pub use call::{CallFormatError, correlation_id, decode_response, encode_request};
 pub use errors::{ErrorCode, NO_ERROR};
 pub use fetch_parts::Piece;
 pub use frame::{FrameError, frame_size, next_frame};
-pub use request::{Header, Request, RequestError, decode_request, decode_request_as};
-pub use response::{EncodeError, Response, encode_response, encode_response_around};
+pub use released::{
+    Api, Request, Response, SUPPORTED, api, decode_request, decode_request_as, encode_response, encode_response_around,
+};
+pub use request::{ExtendedRequest, Header, RequestError, decode_extended_request};
+pub use response::{EncodeError, ExtendedResponse, encode_extended_response, encode_extended_response_around};

@@ -13,7 +13,12 @@ pub use proto_kafka::messages::*;
 pub use proto_kafka::protocol::{Encodable, StrBytes};
 pub use uuid::Uuid;
 
-pub use crate::request_message::RequestMessage;
+pub use crate::released::RequestMessage;
+pub use crate::request_message::AnyRequest;
+pub use crate::streams::{
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse,
+};
 
 /// A topic's identity as the wire says it.
 pub fn uuid(id: TopicId) -> Uuid {

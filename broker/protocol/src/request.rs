@@ -6,7 +6,7 @@ use proto_kafka::protocol::buf::ByteBuf;
 use proto_kafka::protocol::{Decodable, HeaderVersion};
 use thiserror::Error;
 
-use crate::apis;
+use crate::apis::{ExtendedKey, extended_api};
 use crate::bounded::Bounded;
 use crate::fetch_plain;
 use crate::limits::STRUCTURE_BYTES_MAX;
@@ -42,44 +42,39 @@ macro_rules! requests {
         /// One request.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "moved a few times at most; a box would cost each request more")]
-        pub enum Request {
+        #[non_exhaustive]
+        pub enum ExtendedRequest {
             $($name($request),)*
         }
 
         /// Version of the request header (KIP-482): 2 has tagged fields.
-        fn header_version(key: ApiKey, version: i16) -> i16 {
+        fn header_version(key: ExtendedKey, version: i16) -> i16 {
             match key {
-                $(ApiKey::$name => $request::header_version(version),)*
-                _ => 1,
+                $(ExtendedKey::$name => $request::header_version(version),)*
             }
         }
 
-        fn decode_body(key: ApiKey, version: i16, body: &mut Bounded) -> Result<Request, RequestError> {
+        fn decode_body(key: ExtendedKey, version: i16, body: &mut Bounded) -> Result<ExtendedRequest, RequestError> {
             match key {
-                $(ApiKey::$name => $request::decode(body, version).map(Request::$name).map_err(malformed),)*
-                _ => Err(RequestError::Malformed(format!("API key {} has no decoder", key as i16))),
+                $(ExtendedKey::$name => $request::decode(body, version).map(ExtendedRequest::$name).map_err(malformed),)*
             }
         }
     };
 }
 
-crate::for_each_api!(requests);
+crate::for_each_extended_api!(requests);
 
-/// Reads one frame. Strings and records are slices of it.
+/// Reads one frame, as a release that supports `metadata.version` up to `newest`. Most strings and all records are slices
+/// of the frame.
 ///
 /// # Errors
 /// See [`RequestError`]; each says what to do with the connection.
-pub fn decode_request(frame: Bytes) -> Result<(Header, Request), RequestError> {
-    decode_request_as(MetadataVersion::NEWEST, frame)
-}
-
-/// Reads one frame as a program does that knows metadata up to `newest`, and the requests that came with it.
-///
-/// # Errors
-/// As [`decode_request`].
-pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Header, Request), RequestError> {
+pub fn decode_extended_request(
+    newest: MetadataVersion,
+    frame: Bytes,
+) -> Result<(Header, ExtendedRequest), RequestError> {
     let mut header = prefix(&frame)?;
-    let Some((api, max)) = apis::api(header.api_key).and_then(|api| Some((api, api.newest(newest)?))) else {
+    let Some((api, max)) = extended_api(header.api_key).and_then(|api| Some((api, api.newest(newest)?))) else {
         return Err(RequestError::UnknownApi { header });
     };
     if !(api.min..=max).contains(&header.version) {
@@ -92,11 +87,11 @@ pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Heade
     }
     // Bytes that follow are nobody's, as with Kafka: librdkafka 2.16 sends three too many when it asks for all topics.
     let plain = match api.key {
-        ApiKey::Fetch => fetch_plain::decode_request(body.bytes(), header.version),
+        ExtendedKey::Fetch => fetch_plain::decode_request(body.bytes(), header.version),
         _ => None,
     };
     let request = match plain {
-        Some(fetch) => Request::Fetch(fetch),
+        Some(fetch) => ExtendedRequest::Fetch(fetch),
         None => match newer_versions::decode_request(api.key, header.version, &mut body) {
             Some(request) => request.map_err(malformed)?,
             None => decode_body(api.key, header.version, &mut body)?,

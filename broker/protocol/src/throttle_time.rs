@@ -1,15 +1,19 @@
 //! The field `throttle_time_ms` of any response (KIP-219).
 
-use crate::Response;
+use crate::{ExtendedResponse, Response};
 
 macro_rules! throttle_time {
-    (with: $($with:ident)+; without: $($without:ident)+;) => {
-        impl Response {
+    (with: $($with:ident)+; without: $($without:ident)+; added: $($added:ident)+;) => {
+        throttle_time!(Response; $($with)+; $($without)+);
+        throttle_time!(ExtendedResponse; $($with)+ $($added)+; $($without)+);
+    };
+    ($type:ident; $($with:ident)+; $($without:ident)+) => {
+        impl $type {
             /// How long the client should wait before its next request. A version without the field ignores it.
             pub fn throttle_time_ms(&mut self) -> Option<&mut i32> {
                 match self {
-                    $(Response::$with(response) => Some(&mut response.throttle_time_ms),)+
-                    $(Response::$without(_))|+ => None,
+                    $($type::$with(response) => Some(&mut response.throttle_time_ms),)+
+                    $($type::$without(_))|+ => None,
                 }
             }
         }
@@ -33,4 +37,6 @@ throttle_time! {
         WriteTxnMarkers Vote BeginQuorumEpoch EndQuorumEpoch DescribeQuorum SaslHandshake SaslAuthenticate Envelope
         InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState
         ReadShareGroupStateSummary;
+    added:
+        StreamsGroupHeartbeat StreamsGroupDescribe;
 }

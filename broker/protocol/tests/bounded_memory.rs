@@ -10,7 +10,7 @@ use protocol::limits::DECOMPRESSED_BYTES_MAX;
 use protocol::records::{
     Compression, DecodeError, DecompressError, ProducerFields, Record, check_records, encode_batch,
 };
-use protocol::{SUPPORTED, decode_request};
+use protocol::{APIS, decode_extended_request};
 
 struct Counting;
 
@@ -41,7 +41,7 @@ static ALLOCATOR: Counting = Counting;
 
 /// Bytes beyond the frame itself that reading it took at its peak.
 fn cost(frame: Bytes) -> usize {
-    peak_of(|| drop(decode_request(frame))).0
+    peak_of(|| drop(decode_extended_request(model::MetadataVersion::NEWEST, frame))).0
 }
 
 /// Bytes that were held at the peak beyond those before, and what came of it.
@@ -61,7 +61,7 @@ fn no_frame_and_no_batch_costs_more_than_the_limits_allow() {
     const FRAME: usize = 8 << 20;
     let mut worst = 0;
     for fill in [0_u8, 1, 2, 3, 0x7f] {
-        for api in SUPPORTED {
+        for api in APIS {
             for version in [api.min, api.max] {
                 // The header, then a large array, then entries as small as they get.
                 for count in [&[0, 1, 0, 0][..], &[0xff, 0xff, 0x07], &[0, 0, 0, 0, 0, 0, 0, 1, 0, 0]] {

@@ -1,12 +1,12 @@
 //! The table of APIs in docs/clients.md.
 #![allow(clippy::disallowed_methods, reason = "the test reads the page, and rewrites it on request")]
 
-use protocol::{Api, Listeners, SUPPORTED};
+use protocol::{APIS, ExtendedApi, Listeners};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/clients.md");
 const HEADER: &str = "| key | API | versions | listeners | permissions in Kafka |\n|--:|---|---|---|---|\n";
 
-fn row(Api { key, min, max, listeners, permissions, .. }: &Api) -> String {
+fn row(ExtendedApi { key, min, max, listeners, permissions, .. }: &ExtendedApi) -> String {
     let versions = if min == max { min.to_string() } else { format!("{min}–{max}") };
     let listeners = match listeners {
         Listeners::All => "all",
@@ -22,7 +22,9 @@ fn the_page_lists_the_apis_of_the_table() {
     let page = std::fs::read_to_string(PAGE).unwrap();
     let (before, rest) = page.split_once(HEADER).unwrap();
     let after: String = rest.split_inclusive('\n').skip_while(|line| line.starts_with('|')).collect();
-    let current = format!("{before}{HEADER}{}{after}", SUPPORTED.iter().map(row).collect::<String>());
+    let mut apis = APIS.to_vec();
+    apis.sort_by_key(|api| api.key);
+    let current = format!("{before}{HEADER}{}{after}", apis.iter().map(row).collect::<String>());
     if std::env::var_os("UPDATE_DOCS").is_some() {
         return std::fs::write(PAGE, current).unwrap();
     }

@@ -4,6 +4,7 @@
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
+mod added_settings;
 pub mod controller;
 pub mod footprint;
 pub mod group;
@@ -12,3 +13,5 @@ pub mod quorum;
 pub mod replica;
 pub mod share;
 pub mod transaction;
+
+pub use added_settings::AddedSettings;

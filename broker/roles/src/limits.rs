@@ -90,3 +90,7 @@ pub const NAMED_SETTINGS_BYTES_MAX: usize = 4 << 20;
 /// A new coordinator looks for expired offsets and transactional ids after this time, so that they expire even if it never
 /// runs for a whole check interval. Until then, clients that were kept out by an outage can return.
 pub const FIRST_EXPIRY_CHECK: Duration = Duration::from_secs(60);
+
+/// Subtopologies and tasks of one streams group. The coordinator assigns all tasks in one step, and logs them as one batch.
+pub const STREAMS_SUBTOPOLOGIES_MAX: usize = 10_000;
+pub const STREAMS_TASKS_MAX: i64 = 100_000;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{SecurityChange, Time};
 use parking_lot::Mutex;
-use protocol::messages::ApiKey;
+use protocol::ExtendedKey;
 use roles::controller::{Action, Verdict};
 
 use crate::counters::Count;
@@ -30,7 +30,7 @@ struct Window {
 }
 
 impl Audit {
-    pub(crate) fn denied(&self, now: Time, api: ApiKey, action: Action<'_>, verdict: Verdict<'_>) {
+    pub(crate) fn denied(&self, now: Time, api: ExtendedKey, action: Action<'_>, verdict: Verdict<'_>) {
         self.denials.add(1);
         let Action { principal, host, operation, resource, name } = action;
         if self.has_room(now) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use model::Time;
 use prometheus_client::metrics::histogram::Histogram;
-use protocol::SUPPORTED;
+use protocol::APIS;
 
 /// The upper bounds of the histogram buckets, in seconds.
 const BUCKETS: [f64; 16] =
@@ -74,7 +74,7 @@ impl Default for Counters {
     fn default() -> Counters {
         let histogram = || Histogram::new(BUCKETS);
         Counters {
-            requests: SUPPORTED.iter().map(|api| (api.key as i16, histogram())).collect(),
+            requests: APIS.iter().map(|api| (api.key as i16, histogram())).collect(),
             flushes: histogram(),
             connections_refused: Count::default(),
             in_sync_shrinks: Count::default(),

@@ -1,7 +1,7 @@
 //! What comes over the wire: requests, answers, record batches.
 
 use bytes::{Bytes, BytesMut};
-use model::{BATCH_HEADER_LENGTH, BatchHeader};
+use model::{BATCH_HEADER_LENGTH, BatchHeader, MetadataVersion};
 use protocol::decode_response;
 use protocol::messages::*;
 use protocol::records::{
@@ -15,10 +15,10 @@ const FRAME_BYTES_MAX: usize = 1 << 20;
 pub(crate) fn requests(data: &[u8]) {
     let mut buffer = BytesMut::from(data);
     while let Ok(Some(frame)) = protocol::next_frame(&mut buffer, FRAME_BYTES_MAX) {
-        let _read = protocol::decode_request(frame);
+        let _read = protocol::decode_extended_request(MetadataVersion::NEWEST, frame);
     }
     // The same bytes as one frame, so that a fuzzer need not learn to write lengths first.
-    let _read = protocol::decode_request(Bytes::copy_from_slice(data));
+    let _read = protocol::decode_extended_request(MetadataVersion::NEWEST, Bytes::copy_from_slice(data));
 }
 
 /// An answer as a client or a peer reads it: the first byte chooses the API, the second the version.
@@ -26,7 +26,7 @@ pub(crate) fn answers(data: &[u8]) {
     let [api, version, frame @ ..] = data else { return };
     let (version, frame) = (i16::from(version % 20), Bytes::copy_from_slice(frame));
     let _id = protocol::correlation_id(&frame);
-    match api % 15 {
+    match api % 17 {
         0 => drop(decode_response::<ProduceRequest>(version, frame)),
         1 => drop(decode_response::<FetchRequest>(version, frame)),
         2 => drop(decode_response::<ListOffsetsRequest>(version, frame)),
@@ -41,7 +41,9 @@ pub(crate) fn answers(data: &[u8]) {
         11 => drop(decode_response::<DescribeClusterRequest>(version, frame)),
         12 => drop(decode_response::<BrokerRegistrationRequest>(version, frame)),
         13 => drop(decode_response::<FetchSnapshotRequest>(version, frame)),
-        _ => drop(decode_response::<BrokerHeartbeatRequest>(version, frame)),
+        14 => drop(decode_response::<BrokerHeartbeatRequest>(version, frame)),
+        15 => drop(decode_response::<StreamsGroupHeartbeatRequest>(version, frame)),
+        _ => drop(decode_response::<StreamsGroupDescribeRequest>(version, frame)),
     }
 }
 

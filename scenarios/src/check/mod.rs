@@ -70,6 +70,7 @@ fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
         topic(scenario, place, one)?;
     }
     crate::workload::check(scenario)?;
+    crate::streams::check(scenario)?;
     if let Some(security) = &scenario.security {
         security::check(scenario, security)?;
     }

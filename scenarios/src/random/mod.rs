@@ -78,6 +78,7 @@ mod single_failure;
 mod slow_transaction;
 mod steady;
 mod stops;
+mod streams;
 mod topic_recreation;
 mod traffic;
 mod unclean_election;
@@ -124,6 +125,7 @@ impl ExtendedScenario {
         damaged_files::add_to(&mut scenario, seed, profile);
         coordinators::spare_quorum(&mut scenario);
         traffic::add_to(&mut scenario, seed, profile);
+        streams::add_to(&mut scenario, seed, profile);
         scenario
     }
 }

@@ -19,6 +19,8 @@ pub(super) fn fewer(table: &Table) -> Vec<Table> {
         let is_member = |consumer: usize| items(table, "consumers")[consumer].get("group") == group.get("name");
         tables.push(without(&without(table, "groups", |other| other == place), "consumers", is_member));
     }
+    tables.extend(without_parts(table, "streams_groups"));
+    tables.extend(with_items_changed(table, "streams_groups", |group| simpler(group, &["stateful", "threads"])));
     tables.extend(drop_key(table, "traffic"));
     tables
 }

@@ -93,6 +93,7 @@ macro_rules! kinds {
             /// Replaces the clients of every kind, and the settings of their groups, by those of `other`.
             pub fn set_workloads(&mut self, other: ExtendedScenario) {
                 self.base.groups = other.base.groups;
+                self.streams_groups = other.streams_groups;
                 $(self.base.$base = other.base.$base;)+
                 $(self.$added = other.$added;)+
             }

@@ -1,7 +1,8 @@
 //! Error responses that the gateway sends instead of forwarding a request.
 
 use bytes::Bytes;
-use model::BatchHeader;
+use model::{BatchHeader, MetadataVersion};
+use protocol::ExtendedKey;
 use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
@@ -11,49 +12,52 @@ use protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use protocol::messages::{
-    AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, ApiKey, ConsumerGroupHeartbeatResponse, EndTxnResponse,
-    FetchResponse, HeartbeatResponse, InitProducerIdResponse, JoinGroupResponse, OffsetCommitResponse,
-    OffsetFetchResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupHeartbeatResponse,
-    SyncGroupResponse, TxnOffsetCommitResponse,
+    AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, ConsumerGroupHeartbeatResponse, EndTxnResponse, FetchResponse,
+    HeartbeatResponse, InitProducerIdResponse, JoinGroupResponse, OffsetCommitResponse, OffsetFetchResponse,
+    ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupHeartbeatResponse,
+    StreamsGroupHeartbeatResponse, SyncGroupResponse, TxnOffsetCommitResponse,
 };
 use protocol::records::decode_batches;
-use protocol::{Request, Response, decode_request, encode_response};
+use protocol::{ExtendedRequest, ExtendedResponse, decode_extended_request, encode_extended_response};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::traffic::Hashed;
 
 /// The APIs that [`refuse`] has a response for.
-pub const REFUSABLE: &[ApiKey] = &[
-    ApiKey::Produce,
-    ApiKey::Fetch,
-    ApiKey::OffsetCommit,
-    ApiKey::OffsetFetch,
-    ApiKey::JoinGroup,
-    ApiKey::SyncGroup,
-    ApiKey::Heartbeat,
-    ApiKey::ConsumerGroupHeartbeat,
-    ApiKey::InitProducerId,
-    ApiKey::AddPartitionsToTxn,
-    ApiKey::AddOffsetsToTxn,
-    ApiKey::TxnOffsetCommit,
-    ApiKey::EndTxn,
-    ApiKey::ShareGroupHeartbeat,
-    ApiKey::ShareFetch,
-    ApiKey::ShareAcknowledge,
+pub const REFUSABLE: &[ExtendedKey] = &[
+    ExtendedKey::Produce,
+    ExtendedKey::Fetch,
+    ExtendedKey::OffsetCommit,
+    ExtendedKey::OffsetFetch,
+    ExtendedKey::JoinGroup,
+    ExtendedKey::SyncGroup,
+    ExtendedKey::Heartbeat,
+    ExtendedKey::ConsumerGroupHeartbeat,
+    ExtendedKey::InitProducerId,
+    ExtendedKey::AddPartitionsToTxn,
+    ExtendedKey::AddOffsetsToTxn,
+    ExtendedKey::TxnOffsetCommit,
+    ExtendedKey::EndTxn,
+    ExtendedKey::ShareGroupHeartbeat,
+    ExtendedKey::ShareFetch,
+    ExtendedKey::ShareAcknowledge,
+    ExtendedKey::StreamsGroupHeartbeat,
 ];
 
 /// The frame, with its length, of a response in which everything that the request names has failed with `code`. None if
 /// the request's version has no place for the error.
 pub fn refuse(request: Bytes, code: i16) -> Option<Bytes> {
-    let (header, request) = decode_request(request).ok()?;
-    let parts = encode_response(&header, &response(request, header.version, code)?).ok()?;
+    let (header, request) = decode_extended_request(MetadataVersion::NEWEST, request).ok()?;
+    let parts = encode_extended_response(&header, &response(request, header.version, code)?).ok()?;
     Some(parts.concat().into())
 }
 
 /// A number for each batch of a Produce request, which a retry of that batch has too: it stands for the producer and the
 /// first record. A client may add records to a batch that it retries, and give them new timestamps.
 pub fn batch_identities(request: Bytes) -> Vec<u64> {
-    let Ok((_, Request::Produce(request))) = decode_request(request) else { return Vec::new() };
+    let Ok((_, ExtendedRequest::Produce(request))) = decode_extended_request(MetadataVersion::NEWEST, request) else {
+        return Vec::new();
+    };
     let batches = request.topic_data.into_iter().flat_map(|topic| topic.partition_data).filter_map(|data| data.records);
     let identity = |batch: Bytes| {
         let header = BatchHeader::parse(&batch).ok()?;
@@ -64,28 +68,28 @@ pub fn batch_identities(request: Bytes) -> Vec<u64> {
     batches.filter_map(identity).collect()
 }
 
-fn response(request: Request, version: i16, code: i16) -> Option<Response> {
+fn response(request: ExtendedRequest, version: i16, code: i16) -> Option<ExtendedResponse> {
     Some(match request {
-        Request::Produce(request) if request.acks != 0 => {
+        ExtendedRequest::Produce(request) if request.acks != 0 => {
             let topics = request.topic_data.into_iter().map(|topic| {
                 let failed = PartitionProduceResponse::default().with_error_code(code).with_base_offset(-1);
                 let partitions = topic.partition_data.iter().map(|data| failed.clone().with_index(data.index));
                 let response = TopicProduceResponse::default().with_partition_responses(partitions.collect());
                 response.with_name(topic.name).with_topic_id(topic.topic_id)
             });
-            Response::Produce(ProduceResponse::default().with_responses(topics.collect()))
+            ExtendedResponse::Produce(ProduceResponse::default().with_responses(topics.collect()))
         }
         // An incremental fetch may name no partition.
-        Request::Fetch(request) if !request.topics.is_empty() => {
+        ExtendedRequest::Fetch(request) if !request.topics.is_empty() => {
             let topics = request.topics.into_iter().map(|topic| {
                 let failed = PartitionData::default().with_error_code(code).with_high_watermark(-1);
                 let partitions = topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition));
                 let response = FetchableTopicResponse::default().with_partitions(partitions.collect());
                 response.with_topic(topic.topic).with_topic_id(topic.topic_id)
             });
-            Response::Fetch(FetchResponse::default().with_responses(topics.collect()))
+            ExtendedResponse::Fetch(FetchResponse::default().with_responses(topics.collect()))
         }
-        Request::OffsetCommit(request) => {
+        ExtendedRequest::OffsetCommit(request) => {
             let topics = request.topics.into_iter().map(|topic| {
                 let failed = OffsetCommitResponsePartition::default().with_error_code(code);
                 let partitions =
@@ -93,18 +97,18 @@ fn response(request: Request, version: i16, code: i16) -> Option<Response> {
                 let response = OffsetCommitResponseTopic::default().with_partitions(partitions.collect());
                 response.with_name(topic.name).with_topic_id(topic.topic_id)
             });
-            Response::OffsetCommit(OffsetCommitResponse::default().with_topics(topics.collect()))
+            ExtendedResponse::OffsetCommit(OffsetCommitResponse::default().with_topics(topics.collect()))
         }
-        Request::TxnOffsetCommit(request) => {
+        ExtendedRequest::TxnOffsetCommit(request) => {
             let topics = request.topics.into_iter().map(|topic| {
                 let failed = TxnOffsetCommitResponsePartition::default().with_error_code(code);
                 let partitions =
                     topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index));
                 TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect()).with_name(topic.name)
             });
-            Response::TxnOffsetCommit(TxnOffsetCommitResponse::default().with_topics(topics.collect()))
+            ExtendedResponse::TxnOffsetCommit(TxnOffsetCommitResponse::default().with_topics(topics.collect()))
         }
-        Request::AddPartitionsToTxn(request) if version < 4 => {
+        ExtendedRequest::AddPartitionsToTxn(request) if version < 4 => {
             let topics = request.v3_and_below_topics.into_iter().map(|topic| {
                 let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
                 let partitions = topic.partitions.iter().map(|index| failed.clone().with_partition_index(*index));
@@ -112,38 +116,52 @@ fn response(request: Request, version: i16, code: i16) -> Option<Response> {
                     .with_results_by_partition(partitions.collect())
                     .with_name(topic.name)
             });
-            Response::AddPartitionsToTxn(
+            ExtendedResponse::AddPartitionsToTxn(
                 AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.collect()),
             )
         }
-        Request::OffsetFetch(request) if version >= 8 => {
+        ExtendedRequest::OffsetFetch(request) if version >= 8 => {
             let failed = OffsetFetchResponseGroup::default().with_error_code(code);
             let groups = request.groups.into_iter().map(|group| failed.clone().with_group_id(group.group_id));
-            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(groups.collect()))
+            ExtendedResponse::OffsetFetch(OffsetFetchResponse::default().with_groups(groups.collect()))
         }
-        Request::OffsetFetch(_) if version >= 2 => {
-            Response::OffsetFetch(OffsetFetchResponse::default().with_error_code(code))
+        ExtendedRequest::OffsetFetch(_) if version >= 2 => {
+            ExtendedResponse::OffsetFetch(OffsetFetchResponse::default().with_error_code(code))
         }
-        Request::JoinGroup(request) => {
-            Response::JoinGroup(JoinGroupResponse::default().with_error_code(code).with_member_id(request.member_id))
+        ExtendedRequest::JoinGroup(request) => ExtendedResponse::JoinGroup(
+            JoinGroupResponse::default().with_error_code(code).with_member_id(request.member_id),
+        ),
+        ExtendedRequest::SyncGroup(_) => {
+            ExtendedResponse::SyncGroup(SyncGroupResponse::default().with_error_code(code))
         }
-        Request::SyncGroup(_) => Response::SyncGroup(SyncGroupResponse::default().with_error_code(code)),
-        Request::Heartbeat(_) => Response::Heartbeat(HeartbeatResponse::default().with_error_code(code)),
-        Request::ConsumerGroupHeartbeat(_) => {
-            Response::ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse::default().with_error_code(code))
+        ExtendedRequest::Heartbeat(_) => {
+            ExtendedResponse::Heartbeat(HeartbeatResponse::default().with_error_code(code))
         }
-        Request::ShareGroupHeartbeat(_) => {
-            Response::ShareGroupHeartbeat(ShareGroupHeartbeatResponse::default().with_error_code(code))
+        ExtendedRequest::ConsumerGroupHeartbeat(_) => {
+            ExtendedResponse::ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse::default().with_error_code(code))
         }
-        Request::ShareFetch(_) => Response::ShareFetch(ShareFetchResponse::default().with_error_code(code)),
-        Request::ShareAcknowledge(_) => {
-            Response::ShareAcknowledge(ShareAcknowledgeResponse::default().with_error_code(code))
+        ExtendedRequest::ShareGroupHeartbeat(_) => {
+            ExtendedResponse::ShareGroupHeartbeat(ShareGroupHeartbeatResponse::default().with_error_code(code))
         }
-        Request::InitProducerId(_) => Response::InitProducerId(InitProducerIdResponse::default().with_error_code(code)),
-        Request::AddOffsetsToTxn(_) => {
-            Response::AddOffsetsToTxn(AddOffsetsToTxnResponse::default().with_error_code(code))
+        ExtendedRequest::StreamsGroupHeartbeat(_) => {
+            ExtendedResponse::StreamsGroupHeartbeat(StreamsGroupHeartbeatResponse {
+                error_code: code,
+                ..Default::default()
+            })
         }
-        Request::EndTxn(_) => Response::EndTxn(EndTxnResponse::default().with_error_code(code)),
+        ExtendedRequest::ShareFetch(_) => {
+            ExtendedResponse::ShareFetch(ShareFetchResponse::default().with_error_code(code))
+        }
+        ExtendedRequest::ShareAcknowledge(_) => {
+            ExtendedResponse::ShareAcknowledge(ShareAcknowledgeResponse::default().with_error_code(code))
+        }
+        ExtendedRequest::InitProducerId(_) => {
+            ExtendedResponse::InitProducerId(InitProducerIdResponse::default().with_error_code(code))
+        }
+        ExtendedRequest::AddOffsetsToTxn(_) => {
+            ExtendedResponse::AddOffsetsToTxn(AddOffsetsToTxnResponse::default().with_error_code(code))
+        }
+        ExtendedRequest::EndTxn(_) => ExtendedResponse::EndTxn(EndTxnResponse::default().with_error_code(code)),
         _ => return None,
     })
 }

@@ -3,19 +3,20 @@
 
 use std::str::FromStr;
 
-use protocol::SUPPORTED;
-use protocol::messages::ApiKey;
+use protocol::APIS;
+use protocol::ExtendedKey;
 
 use crate::tap::Observed;
 
 const EXAMPLE: &str = "for example: the next EndTxn, the 100th Produce to orders, the next commit";
 /// The requests whose topics the tap knows.
-const WITH_TOPICS: [ApiKey; 4] = [ApiKey::Produce, ApiKey::Fetch, ApiKey::OffsetCommit, ApiKey::TxnOffsetCommit];
+const WITH_TOPICS: [ExtendedKey; 4] =
+    [ExtendedKey::Produce, ExtendedKey::Fetch, ExtendedKey::OffsetCommit, ExtendedKey::TxnOffsetCommit];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trigger {
     /// None: any commit that changes an offset, in a transaction or not.
-    api: Option<ApiKey>,
+    api: Option<ExtendedKey>,
     topic: Option<String>,
     /// How many more requests must match, including the one that is selected.
     remaining: u32,
@@ -25,8 +26,8 @@ pub struct Trigger {
 
 impl Trigger {
     /// The APIs that it may select.
-    pub fn apis(&self) -> Vec<ApiKey> {
-        self.api.map_or(vec![ApiKey::OffsetCommit, ApiKey::TxnOffsetCommit], |api| vec![api])
+    pub fn apis(&self) -> Vec<ExtendedKey> {
+        self.api.map_or(vec![ExtendedKey::OffsetCommit, ExtendedKey::TxnOffsetCommit], |api| vec![api])
     }
 
     /// Counts a request, or the response to one. Returns true if it is the selected one.
@@ -58,7 +59,7 @@ impl FromStr for Trigger {
         let number = ["st", "nd", "rd", "th"].iter().find_map(|suffix| place.strip_suffix(suffix)?.parse().ok());
         let remaining = if place == "next" { Some(1) } else { number.filter(|number| *number > 0) };
         let remaining = remaining.ok_or_else(|| format!("{place:?} is neither \"next\" nor an ordinal; {EXAMPLE}"))?;
-        let api = SUPPORTED.iter().map(|api| api.key).find(|api| format!("{api:?}").eq_ignore_ascii_case(name));
+        let api = APIS.iter().map(|api| api.key).find(|api| format!("{api:?}").eq_ignore_ascii_case(name));
         if api.is_none() && name != "commit" {
             return Err(format!("unknown request {name:?}; {EXAMPLE}"));
         }

@@ -8,6 +8,8 @@ use super::{
     READ, RECOVERY, SPARES, SURVIVE, find,
 };
 
+const TASK_OWNER: &str = "an active task has one owner";
+
 pub(super) struct Case {
     pub(super) bug: Bug,
     scenario_name: &'static str,
@@ -315,5 +317,8 @@ cases! {
     restart_renews_producers: case(named("restart-renews-producers"), "broker-restarts-every-few-minutes", 1, &["resource use levels off"]),
     marker_after_verification_ignored: case(named("marker-after-verification-ignored"), "records-race-with-their-abort", 20, &["a fatal error has a cause"]),
     offsets_expire_with_last_member: case(named("offsets-expire-with-last-member"), "group-restarts-on-a-quiet-topic", 1, &[GOES_ON]),
+    streams_task_before_revocation: case(named("streams-task-before-revocation"), "streams-tasks-move-between-threads", 5, &[TASK_OWNER]),
+    streams_task_twice_in_process: case(named("streams-task-twice-in-process"), "streams-tasks-move-between-threads", 10, &[TASK_OWNER]),
+    streams_tasks_not_repeated: case(named("streams-tasks-not-repeated"), "streams-response-is-lost", 5, &["a group settles, and every partition has an owner"]),
     share_late_write_wins: case(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),
 }

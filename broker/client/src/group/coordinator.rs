@@ -9,8 +9,7 @@ use protocol::ErrorCode;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use protocol::messages::{
-    ApiKey, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest, RequestMessage, group_id, string,
-    topic_name,
+    AnyRequest, ApiKey, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest, group_id, string, topic_name,
 };
 
 use super::GroupOffset;
@@ -63,7 +62,7 @@ impl<H: Host> Coordinator<H> {
     }
 
     /// Sends a request without retrying. Any error drops the connection.
-    pub(crate) async fn ask<R: RequestMessage + Sync>(
+    pub(crate) async fn ask<R: AnyRequest + Sync>(
         &mut self,
         request: impl Fn(i16) -> R + Send,
         wait_max: Duration,

@@ -11,7 +11,7 @@ use protocol::consumer_protocol::Partitions;
 use tokio::sync::watch;
 
 use super::coordinator::{Coordinator, is_out};
-use super::{GroupConfig, GroupProtocol};
+use super::{GroupConfig, GroupProtocol, StreamsThread};
 use crate::{ClientError, Cluster, TopicPartition};
 
 /// A member's current id and generation.
@@ -106,9 +106,10 @@ impl<H: Host> Membership<H> {
         }
     }
 
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(mut self, thread: Option<Arc<StreamsThread>>) {
         loop {
             let fate = match self.config.protocol.clone() {
+                _ if let Some(thread) = &thread => self.run_streams_protocol(thread).await,
                 GroupProtocol::Classic(assignors) => self.take_part(&assignors).await,
                 GroupProtocol::Consumer(assignor) => self.run_consumer_protocol(assignor.as_deref()).await,
             };
@@ -116,14 +117,14 @@ impl<H: Host> Membership<H> {
                 Fate::Again => self.lose_all(),
                 Fate::Sleeps => {
                     model::reached!("a member left its group since nobody polled");
-                    self.leave().await;
+                    self.leave(thread.as_deref()).await;
                     self.lose_all();
                     while !self.is_polled() && !self.held.borrow().leaves {
                         self.host.sleep(self.config.heartbeat_interval).await;
                     }
                 }
                 Fate::Leaves => {
-                    self.leave().await;
+                    self.leave(thread.as_deref()).await;
                     self.guide.send_modify(|guidance| guidance.has_left = true);
                     return;
                 }
@@ -136,12 +137,13 @@ impl<H: Host> Membership<H> {
         }
     }
 
-    async fn leave(&mut self) {
+    async fn leave(&mut self, thread: Option<&StreamsThread>) {
         if self.standing.generation < 0 {
             return;
         }
         // If the request fails, the session expires instead.
         let _unheard = match self.config.protocol {
+            _ if let Some(thread) = thread => self.leave_streams(thread).await,
             GroupProtocol::Classic(_) => self.leave_classic().await,
             GroupProtocol::Consumer(_) => self.leave_guided().await,
         };

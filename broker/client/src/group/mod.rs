@@ -3,7 +3,7 @@
 //! ```text
 //!   GroupConsumer ── what it has, that it lives ──▶ membership (one task) ── heartbeats ──▶ coordinator
 //!        │        ◀── what it is to have ──────────        │
-//!        └── polls, commits                                └── classic.rs, or guided.rs (KIP-848)
+//!        └── polls, commits                                └── classic.rs, guided.rs (KIP-848) or streams.rs
 //! ```
 //! Partitions are assigned and revoked only within [`GroupConsumer::poll`]. With auto-commit, offsets are committed
 //! before revocation. Heartbeats continue between polls; a consumer that exceeds `max.poll.interval.ms` leaves the
@@ -14,6 +14,7 @@ mod classic;
 mod coordinator;
 mod guided;
 mod membership;
+mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,6 +30,7 @@ pub use self::assignor::Assignor;
 pub(crate) use self::coordinator::{Coordinator, by_topic};
 pub use self::membership::Standing;
 use self::membership::{Guidance, Holding, Membership};
+pub use self::streams::{StreamsEvent, StreamsThread};
 use crate::{
     ClientError, Cluster, ConsumeError, Consumer, ConsumerConfig, OutOfRange, Polled, Position, TopicPartition,
 };
@@ -147,6 +149,22 @@ pub struct GroupConsumer<H: Host> {
 impl<H: Host> GroupConsumer<H> {
     /// Joins the group in the background. Partitions without a committed offset start as `consumer.out_of_range` says.
     pub fn new(host: H, consumer: ConsumerConfig, config: GroupConfig, topics: &[String]) -> GroupConsumer<H> {
+        GroupConsumer::start(host, consumer, config, topics, None)
+    }
+
+    /// Joins a streams group, whatever `config.protocol` says, and reads the source topics of its active tasks.
+    #[doc(hidden)]
+    pub fn streams(host: H, consumer: ConsumerConfig, config: GroupConfig, thread: StreamsThread) -> GroupConsumer<H> {
+        GroupConsumer::start(host, consumer, config, &[], Some(Arc::new(thread)))
+    }
+
+    fn start(
+        host: H,
+        consumer: ConsumerConfig,
+        config: GroupConfig,
+        topics: &[String],
+        thread: Option<Arc<StreamsThread>>,
+    ) -> GroupConsumer<H> {
         let begin = match consumer.out_of_range {
             OutOfRange::Latest => Position::Latest,
             OutOfRange::Earliest | OutOfRange::Fail => Position::Earliest,
@@ -157,7 +175,7 @@ impl<H: Host> GroupConsumer<H> {
         let (holding, held) = watch::channel(Holding { polled_at: host.now(), ..Holding::default() });
         let membership = Membership::new(cluster.clone(), config.clone(), topics, guide, held);
         GroupConsumer {
-            membership: Some(spawn(&host, membership.run())),
+            membership: Some(spawn(&host, membership.run(thread))),
             coordinator: Coordinator::new(cluster, &config.group),
             commit_at: host.now() + config.auto_commit.unwrap_or_default(),
             host,

@@ -15,7 +15,7 @@ use host::Host;
 use model::{FatalError, ProducerId};
 use protocol::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
 use protocol::messages::{
-    AddOffsetsToTxnRequest, ApiKey, EndTxnRequest, EndTxnResponse, InitProducerIdRequest, RequestMessage,
+    AddOffsetsToTxnRequest, AnyRequest, ApiKey, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
     TxnOffsetCommitRequest, WireProducerId, group_id, string, topic_name, transactional_id,
 };
 use protocol::{ErrorCode, NO_ERROR};
@@ -341,7 +341,7 @@ pub(super) struct Requester<H: Host> {
 
 impl<H: Host> Requester<H> {
     /// Sends a request, retrying until the operation timeout.
-    pub(super) async fn ask<R: RequestMessage + Clone + Sync>(
+    pub(super) async fn ask<R: AnyRequest + Clone + Sync>(
         &self,
         coordinator: &mut Coordinator<H>,
         request: &R,

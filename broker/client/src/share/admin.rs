@@ -10,7 +10,7 @@ use protocol::messages::alter_share_group_offsets_request::{
 use protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic as DeletedTopic;
 use protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use protocol::messages::{
-    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, RequestMessage,
+    AlterShareGroupOffsetsRequest, AnyRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
     ShareGroupDescribeRequest, group_id, topic_name,
 };
 use protocol::share::LAG;
@@ -117,7 +117,7 @@ impl<H: Host> Admin<H> {
     }
 
     /// Sends a request to a group's coordinator, and retries it.
-    async fn call<R: RequestMessage>(
+    async fn call<R: AnyRequest>(
         &self,
         group: &str,
         request: R,

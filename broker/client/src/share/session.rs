@@ -11,8 +11,8 @@ use protocol::messages::share_acknowledge_request::{self, AcknowledgePartition, 
 use protocol::messages::share_fetch_request::{self, FetchPartition, FetchTopic, ForgottenTopic};
 use protocol::messages::share_fetch_response::PartitionData;
 use protocol::messages::{
-    RequestMessage, ShareAcknowledgeRequest, ShareFetchRequest, ShareFetchResponse, StrBytes, group_id, string,
-    topic_id, uuid,
+    AnyRequest, ShareAcknowledgeRequest, ShareFetchRequest, ShareFetchResponse, StrBytes, group_id, string, topic_id,
+    uuid,
 };
 use protocol::records::decode_batches;
 use protocol::share::{ACQUIRE_MODE, CLOSING_EPOCH, IS_RENEWAL, OPENING_EPOCH, next_session_epoch};
@@ -259,7 +259,7 @@ impl<H: Host> Session<H> {
     }
 
     /// The session stays open unless the request fails as a whole.
-    async fn call<R: RequestMessage>(
+    async fn call<R: AnyRequest>(
         &mut self,
         mut open: Open<H>,
         request: R,

@@ -47,7 +47,9 @@ impl Controller {
             ConfigResource::Topic(name) => self.alter_topic(image, name, changes),
             ConfigResource::Broker(broker) => self.alter_broker(image, *broker, changes),
             ConfigResource::Group(name) => alter_named(&GROUP_SETTINGS, image, name, changes, |own| {
-                self.settings.consumer_timers.check(own).and_then(|()| self.settings.share_timers.check(own))
+                self.settings.consumer_timers.check(own)?;
+                self.settings.share_timers.check(own)?;
+                self.settings.topic_defaults.added.streams.check(own)
             }),
             ConfigResource::ClientMetrics(name) => {
                 alter_named(&CLIENT_METRICS_SETTINGS, image, name, changes, |_| Ok(())).map_err(as_invalid_request)

@@ -73,7 +73,8 @@ pub use self::internal_topics::{GROUPS_TOPIC, InternalTopics, SHARE_STATE_TOPIC,
 pub use self::named_settings::{
     CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL, CONSUMER_SESSION_TIMEOUT, ConsumerTimers, GROUP_SETTINGS,
     NamedSettings, SHARE_HEARTBEAT_INTERVAL, SHARE_ISOLATION_LEVEL, SHARE_LOCK_DURATION, SHARE_OFFSET_RESET,
-    SHARE_SESSION_TIMEOUT, ShareTimers,
+    SHARE_SESSION_TIMEOUT, STREAMS_HEARTBEAT_INTERVAL, STREAMS_INITIAL_DELAY, STREAMS_SESSION_TIMEOUT,
+    STREAMS_STANDBY_REPLICAS, ShareTimers,
 };
 pub use self::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, ProducerIds, Record,

@@ -13,6 +13,7 @@ use super::record::BrokerConfig;
 use super::setting_values::{INT_MAX, Kind, Syntax, count, milliseconds};
 use super::{BrokerSetting, Image, Record, Refusal};
 use crate::footprint::buffer_bytes;
+use crate::group::streams::StreamsSettings;
 use crate::limits::NAMED_SETTINGS_BYTES_MAX;
 
 /// A type of resource that has settings by name.
@@ -30,8 +31,11 @@ pub const SHARE_HEARTBEAT_INTERVAL: &str = "share.heartbeat.interval.ms";
 pub const SHARE_ISOLATION_LEVEL: &str = "share.isolation.level";
 pub const SHARE_LOCK_DURATION: &str = "share.record.lock.duration.ms";
 pub const SHARE_SESSION_TIMEOUT: &str = "share.session.timeout.ms";
+pub const STREAMS_HEARTBEAT_INTERVAL: &str = "streams.heartbeat.interval.ms";
+pub const STREAMS_INITIAL_DELAY: &str = "streams.initial.rebalance.delay.ms";
+pub const STREAMS_SESSION_TIMEOUT: &str = "streams.session.timeout.ms";
+pub const STREAMS_STANDBY_REPLICAS: &str = "streams.num.standby.replicas";
 
-const NO_STREAMS: &str = "Accepted for compatibility, without effect: there are no streams groups.";
 const NO_TELEMETRY: &str = "Accepted for compatibility, without effect: clients are not asked for their metrics.";
 
 const fn setting(name: &'static str, kind: Kind, default: &'static str, means: &'static str) -> BrokerSetting {
@@ -84,10 +88,30 @@ pub static GROUP_SETTINGS: NamedSettings = NamedSettings {
             "45000",
             "Overrides `group.share.session.timeout.ms`, from each member's next heartbeat.",
         ),
-        setting("streams.heartbeat.interval.ms", milliseconds(5_000, 15_000), "5000", NO_STREAMS),
-        setting("streams.initial.rebalance.delay.ms", milliseconds(0, INT_MAX), "3000", NO_STREAMS),
-        setting("streams.num.standby.replicas", count(0, 2), "0", NO_STREAMS),
-        setting("streams.session.timeout.ms", milliseconds(45_000, 60_000), "45000", NO_STREAMS),
+        setting(
+            STREAMS_HEARTBEAT_INTERVAL,
+            milliseconds(1, INT_MAX),
+            "5000",
+            "Overrides `group.streams.heartbeat.interval.ms`, from each member's next heartbeat.",
+        ),
+        setting(
+            STREAMS_INITIAL_DELAY,
+            milliseconds(0, INT_MAX),
+            "3000",
+            "Overrides `group.streams.initial.rebalance.delay.ms`.",
+        ),
+        setting(
+            STREAMS_STANDBY_REPLICAS,
+            count(0, INT_MAX),
+            "0",
+            "Overrides `group.streams.num.standby.replicas`. A change starts a rebalance.",
+        ),
+        setting(
+            STREAMS_SESSION_TIMEOUT,
+            milliseconds(1, INT_MAX),
+            "45000",
+            "Overrides `group.streams.session.timeout.ms`, from each member's next heartbeat.",
+        ),
     ],
 };
 
@@ -182,6 +206,24 @@ impl ShareTimers {
     pub(super) fn check(&self, own: &BTreeMap<String, String>) -> Result<(), Refusal> {
         bounded(own, SHARE_LOCK_DURATION, &self.lock_durations)?;
         self.members.check_named(own, SHARE_SESSION_TIMEOUT, SHARE_HEARTBEAT_INTERVAL)
+    }
+}
+
+impl StreamsSettings {
+    pub(super) fn check(&self, own: &BTreeMap<String, String>) -> Result<(), Refusal> {
+        let (replicas, max) = (own.get(STREAMS_STANDBY_REPLICAS), self.standby_replicas_max);
+        if replicas.and_then(|replicas| replicas.parse().ok()) > Some(max) {
+            return Err(Refusal::InvalidConfig(format!(
+                "{STREAMS_STANDBY_REPLICAS} must be at most {max}: see group.streams.max.standby.replicas"
+            )));
+        }
+        let timers = ConsumerTimers {
+            session_timeout: self.session_timeout,
+            session_timeouts: self.session_timeout_min..=self.session_timeout_max,
+            heartbeat_interval: self.heartbeat_interval,
+            heartbeat_intervals: self.heartbeat_interval_min..=self.heartbeat_interval_max,
+        };
+        timers.check_named(own, STREAMS_SESSION_TIMEOUT, STREAMS_HEARTBEAT_INTERVAL)
     }
 }
 

@@ -310,6 +310,9 @@ pub struct TopicDefaults {
     values: BTreeMap<&'static str, String>,
     /// The broker whose dynamic settings override them.
     broker: Option<BrokerId>,
+    /// Not about topics. This is the one part of the node's and the controller's settings that can gain a field without
+    /// breaking released programs.
+    pub added: crate::AddedSettings,
 }
 
 impl TopicDefaults {

@@ -1,6 +1,7 @@
 //! Lists and describes groups.
 
 use super::consumer::classic_members::CONSUMER;
+use super::streams::StreamsGroup;
 use super::{Answer, Described, DescribedConsumers, Group, Groups, Kind, Listed, Name, Reader, Refusal, State};
 
 impl Groups {
@@ -18,13 +19,13 @@ impl Groups {
                 },
             }
         };
-        self.groups.iter().map(listed).chain(self.shares.list()).collect()
+        self.groups.iter().filter(|(_, group)| group.streams.is_none()).map(listed).chain(self.shares.list()).collect()
     }
 
     pub(super) fn readers(&self) -> Vec<Reader> {
         let reader = |(name, group): (&Name, &Group)| Reader {
             group: name.clone(),
-            members: group.classic.size() + group.consumers.size(),
+            members: group.classic.size() + group.consumers.size() + group.streams().map_or(0, StreamsGroup::size),
             offsets: group.offsets.read().collect(),
         };
         self.groups.iter().map(reader).collect()
@@ -32,7 +33,7 @@ impl Groups {
 
     /// A classic group.
     pub(super) fn describe(&self, name: &Name) -> Result<Answer, Refusal> {
-        let group = self.groups.get(name).filter(|group| group.consumers.is_nothing());
+        let group = self.groups.get(name).filter(|group| group.consumers.is_nothing() && group.streams.is_none());
         let Group { classic, .. } = group.ok_or(Refusal::GroupIdNotFound)?;
         Ok(Answer::Described(Described {
             state: classic.state(),

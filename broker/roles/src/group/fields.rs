@@ -16,7 +16,10 @@ impl Groups {
         for (name, group) in self.groups.iter().filter(|(_, group)| !group.is_nothing()) {
             let subject = format!("{SUBJECT}{name}");
             let mut add = |name: String, value: String| _ = fields.insert(StateField::new(&subject, name), value);
-            if group.consumers.is_nothing() {
+            if let Some(streams) = group.streams() {
+                add(STATE.into(), streams.state().name().into());
+                streams.fields(&mut add);
+            } else if group.consumers.is_nothing() {
                 add(STATE.into(), format!("{:?}", group.classic.state()));
             } else {
                 add(STATE.into(), format!("{:?}", group.consumers.state()));

@@ -10,10 +10,11 @@ impl Groups {
     /// Takes time in proportion to the whole state.
     pub fn footprint(&self) -> Footprint {
         let mut total = self.shares.footprint();
-        for (name, Group { classic, consumers, offsets, staged, .. }) in &self.groups {
+        for (name, Group { classic, consumers, streams, offsets, staged, .. }) in &self.groups {
             total[StateKind::Groups] += group_bytes(name) + names_bytes(classic.protocol_type()) + offsets.bytes();
             total[StateKind::Members] += classic.bytes() + consumers.bytes();
             total[StateKind::OpenTransactions] += staged.bytes();
+            total = streams.iter().fold(total, |total, streams| total + streams.footprint());
         }
         total
     }
@@ -68,6 +69,6 @@ impl Groups {
 }
 
 /// The timers have a copy of the name.
-fn group_bytes(name: &Name) -> usize {
+pub(super) fn group_bytes(name: &Name) -> usize {
     entry_bytes::<(Name, Group)>() + entry_bytes::<(Time, Name)>() + 2 * buffer_bytes(name.len())
 }

@@ -7,8 +7,8 @@
 //! ```
 //! In a classic group (`classic.rs`) members join at a barrier for each generation, and the group leader assigns
 //! partitions. In a consumer group (`consumer.rs`, KIP-848) the coordinator assigns them, and reconciles each member
-//! through its heartbeats. Offsets (`offsets.rs`) are kept for both types, and for standalone consumers. Share groups
-//! (`share`) have only the namespace in common with the others.
+//! through its heartbeats. A streams group (`streams`, KIP-1071) does the same with tasks. Offsets (`offsets.rs`) are kept
+//! for these types, and for standalone consumers. Share groups (`share`) have only the namespace in common with the others.
 //!
 //! Safety: state that outlives a session is logged before a member learns of it. A replaced or delayed member is fenced
 //! by its generation or epoch.
@@ -21,6 +21,7 @@ mod assignors;
 mod classic;
 mod consumer;
 mod describe;
+mod extended;
 mod fields;
 mod footprint;
 mod offsets;
@@ -28,6 +29,7 @@ mod record;
 pub mod share;
 mod sizes;
 mod staged;
+pub mod streams;
 #[cfg(test)]
 mod tests;
 
@@ -50,12 +52,14 @@ pub use self::assignors::Partitions;
 use self::classic::Classic;
 use self::consumer::Consumers;
 pub use self::consumer::Viewer;
+pub use self::extended::{ExtendedAnswer, ExtendedAsk, ExtendedOutput, ExtendedRecord, Outputs};
 use self::offsets::Offsets;
 pub use self::record::{
     ClassicMember, ClassicProtocols, ClassicState, Committed, ConsumerMember, Current, GroupEpoch, Progress, Record,
 };
 use self::share::{ShareGroups, ShareSettings, StateChange};
 use self::staged::Staged;
+use self::streams::{StreamsGroup, StreamsSettings};
 use crate::controller::{CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image};
 use crate::limits::FIRST_EXPIRY_CHECK;
 use crate::replica::Ticket;
@@ -170,6 +174,7 @@ pub struct Groups {
     settings: Settings,
     groups: BTreeMap<Name, Group>,
     shares: ShareGroups,
+    streams_settings: StreamsSettings,
     /// Each group's next deadline.
     due: BTreeSet<(Time, Name)>,
     check_offsets_at: Time,
@@ -182,6 +187,8 @@ struct Group {
     /// One of the two has no members. Those of `consumers` may speak the classic protocol, too.
     classic: Classic,
     consumers: Consumers,
+    /// If this is set, the other two are unused.
+    streams: Option<Box<StreamsGroup>>,
     offsets: Offsets,
     staged: Staged,
     /// This group's entry in [`Groups::due`].
@@ -191,9 +198,10 @@ struct Group {
 /// The context of one step of one group.
 struct Step<'a> {
     settings: &'a Settings,
+    streams_settings: &'a StreamsSettings,
     moment: Moment<'a>,
     group: &'a Name,
-    out: &'a mut Vec<Output>,
+    out: &'a mut Outputs,
 }
 
 impl Step<'_> {
@@ -217,6 +225,7 @@ impl Groups {
             settings,
             groups: BTreeMap::new(),
             shares: ShareGroups::default(),
+            streams_settings: StreamsSettings::default(),
             due: BTreeSet::new(),
             check_offsets_at,
             has_authorizer: false,
@@ -228,7 +237,11 @@ impl Groups {
         self
     }
 
-    /// For a broker that enforces ACLs, and passes requests to [`Groups::request_from`].
+    pub fn with_streams_settings(self, streams_settings: StreamsSettings) -> Groups {
+        Groups { streams_settings, ..self }
+    }
+
+    /// For a broker that enforces ACLs, and passes each request with its [`Viewer`].
     pub fn with_authorizer(self) -> Groups {
         Groups { has_authorizer: true, ..self }
     }
@@ -244,12 +257,16 @@ impl Groups {
         );
         let name = may_end_group.then(|| record.group().clone());
         self.apply(record);
-        // Otherwise a replay would hold every group that the log has ever had.
+        name.iter().for_each(|name| self.forget_if_gone(name));
+    }
+
+    /// Otherwise a replay would hold every group that the log has ever had.
+    fn forget_if_gone(&mut self, name: &Name) {
         let is_gone = |group: &Group| {
             group.is_nothing() && group.classic.protocol_type().is_none() && !group.consumers.has_target_epoch()
         };
-        if let Some(name) = name.filter(|name| self.groups.get(name).is_some_and(is_gone)) {
-            self.groups.remove(&name);
+        if self.groups.get(name).is_some_and(is_gone) {
+            self.groups.remove(name);
         }
     }
 
@@ -314,9 +331,10 @@ impl Groups {
         }
     }
 
-    /// The same for share groups, which may have work to resume.
-    pub fn begin_share_groups(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+    /// The same for share groups and streams groups, which may have work to resume.
+    pub fn resume(&mut self, moment: Moment<'_>, out: &mut Outputs) {
         self.shares.begin(moment, out);
+        self.resume_streams_groups(moment, out);
     }
 
     /// True if the state matches `replayed`, which was rebuilt from the log. A classic group's members are skipped
@@ -330,6 +348,7 @@ impl Groups {
                 here.offsets == there.offsets
                     && here.staged == there.staged
                     && here.consumers.matches(&there.consumers)
+                    && here.streams().map(StreamsGroup::logged) == there.streams().map(StreamsGroup::logged)
                     && (here.classic.meets() || here.classic.saved() == there.classic.saved())
             })
     }
@@ -344,23 +363,16 @@ impl Groups {
             .fold(self.check_offsets_at, Time::min)
     }
 
-    pub fn step(&mut self, moment: Moment<'_>, input: Input, out: &mut Vec<Output>) {
+    pub fn on_input(&mut self, moment: Moment<'_>, input: Input, out: &mut Outputs) {
         match input {
-            Input::Asked { ticket, ask } => self.request_from(None, moment, (ticket, *ask), out),
+            Input::Asked { ticket, ask } => self.on_ask(None, moment, (ticket, *ask), out),
             Input::TopicsDeleted { topics } => self.forget_topics(&topics, out),
             Input::ShareStateChanged { group } => self.shares.on_state_changed(moment, &group, out),
             Input::Tick => self.tick(moment, out),
         }
     }
 
-    /// [`Input::Asked`], from a client that may not see every topic.
-    pub fn request_from(
-        &mut self,
-        viewer: Option<Viewer>,
-        moment: Moment<'_>,
-        (ticket, ask): (Ticket, Ask),
-        out: &mut Vec<Output>,
-    ) {
+    fn on_ask(&mut self, viewer: Option<Viewer>, moment: Moment<'_>, (ticket, ask): (Ticket, Ask), out: &mut Outputs) {
         if let Err(refusal) = self.check_sizes(&ask) {
             return out.push(Output::Reply { ticket, answer: Err(refusal), of: None });
         }
@@ -372,6 +384,7 @@ impl Groups {
                 self.shares.on_request(moment, (ticket, name, ask), out)
             }
             Ask::Share { .. } => Err(Refusal::WrongGroupType),
+            ask if let Some(refusal) = self.refusal_by_streams_group(&ask) => Err(refusal),
             Ask::Join(join) => self.join(moment, ticket, join, out),
             Ask::Sync(sync) => self.with(moment, &sync.group.clone(), out, |group, step| {
                 if group.consumers.is_empty() {
@@ -433,7 +446,7 @@ impl Groups {
         moment: Moment<'_>,
         ticket: Ticket,
         join: JoinGroup,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Option<Answer>, Refusal> {
         if join.group.is_empty() {
             return Err(Refusal::InvalidGroupId);
@@ -467,6 +480,13 @@ impl Groups {
                 let epoch = group.consumers.end(step);
                 group.classic.go_on_from(step, epoch);
             }
+            if group.streams.is_some() {
+                if !join.member.is_empty() {
+                    return Err(Refusal::UnknownMemberId);
+                }
+                let epoch = group.delete_streams(step);
+                group.classic.go_on_from(step, epoch);
+            }
             group.classic.join(step, ticket, join).map(|()| None)
         })
     }
@@ -476,7 +496,7 @@ impl Groups {
         moment: Moment<'_>,
         name: &Name,
         members: &[Identity],
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Answer, Refusal> {
         if name.is_empty() {
             return Err(Refusal::InvalidGroupId);
@@ -497,7 +517,7 @@ impl Groups {
         moment: Moment<'_>,
         heartbeat: ConsumerHeartbeat,
         viewer: Option<Viewer>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Answer, Refusal> {
         let name = heartbeat.group.clone();
         let is_new = !self.groups.contains_key(&name);
@@ -526,7 +546,7 @@ impl Groups {
         &mut self,
         moment: Moment<'_>,
         name: &Name,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
         act: impl FnOnce(&mut Group, &mut Step<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
         // The group without a name can have offsets, as in Kafka, but no members.
@@ -541,12 +561,13 @@ impl Groups {
         &mut self,
         moment: Moment<'_>,
         name: &Name,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
         act: impl FnOnce(&mut Group, &mut Step<'_>) -> T,
     ) -> Option<T> {
         let is_hidden = name.is_empty() && self.settings.planted.has(Bug::NamelessGroupNeverEnds);
         let group = self.groups.get_mut(name).filter(|_| !is_hidden)?;
-        let mut step = Step { settings: &self.settings, moment, group: name, out };
+        let mut step =
+            Step { settings: &self.settings, streams_settings: &self.streams_settings, moment, group: name, out };
         let done = act(group, &mut step);
         group.classic.release_unused();
         group.consumers.release_unused();
@@ -566,11 +587,12 @@ impl Groups {
         }
     }
 
-    fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+    fn tick(&mut self, moment: Moment<'_>, out: &mut Outputs) {
         while let Some((_, name)) = self.due.first().filter(|(at, _)| *at <= moment.now).cloned() {
             let ticked = self.visit(moment, &name, out, |group, step| {
                 group.classic.tick(step);
                 group.consumers.tick(step);
+                group.streams.iter_mut().for_each(|streams| streams.tick(step));
                 group.downgrade_if_due(step);
             });
             assert!(ticked.is_some(), "a group with a due timer must exist");
@@ -587,12 +609,20 @@ impl Groups {
 impl Group {
     /// True if the group has no state at all.
     fn is_nothing(&self) -> bool {
-        self.classic.is_nothing() && self.consumers.is_nothing() && self.offsets.is_empty() && self.staged.is_empty()
+        self.classic.is_nothing()
+            && self.consumers.is_nothing()
+            && self.streams.is_none()
+            && self.offsets.is_empty()
+            && self.staged.is_empty()
     }
 
     /// True if the group has no members.
     fn is_empty(&self) -> bool {
-        self.classic.is_empty() && self.consumers.is_empty()
+        self.classic.is_empty() && self.consumers.is_empty() && self.streams().is_none_or(StreamsGroup::is_empty)
+    }
+
+    fn streams(&self) -> Option<&StreamsGroup> {
+        self.streams.as_deref()
     }
 
     /// Turns a classic group into a consumer group, unless `joining` is going to be refused.
@@ -632,10 +662,15 @@ impl Group {
 
     /// True if a member may be subscribed to this topic.
     fn reads(&self, topic: &Name) -> bool {
-        self.classic.reads(topic) || self.consumers.reads(topic)
+        self.classic.reads(topic)
+            || self.consumers.reads(topic)
+            || self.streams().is_some_and(|streams| streams.reads(topic))
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.classic.deadline().into_iter().chain(self.consumers.deadline()).min()
+        [self.classic.deadline(), self.consumers.deadline(), self.streams().and_then(StreamsGroup::deadline)]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Bug, Timestamp};
 
 use super::{
-    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, OffsetFetch, Output, Record,
-    Refusal, Settings,
+    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, OffsetFetch, Output, Outputs,
+    Record, Refusal, Settings,
 };
 use crate::footprint::{buffer_bytes, entry_bytes, tree_bytes};
 use crate::limits::NAME_BYTES_MAX;
@@ -93,14 +93,14 @@ impl Group {
     }
 
     /// Deletes the committed and staged offsets of a partition, if it has any.
-    fn delete_offset(&mut self, name: &Name, topic: Name, partition: i32, out: &mut Vec<Output>) {
+    fn delete_offset(&mut self, name: &Name, topic: Name, partition: i32, out: &mut Outputs) {
         if self.offsets.get(&topic, partition).is_some() || self.staged.has(&topic, partition) {
             self.replay_offset(topic.clone(), partition, None);
             out.push(Output::Append(Record::Offset { group: name.clone(), topic, partition, committed: None }));
         }
     }
 
-    fn delete_topics(&mut self, name: &Name, is_deleted: impl Fn(&Name) -> bool, out: &mut Vec<Output>) {
+    fn delete_topics(&mut self, name: &Name, is_deleted: impl Fn(&Name) -> bool, out: &mut Outputs) {
         let all = self.offsets.each().map(|(topic, partition, _)| (topic, partition)).chain(self.staged.partitions());
         let deleted: BTreeSet<_> =
             all.filter(|(topic, _)| is_deleted(topic)).map(|(topic, partition)| (topic.clone(), partition)).collect();
@@ -129,10 +129,13 @@ impl Groups {
         &mut self,
         moment: Moment<'_>,
         commit: &OffsetCommit,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Answer, Refusal> {
         let OffsetCommit { group: name, retention, partitions, .. } = commit;
-        let needs_epochs = |group: &Group| group.consumers.speaks_consumer_protocol(&commit.member);
+        let needs_epochs = |group: &Group| {
+            group.consumers.speaks_consumer_protocol(&commit.member)
+                || group.streams().is_some_and(|streams| streams.has_member(&commit.member))
+        };
         if !commit.knows_member_epochs && self.groups.get(name).is_some_and(needs_epochs) {
             return Err(Refusal::UnsupportedVersion);
         }
@@ -158,6 +161,7 @@ impl Groups {
         let OffsetCommit { group: name, member, instance, generation, .. } = commit;
         match self.groups.get_mut(name) {
             _ if self.settings.planted.has(Bug::ZombieCommits) => Ok(()),
+            Some(Group { streams: Some(streams), .. }) => streams.check_commit(commit),
             Some(group) if !group.consumers.is_nothing() => group.consumers.check(member, *generation),
             Some(group) => group.classic.may_commit(moment.now, member, instance.as_ref(), *generation),
             None if 0 <= *generation => Err(Refusal::GroupIdNotFound),
@@ -175,6 +179,9 @@ impl Groups {
                 return Err(Refusal::UnknownMemberId);
             }
             consumers.check(member, *epoch)?;
+        }
+        if let Some(((member, epoch), streams)) = fetch.by.as_ref().zip(group.and_then(Group::streams)) {
+            streams.check_fetch(member, *epoch)?;
         }
         let offsets = group.map(|group| &group.offsets);
         let only_stable = fetch.only_stable && !self.settings.planted.has(Bug::UnstableOffsetsTold);
@@ -199,7 +206,7 @@ impl Groups {
         &mut self,
         name: &Name,
         partitions: &[(Name, i32)],
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Answer, Refusal> {
         if name.is_empty() {
             return Err(Refusal::InvalidGroupId);
@@ -220,7 +227,7 @@ impl Groups {
         Ok(Answer::OffsetsDeleted(results))
     }
 
-    pub(super) fn delete(&mut self, moment: Moment<'_>, name: &Name, out: &mut Vec<Output>) -> Result<Answer, Refusal> {
+    pub(super) fn delete(&mut self, moment: Moment<'_>, name: &Name, out: &mut Outputs) -> Result<Answer, Refusal> {
         let group = self.groups.get_mut(name).ok_or(Refusal::GroupIdNotFound)?;
         if !group.is_empty() {
             return Err(Refusal::NonEmptyGroup);
@@ -231,11 +238,12 @@ impl Groups {
     }
 
     /// Deletes a group that has no members and no offsets.
-    fn end(&mut self, moment: Moment<'_>, name: &Name, out: &mut Vec<Output>) {
+    fn end(&mut self, moment: Moment<'_>, name: &Name, out: &mut Outputs) {
         let ended = self.visit(moment, name, out, |group, step| {
             if !group.consumers.is_nothing() {
                 group.consumers.end(step);
             }
+            group.delete_streams(step);
             if !group.classic.is_nothing() {
                 step.append(Record::Classic { group: step.group.clone(), state: None });
             }
@@ -244,13 +252,13 @@ impl Groups {
         self.forget(name);
     }
 
-    pub(super) fn forget_topics(&mut self, topics: &[Name], out: &mut Vec<Output>) {
+    pub(super) fn forget_topics(&mut self, topics: &[Name], out: &mut Outputs) {
         for (name, group) in &mut self.groups {
             group.delete_topics(name, |topic| topics.contains(topic), out);
         }
     }
 
-    pub(super) fn expire_offsets(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+    pub(super) fn expire_offsets(&mut self, moment: Moment<'_>, out: &mut Outputs) {
         let retention = i64::try_from(self.settings.offsets_retention.as_millis()).unwrap_or(i64::MAX);
         let counts_from_commit = model::planted!(
             self.settings.planted,
@@ -263,6 +271,7 @@ impl Groups {
         for (name, group) in &mut self.groups {
             let (is_empty, since) = (group.is_empty(), group.classic.since());
             let since = if counts_from_commit { since } else { since.max(group.consumers.since) };
+            let since = group.streams().map_or(since, |streams| since.max(streams.since()));
             let is_expired = |topic: &Name, committed: &Committed| {
                 let idle_since = if is_empty { committed.at.max(since) } else { committed.at };
                 let at = committed.expires_at.unwrap_or(Timestamp(idle_since.0.saturating_add(retention)));

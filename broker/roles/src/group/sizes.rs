@@ -44,7 +44,7 @@ impl Groups {
     }
 }
 
-fn check_bytes(bytes: usize) -> Result<(), Refusal> {
+pub(super) fn check_bytes(bytes: usize) -> Result<(), Refusal> {
     if GROUP_BYTES_MAX < bytes {
         Err(Refusal::InvalidRequest("the request would write more than 32 MiB"))
     } else {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use model::{Bug, Marker, Planted, ProducerId};
 
 use super::{
-    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, Output, Record, Refusal,
+    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, Output, Outputs, Record, Refusal,
 };
 use crate::footprint::{buffer_bytes, entry_bytes, release_if_empty, tree_bytes};
 
@@ -113,12 +113,13 @@ impl Groups {
         commit: &OffsetCommit,
         producer: ProducerId,
         epoch: i16,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Answer, Refusal> {
         // Clients from before KIP-447 do not name a member: their producers are fenced instead.
-        // A classic group takes any negative generation for none, and a consumer group only -1.
-        let is_consumer_group = self.groups.get(&commit.group).is_some_and(|group| !group.consumers.is_nothing());
-        let has_generation = 0 <= commit.generation || is_consumer_group && commit.generation != -1;
+        // A classic group takes any negative generation for none, and the other types only -1.
+        let has_epochs = |group: &Group| !group.consumers.is_nothing() || group.streams.is_some();
+        let has_generation =
+            0 <= commit.generation || self.groups.get(&commit.group).is_some_and(has_epochs) && commit.generation != -1;
         let is_named = !commit.member.is_empty() || commit.instance.is_some() || has_generation;
         if is_named {
             // Producers treat all three errors as fatal.
@@ -145,7 +146,7 @@ impl Groups {
     }
 
     /// Commits or discards the offsets that the marker's transaction staged.
-    pub(super) fn end_transaction(&mut self, marker: Marker, out: &mut Vec<Output>) {
+    pub(super) fn end_transaction(&mut self, marker: Marker, out: &mut Outputs) {
         let planted = self.settings.planted;
         let ended = |(name, group): (&Name, &mut Group)| group.end_transaction(&marker, planted).then(|| name.clone());
         let groups = self.groups.iter_mut().filter_map(ended).collect();

@@ -4,6 +4,7 @@ mod migration;
 mod patterns;
 mod share_groups;
 mod staged;
+mod streams_groups;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

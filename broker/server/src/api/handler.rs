@@ -5,21 +5,45 @@ use std::pin::Pin;
 
 use futures_util::FutureExt;
 use host::{FileRange, Host};
-use protocol::Response;
-use protocol::messages::RequestMessage;
+use protocol::ExtendedResponse;
+use protocol::messages::{self, AnyRequest};
 
 use super::RequestContext;
 use crate::memory::Charge;
 
+/// A request type of the table of APIs.
+pub(crate) trait Served: AnyRequest {
+    fn wrap(response: Self::Response) -> ExtendedResponse;
+
+    /// None for the response of another API.
+    fn unwrap(response: &mut ExtendedResponse) -> Option<&mut Self::Response>;
+}
+
+macro_rules! served {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
+        $(impl Served for messages::$request {
+            fn wrap(response: Self::Response) -> ExtendedResponse {
+                ExtendedResponse::$name(response)
+            }
+
+            fn unwrap(response: &mut ExtendedResponse) -> Option<&mut Self::Response> {
+                if let ExtendedResponse::$name(response) = response { Some(response) } else { None }
+            }
+        })+
+    };
+}
+
+protocol::for_each_extended_api!(served);
+
 /// The handler of an API. It runs when all earlier responses of the connection have been sent, and is cancelled if the
 /// connection closes.
-pub(crate) trait Handler: RequestMessage + Send + 'static {
+pub(crate) trait Handler: Served + Send + 'static {
     fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> impl Future<Output = Self::Response> + Send;
 }
 
 /// A handler that does its work in the call and leaves only the waiting to a future. That lets requests overlap
 /// ([`protocol::Processing::Overlapping`]). It can also send no response, or records straight from files.
-pub(crate) trait EagerHandler: RequestMessage + Sized {
+pub(crate) trait EagerHandler: Served + Sized {
     fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self>;
 }
 
@@ -30,7 +54,7 @@ impl<R: Handler> EagerHandler for R {
 }
 
 /// A response, and what is sent with it.
-pub(crate) struct Reply<T = Response> {
+pub(crate) struct Reply<T = ExtendedResponse> {
     pub(crate) response: T,
     /// For each partition of a fetch: records that are sent from their file, in place of those in the response.
     pub(crate) in_files: Vec<Option<FileRange>>,
@@ -57,7 +81,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     /// Adds the errors of items that the handler has not seen. Without a response, only closing can report them.
-    pub(super) fn amended(self, amend: impl FnOnce(&mut Response) + Send + 'static) -> Outcome {
+    pub(super) fn amended(self, amend: impl FnOnce(&mut ExtendedResponse) + Send + 'static) -> Outcome {
         let amended = |mut reply: Reply| {
             amend(&mut reply.response);
             reply
@@ -73,7 +97,7 @@ impl Outcome {
 /// An [`Outcome`] whose response is of the right type for requests of type `R`.
 pub(crate) struct Handled<R>(Outcome, PhantomData<R>);
 
-impl<R: RequestMessage> Handled<R> {
+impl<R: Served> Handled<R> {
     pub(crate) fn now(reply: impl Into<Reply<R::Response>>) -> Handled<R> {
         Handled(Outcome::Ready(Self::wrap(reply.into())), PhantomData)
     }

@@ -14,6 +14,7 @@ pub(crate) mod records;
 mod security;
 mod session;
 mod share;
+mod streams;
 mod throttling;
 mod transactions;
 
@@ -30,7 +31,7 @@ pub(crate) use self::authorization::Access;
 pub(crate) use self::context::ListenerScope;
 use self::context::RequestContext;
 pub(crate) use self::dispatch::{Accepted, Dispatcher, Rejection, Started, Traits};
-use self::handler::{EagerHandler, Handled, Handler};
+use self::handler::{EagerHandler, Handled, Handler, Served};
 pub(crate) use self::handler::{Outcome, Reply};
 use self::records::append_order::AppendOrder;
 use self::records::fetch_sessions::FetchSessions;
@@ -64,7 +65,7 @@ pub(crate) struct Services<H: Host> {
     verifications: Verifications,
     auto_create: AutoCreate,
     loggers: Loggers,
-    unchecked_api: Option<messages::ApiKey>,
+    unchecked_api: Option<protocol::ExtendedKey>,
 }
 
 impl<H: Host> Services<H> {

@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes, TryGetError};
 use model::TopicId;
 use roles::group::{Name, Partitions};
 
-/// The version of every value of consumer groups and share groups.
+/// The version of every value of consumer, share and streams groups.
 pub(super) const VERSION: i16 = 0;
 
 pub(super) fn check_version(value: &mut Bytes) -> Result<(), String> {
@@ -81,6 +81,15 @@ pub(super) fn text(value: &mut Bytes) -> Result<Option<Name>, String> {
     let Some(length) = varint(value)?.checked_sub(1) else { return Ok(None) };
     let text = take(value, length as usize)?;
     std::str::from_utf8(&text).map(|text| Some(text.into())).map_err(|error| error.to_string())
+}
+
+/// A string that is not null.
+pub(super) fn name(value: &mut Bytes) -> Result<Name, String> {
+    text(value).map(Option::unwrap_or_default)
+}
+
+pub(super) fn int(value: &mut Bytes) -> Result<i32, String> {
+    value.try_get_i32().map_err(truncated)
 }
 
 pub(super) fn skip_tags(value: &mut Bytes) -> Result<(), String> {

@@ -10,6 +10,7 @@ use roles::group::{Answer, Ask, Groups, Kind, Reader};
 use roles::share::ShareKey;
 
 use crate::api::Services;
+use crate::coordinator::group::base;
 use crate::coordinator::share::keys_of;
 use crate::replication::end_offsets::EndOffsets;
 use crate::share::offsets::ShareOffset;
@@ -30,7 +31,7 @@ pub(super) async fn collect<H: Host>(services: &Services<H>) -> GroupOffsets {
     let (mut groups, mut listed) = (Vec::new(), Vec::new());
     let requests = [Ask::Readers, Ask::List].map(|ask| services.coordinators.send_to_all::<Groups>(&ask.into()));
     for response in join_all(requests.into_iter().flatten()).await {
-        match response {
+        match base(response) {
             Ok(Answer::Readers(readers)) => groups.extend(readers),
             Ok(Answer::Listed(all)) => listed.extend(all.into_iter().filter(|group| group.kind == Kind::Share)),
             // It is not the coordinator any more, or not yet.

@@ -9,7 +9,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder, NoLabelSet, text};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
-use protocol::SUPPORTED;
+use protocol::APIS;
 use roles::controller::{Image, Partition};
 use roles::footprint::StateKind;
 
@@ -98,7 +98,7 @@ fn node_wide<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: 
         None,
         MetricType::Histogram,
     )?;
-    for api in SUPPORTED {
+    for api in APIS {
         if let Some(histogram) = metrics.requests.get(&(api.key as i16)) {
             histogram.encode(times.encode_family(&[("request", format!("{:?}", api.key))])?)?;
         }

@@ -9,7 +9,7 @@ use model::Offset;
 use protocol::messages::ReadShareGroupStateSummaryRequest;
 use protocol::share::FINISHED_COUNT;
 use roles::group::share::{ShareDescription, ShareRequest, ShareResponse};
-use roles::group::{Answer, Ask, Groups, Name};
+use roles::group::{Answer, Ask, Name};
 use roles::share::ShareKey;
 
 use super::Shares;
@@ -32,7 +32,7 @@ pub(crate) struct ShareOffset {
 impl<H: Host> Shares<H> {
     /// A share group that this broker coordinates.
     pub(crate) async fn describe(&self, group: Name) -> Result<ShareDescription, CoordinatorError> {
-        match self.coordinators.send::<Groups>(Ask::Share { group, request: ShareRequest::Describe }.into()).await? {
+        match self.coordinators.ask_group(Ask::Share { group, request: ShareRequest::Describe }).await? {
             Answer::Share(ShareResponse::Described(description)) => Ok(description),
             _ => Err(CoordinatorError::Unavailable),
         }

@@ -21,6 +21,8 @@ use model::{Event, FatalError, FenceReason, LogStartReason, Offset, PartitionId,
 use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
+const SIZE_KEYS: [&str; 2] = ["group.max.size", "group.streams.max.size"];
+
 #[derive(Clone, Default)]
 pub(crate) struct FatalErrorsHaveACause {
     /// The last epoch of each producer that a successor or the expiry of its id has ended.
@@ -77,7 +79,8 @@ impl FatalErrorsHaveACause {
             FatalError::UnknownProducer if self.reset.iter().any(|id| self.writes(client, *id, world)) => None,
             FatalError::UnknownProducer => Some("no replica has lost its producer state".into()),
             FatalError::Excluded
-                if error == "GroupMaxSizeReached" && world.orders.configured("group.max.size").is_none() =>
+                if error == "GroupMaxSizeReached"
+                    && SIZE_KEYS.iter().all(|key| world.orders.configured(key).is_none()) =>
             {
                 Some("the size of groups is not limited".into())
             }

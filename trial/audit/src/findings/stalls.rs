@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Time;
-use protocol::messages::ApiKey;
+use protocol::ExtendedKey;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
@@ -157,7 +157,7 @@ fn waiting(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<Inst
 
 /// kafka-go lets a fetch wait for ten seconds by default.
 fn long_wait(exchange: &Exchange) -> Duration {
-    if matches!(exchange.api, ApiKey::Fetch | ApiKey::ShareFetch) { 2 * LONG_WAIT } else { LONG_WAIT }
+    if matches!(exchange.api, ExtendedKey::Fetch | ExtendedKey::ShareFetch) { 2 * LONG_WAIT } else { LONG_WAIT }
 }
 
 fn describe(traffic: &Traffic, exchange: &Exchange, wait: Duration) -> String {
@@ -166,8 +166,8 @@ fn describe(traffic: &Traffic, exchange: &Exchange, wait: Duration) -> String {
             "a rebalance waits for dead members until session.timeout.ms ({session} in this client), and for slow ones \
              until max.poll.interval.ms ({rebalance})"
         ),
-        (ApiKey::SyncGroup, _) => "it waits for the group's leader until that member's session.timeout.ms".into(),
-        (ApiKey::Fetch | ApiKey::ShareFetch, _) => {
+        (ExtendedKey::SyncGroup, _) => "it waits for the group's leader until that member's session.timeout.ms".into(),
+        (ExtendedKey::Fetch | ExtendedKey::ShareFetch, _) => {
             "the timeout is fetch.max.wait.ms plus request.timeout.ms (socket.timeout.ms in librdkafka)".into()
         }
         _ => "the timeout is request.timeout.ms (socket.timeout.ms in librdkafka)".into(),
@@ -182,7 +182,7 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
     let last = exchanges.last()?;
     let client = &traffic.clients[last.client];
     let last_of =
-        |api: ApiKey| exchanges.iter().rev().filter(move |one| one.api == api && one.outcome != Outcome::Waiting);
+        |api: ExtendedKey| exchanges.iter().rev().filter(move |one| one.api == api && one.outcome != Outcome::Waiting);
     for recent in exchanges.iter().rev().take_while(|one| end < one.sent + LONG_WAIT) {
         let (Outcome::Responded { error, .. }, false) = (recent.outcome, recent.outcome.is_success()) else { continue };
         let is_same =
@@ -209,7 +209,13 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
             traffic.clock(at)
         )
     });
-    let apis = [ApiKey::Fetch, ApiKey::ShareFetch, ApiKey::Produce, ApiKey::OffsetCommit, ApiKey::EndTxn];
+    let apis = [
+        ExtendedKey::Fetch,
+        ExtendedKey::ShareFetch,
+        ExtendedKey::Produce,
+        ExtendedKey::OffsetCommit,
+        ExtendedKey::EndTxn,
+    ];
     let latest =
         apis.into_iter().filter_map(|api| Some(format!("{api:?} at {}", traffic.clock(last_of(api).next()?.sent))));
     let latest = latest.collect::<Vec<_>>().join(", ");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use maud::{Markup, PreEscaped, html};
 use model::Time;
-use protocol::messages::ApiKey;
+use protocol::ExtendedKey;
 
 use super::{LIMITS, fault, printable, summary};
 use crate::findings::Audit;
@@ -135,13 +135,19 @@ fn ticks(length: Duration) -> Markup {
     }
 }
 
-fn row_of(api: ApiKey) -> Option<usize> {
-    use ApiKey::*;
+fn row_of(api: ExtendedKey) -> Option<usize> {
+    use ExtendedKey::*;
     match api {
         Produce => Some(0),
         Fetch | ShareFetch | ListOffsets => Some(1),
         OffsetCommit | TxnOffsetCommit | OffsetFetch | ShareAcknowledge => Some(2),
-        JoinGroup | SyncGroup | Heartbeat | LeaveGroup | ConsumerGroupHeartbeat | ShareGroupHeartbeat => Some(3),
+        JoinGroup
+        | SyncGroup
+        | Heartbeat
+        | LeaveGroup
+        | ConsumerGroupHeartbeat
+        | ShareGroupHeartbeat
+        | StreamsGroupHeartbeat => Some(3),
         InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | EndTxn => Some(4),
         _ => None,
     }

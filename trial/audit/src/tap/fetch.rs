@@ -7,7 +7,7 @@ use model::{Marker, batches};
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::records::batch_records;
-use protocol::{Request, decode_response};
+use protocol::{ExtendedRequest, decode_response};
 
 use super::{Observed, Pending, Received, Tap, first_error};
 use crate::traffic::{Hashed, Partition, Read};
@@ -16,7 +16,7 @@ const READ_COMMITTED: i8 = 1;
 
 impl Tap {
     pub(super) fn fetch(&mut self, connection: u32, pending: &mut Pending) {
-        let Request::Fetch(request) = &pending.request else { return };
+        let ExtendedRequest::Fetch(request) = &pending.request else { return };
         for topic in &request.topics {
             let name = self.topic(&topic.topic, topic.topic_id);
             let positions = &mut self.connections.entry(connection).or_default().positions;

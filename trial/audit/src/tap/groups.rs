@@ -5,38 +5,41 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
+use model::streams::TaskSet;
 use protocol::consumer_protocol::decode_assignment;
 use protocol::messages::{
-    ConsumerGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, OffsetCommitRequest, SyncGroupRequest,
-    TxnOffsetCommitRequest,
+    ConsumerGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, OffsetCommitRequest,
+    StreamsGroupHeartbeatRequest, SyncGroupRequest, TxnOffsetCommitRequest, string,
 };
-use protocol::{ErrorCode, Request};
+use protocol::{ErrorCode, ExtendedRequest};
 
 use super::{Pending, Received, Tap, first_error};
 use crate::traffic::{Assignment, Client, Commit, Outcome, Partition};
 
 type Offsets = Vec<(Partition, i64)>;
 
-/// The default of `group.consumer.session.timeout.ms` and `group.share.session.timeout.ms`, which are not on the wire.
+/// The default of the session timeouts of consumer, share and streams groups, which are not on the wire.
 const BROKERS_SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Notes for how long the client's group would wait for it if it died now.
-pub(super) fn note_session(client: &mut Client, request: &Request) {
+pub(super) fn note_session(client: &mut Client, request: &ExtendedRequest) {
     let of_epoch = |epoch: i32| (epoch != -1).then_some(BROKERS_SESSION_TIMEOUT);
     client.session_timeout = match request {
-        Request::JoinGroup(join) => u64::try_from(join.session_timeout_ms).ok().map(Duration::from_millis),
-        Request::ConsumerGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
-        Request::ShareGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
-        Request::LeaveGroup(_) => None,
+        ExtendedRequest::JoinGroup(join) => u64::try_from(join.session_timeout_ms).ok().map(Duration::from_millis),
+        ExtendedRequest::ConsumerGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        ExtendedRequest::ShareGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        ExtendedRequest::StreamsGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        ExtendedRequest::LeaveGroup(_) => None,
         _ => return,
     };
 }
 
 /// Clients send their `max.poll.interval.ms` as the rebalance timeout.
-pub(super) fn poll_interval(request: &Request) -> Option<Duration> {
+pub(super) fn poll_interval(request: &ExtendedRequest) -> Option<Duration> {
     let milliseconds = match request {
-        Request::JoinGroup(join) => join.rebalance_timeout_ms,
-        Request::ConsumerGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
+        ExtendedRequest::JoinGroup(join) => join.rebalance_timeout_ms,
+        ExtendedRequest::ConsumerGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
+        ExtendedRequest::StreamsGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
         _ => return None,
     };
     u64::try_from(milliseconds).ok().map(Duration::from_millis)
@@ -52,7 +55,7 @@ impl Tap {
         pending.observed.topics = offsets.iter().map(|(partition, _)| partition.topic.clone()).collect();
         let (client, sent) = (pending.client, pending.sent);
         let transaction = match &pending.request {
-            Request::TxnOffsetCommit(request) => {
+            ExtendedRequest::TxnOffsetCommit(request) => {
                 let producer =
                     (request.transactional_id.as_str().into(), request.producer_id.0, request.producer_epoch);
                 self.open_transaction(producer, client, sent)
@@ -65,10 +68,10 @@ impl Tap {
         }
     }
 
-    fn offsets(&self, request: &Request) -> Option<(Arc<str>, Offsets)> {
+    fn offsets(&self, request: &ExtendedRequest) -> Option<(Arc<str>, Offsets)> {
         let mut offsets = Vec::new();
         let group = match request {
-            Request::OffsetCommit(request) => {
+            ExtendedRequest::OffsetCommit(request) => {
                 for topic in &request.topics {
                     let (name, partitions) = (self.topic(&topic.name, topic.topic_id), topic.partitions.iter());
                     offsets.extend(
@@ -77,7 +80,7 @@ impl Tap {
                 }
                 &request.group_id
             }
-            Request::TxnOffsetCommit(request) => {
+            ExtendedRequest::TxnOffsetCommit(request) => {
                 for topic in &request.topics {
                     let (name, partitions) = (topic.name.as_str(), topic.partitions.iter());
                     offsets.extend(
@@ -92,7 +95,7 @@ impl Tap {
     }
 
     pub(super) fn committed(&mut self, response: &Received<'_>) -> Option<i16> {
-        let error = if let Request::OffsetCommit(_) = response.pending.request {
+        let error = if let ExtendedRequest::OffsetCommit(_) = response.pending.request {
             let topics = response.decode::<OffsetCommitRequest>()?.topics;
             first_error(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
         } else {
@@ -114,14 +117,14 @@ impl Tap {
 
     pub(super) fn leave_or_delete(&mut self, pending: &Pending) {
         let deleted = match &pending.request {
-            Request::LeaveGroup(request) => {
+            ExtendedRequest::LeaveGroup(request) => {
                 for member in request.members.iter().map(|member| &member.member_id).chain([&request.member_id]) {
                     self.assign(pending, [&request.group_id, member], BTreeSet::new(), pending.sent);
                 }
                 return;
             }
-            Request::DeleteGroups(request) => request.groups_names.as_slice(),
-            Request::OffsetDelete(request) => std::slice::from_ref(&request.group_id),
+            ExtendedRequest::DeleteGroups(request) => request.groups_names.as_slice(),
+            ExtendedRequest::OffsetDelete(request) => std::slice::from_ref(&request.group_id),
             _ => return,
         };
         if let Some(traffic) = self.kept() {
@@ -132,13 +135,19 @@ impl Tap {
     pub(super) fn membership(&mut self, received: &Received<'_>) -> Option<i16> {
         self.kept()?;
         let (group, member, error, assigned) = match &received.pending.request {
-            Request::JoinGroup(request) => {
-                (&request.group_id, request.member_id.clone(), received.decode::<JoinGroupRequest>()?.error_code, None)
-            }
-            Request::Heartbeat(request) => {
-                (&request.group_id, request.member_id.clone(), received.decode::<HeartbeatRequest>()?.error_code, None)
-            }
-            Request::SyncGroup(request) => {
+            ExtendedRequest::JoinGroup(request) => (
+                request.group_id.as_str(),
+                request.member_id.clone(),
+                received.decode::<JoinGroupRequest>()?.error_code,
+                None,
+            ),
+            ExtendedRequest::Heartbeat(request) => (
+                request.group_id.as_str(),
+                request.member_id.clone(),
+                received.decode::<HeartbeatRequest>()?.error_code,
+                None,
+            ),
+            ExtendedRequest::SyncGroup(request) => {
                 let response = received.decode::<SyncGroupRequest>()?;
                 let assigned =
                     decode_assignment(&response.assignment).filter(|_| response.error_code == 0).map(|topics| {
@@ -147,9 +156,9 @@ impl Tap {
                         };
                         topics.into_iter().flat_map(of).collect()
                     });
-                (&request.group_id, request.member_id.clone(), response.error_code, assigned)
+                (request.group_id.as_str(), request.member_id.clone(), response.error_code, assigned)
             }
-            Request::ConsumerGroupHeartbeat(request) => {
+            ExtendedRequest::ConsumerGroupHeartbeat(request) => {
                 let response = received.decode::<ConsumerGroupHeartbeatRequest>()?;
                 let mut assigned = (request.member_epoch < 0 || response.assignment.is_some()).then(BTreeSet::new);
                 for topic in response.assignment.iter().flat_map(|assignment| &assignment.topic_partitions) {
@@ -158,11 +167,20 @@ impl Tap {
                     assigned.get_or_insert_default().extend(partitions);
                 }
                 (
-                    &request.group_id,
+                    request.group_id.as_str(),
                     response.member_id.unwrap_or_else(|| request.member_id.clone()),
                     response.error_code,
                     assigned,
                 )
+            }
+            ExtendedRequest::StreamsGroupHeartbeat(request) => {
+                let response = received.decode::<StreamsGroupHeartbeatRequest>()?;
+                if let Some(topology) = request.topology.as_ref().filter(|_| response.error_code == 0) {
+                    self.topologies.insert(request.group_id.clone(), topology.clone());
+                }
+                let tasks = response.active_tasks.or_else(|| (request.member_epoch < 0).then(TaskSet::default));
+                let assigned = tasks.map(|tasks| self.inputs(&request.group_id, &tasks));
+                (&*request.group_id, string(&request.member_id), response.error_code, assigned)
             }
             _ => return None,
         };
@@ -172,6 +190,17 @@ impl Tap {
             self.assign(received.pending, [group, &member], partitions, received.at);
         }
         Some(error)
+    }
+
+    /// The partitions that these tasks of a streams group read.
+    fn inputs(&self, group: &str, tasks: &TaskSet) -> BTreeSet<Partition> {
+        let mut partitions = BTreeSet::new();
+        for subtopology in self.topologies.get(group).iter().flat_map(|topology| &topology.subtopologies) {
+            for &index in tasks.0.get(&subtopology.id).into_iter().flatten() {
+                partitions.extend(subtopology.inputs().map(|topic| Partition::new(topic.clone(), index)));
+            }
+        }
+        partitions
     }
 
     fn assign(&mut self, pending: &Pending, [group, member]: [&str; 2], partitions: BTreeSet<Partition>, at: Time) {

@@ -11,12 +11,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::Time;
+use model::streams::Topology;
+use model::{MetadataVersion, Time};
+use protocol::ExtendedKey;
 use protocol::messages::{
-    ApiKey, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, RequestMessage, ShareGroupHeartbeatRequest,
-    TopicName, Uuid,
+    AnyRequest, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, ShareGroupHeartbeatRequest, TopicName,
+    Uuid,
 };
-use protocol::{Request, correlation_id, decode_request, decode_response};
+use protocol::{ExtendedRequest, correlation_id, decode_extended_request, decode_response};
 
 use self::transactions::Producer;
 use crate::names::shown;
@@ -39,7 +41,7 @@ pub struct Origin {
 /// What a [`Trigger`](crate::Trigger) needs to know of a request or its response.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    pub api: ApiKey,
+    pub api: ExtendedKey,
     pub expects_response: bool,
     pub(crate) topics: Vec<Arc<str>>,
     /// It commits an offset other than the group's last one.
@@ -64,6 +66,8 @@ pub struct Tap {
     /// How many EndTxn requests of each producer have had no response.
     unanswered_ends: BTreeMap<Producer, usize>,
     transaction_timeouts: BTreeMap<Arc<str>, Duration>,
+    /// Of each streams group, from the last join that succeeded.
+    topologies: BTreeMap<Arc<str>, Topology>,
 }
 
 #[derive(Default)]
@@ -79,7 +83,7 @@ struct Connection {
 struct Pending {
     correlation_id: i32,
     version: i16,
-    request: Request,
+    request: ExtendedRequest,
     observed: Observed,
     sent: Time,
     client: usize,
@@ -113,11 +117,11 @@ impl Tap {
     /// A client sent this frame, which is without its length.
     pub fn request(&mut self, origin: Origin, frame: Bytes, now: Time) -> Option<Observed> {
         let bytes = frame.len();
-        let (header, request) = decode_request(frame).ok()?;
-        let api = ApiKey::try_from(header.api_key).ok()?;
-        self.produced_bytes += if api == ApiKey::Produce { bytes } else { 0 };
+        let (header, request) = decode_extended_request(MetadataVersion::NEWEST, frame).ok()?;
+        let api = protocol::extended_api(header.api_key)?.key;
+        self.produced_bytes += if api == ExtendedKey::Produce { bytes } else { 0 };
         self.limit();
-        let expects_response = !matches!(&request, Request::Produce(produce) if produce.acks == 0);
+        let expects_response = !matches!(&request, ExtendedRequest::Produce(produce) if produce.acks == 0);
         let observed =
             Observed { api, expects_response, topics: Vec::new(), changes_offsets: false, is_empty_fetch: false };
         let client = self.client(origin.process, header.client_id.as_deref().unwrap_or_default(), now);
@@ -144,7 +148,7 @@ impl Tap {
                 traffic.positions.poll_interval.max(groups::poll_interval(&pending.request));
             let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };
             let group_timeouts_ms = match &pending.request {
-                Request::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
+                ExtendedRequest::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
                 _ => None,
             };
             traffic.exchanges.push(Exchange {
@@ -157,13 +161,15 @@ impl Tap {
             });
         }
         match api {
-            ApiKey::Produce => self.produce(&mut pending),
-            ApiKey::Fetch => self.fetch(origin.connection, &mut pending),
-            ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => self.commit(&mut pending),
-            ApiKey::ShareFetch | ApiKey::ShareAcknowledge => self.acknowledge(&mut pending),
-            ApiKey::EndTxn => self.end_transaction(&pending),
-            ApiKey::LeaveGroup | ApiKey::DeleteGroups | ApiKey::OffsetDelete => self.leave_or_delete(&pending),
-            ApiKey::DeleteTopics => self.delete_topics(&pending),
+            ExtendedKey::Produce => self.produce(&mut pending),
+            ExtendedKey::Fetch => self.fetch(origin.connection, &mut pending),
+            ExtendedKey::OffsetCommit | ExtendedKey::TxnOffsetCommit => self.commit(&mut pending),
+            ExtendedKey::ShareFetch | ExtendedKey::ShareAcknowledge => self.acknowledge(&mut pending),
+            ExtendedKey::EndTxn => self.end_transaction(&pending),
+            ExtendedKey::LeaveGroup | ExtendedKey::DeleteGroups | ExtendedKey::OffsetDelete => {
+                self.leave_or_delete(&pending)
+            }
+            ExtendedKey::DeleteTopics => self.delete_topics(&pending),
             _ => {}
         }
         let observed = pending.observed.clone();
@@ -178,8 +184,8 @@ impl Tap {
         let (id, waiting) = (correlation_id(frame).ok()?, &self.connections.get(&connection)?.pending);
         let pending = waiting.front().filter(|pending| pending.correlation_id == id)?;
         Some(match pending.observed.api {
-            ApiKey::Fetch => self.peek_fetch(pending, frame),
-            ApiKey::ShareFetch => self.peek_share_fetch(pending, frame),
+            ExtendedKey::Fetch => self.peek_fetch(pending, frame),
+            ExtendedKey::ShareFetch => self.peek_share_fetch(pending, frame),
             _ => pending.observed.clone(),
         })
     }
@@ -194,18 +200,18 @@ impl Tap {
         };
         let response = Received { pending: &pending, frame, at: now };
         let error = match &pending.request {
-            Request::Produce(_) => self.produced(&response),
-            Request::Fetch(request) => self.fetched(connection, request, &response),
-            Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) => self.committed(&response),
-            Request::ShareFetch(request) => self.share_fetched(request, &response),
-            Request::ShareAcknowledge(_) => share::acknowledge_error(&response),
-            Request::ShareGroupHeartbeat(_) => {
+            ExtendedRequest::Produce(_) => self.produced(&response),
+            ExtendedRequest::Fetch(request) => self.fetched(connection, request, &response),
+            ExtendedRequest::OffsetCommit(_) | ExtendedRequest::TxnOffsetCommit(_) => self.committed(&response),
+            ExtendedRequest::ShareFetch(request) => self.share_fetched(request, &response),
+            ExtendedRequest::ShareAcknowledge(_) => share::acknowledge_error(&response),
+            ExtendedRequest::ShareGroupHeartbeat(_) => {
                 response.decode::<ShareGroupHeartbeatRequest>().map(|all| all.error_code)
             }
-            Request::InitProducerId(request) => self.initialized(request, &response),
-            Request::EndTxn(request) => self.transaction_ended(request, &response),
-            Request::Metadata(_) => self.learn_topics(&response),
-            Request::FindCoordinator(_) => response.decode::<FindCoordinatorRequest>().map(|found| {
+            ExtendedRequest::InitProducerId(request) => self.initialized(request, &response),
+            ExtendedRequest::EndTxn(request) => self.transaction_ended(request, &response),
+            ExtendedRequest::Metadata(_) => self.learn_topics(&response),
+            ExtendedRequest::FindCoordinator(_) => response.decode::<FindCoordinatorRequest>().map(|found| {
                 first_error(found.coordinators.iter().map(|one| one.error_code).chain([found.error_code]))
             }),
             _ => self.membership(&response),
@@ -276,7 +282,9 @@ impl Tap {
     }
 
     fn delete_topics(&mut self, pending: &Pending) {
-        let Request::DeleteTopics(DeleteTopicsRequest { topics, topic_names, .. }) = &pending.request else { return };
+        let ExtendedRequest::DeleteTopics(DeleteTopicsRequest { topics, topic_names, .. }) = &pending.request else {
+            return;
+        };
         let named = topic_names.iter().map(|name| name.as_str().into());
         let others = topics.iter().map(|topic| self.topic(&topic.name.clone().unwrap_or_default(), topic.topic_id));
         let deleted: Vec<Arc<str>> = named.chain(others).collect();
@@ -294,7 +302,7 @@ struct Received<'a> {
 }
 
 impl Received<'_> {
-    fn decode<R: RequestMessage>(&self) -> Option<R::Response> {
+    fn decode<R: AnyRequest>(&self) -> Option<R::Response> {
         decode_response::<R>(self.pending.version, self.frame.clone()).ok()
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{BatchHeader, Time};
 use protocol::messages::ProduceRequest;
 use protocol::records::{Record, decode_batches};
-use protocol::{ErrorCode, Request};
+use protocol::{ErrorCode, ExtendedRequest};
 
 use super::{Pending, Received, Tap, first_error};
 use crate::positions::Written;
@@ -39,7 +39,7 @@ impl Tap {
     }
 
     pub(super) fn produce(&mut self, pending: &mut Pending) {
-        let Request::Produce(request) = &mut pending.request else { return };
+        let ExtendedRequest::Produce(request) = &mut pending.request else { return };
         let (client, sent, acks) = (pending.client, pending.sent, request.acks);
         let first = self.kept().map_or(0, |traffic| traffic.sends.len());
         let mut named = BTreeSet::new();

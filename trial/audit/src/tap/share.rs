@@ -7,7 +7,7 @@ use bytes::Bytes;
 use model::AcknowledgeType;
 use protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest, StrBytes, TopicName, Uuid};
 use protocol::records::decode_batches;
-use protocol::{Request, decode_response};
+use protocol::{ExtendedRequest, decode_response};
 
 use super::{Observed, Pending, Received, Tap, first_error};
 use crate::shares::Delivery;
@@ -30,8 +30,8 @@ macro_rules! acknowledgements {
 impl Tap {
     pub(super) fn acknowledge(&mut self, pending: &mut Pending) {
         let (group, member, batches) = match &pending.request {
-            Request::ShareFetch(request) => acknowledgements!(request),
-            Request::ShareAcknowledge(request) => acknowledgements!(request),
+            ExtendedRequest::ShareFetch(request) => acknowledgements!(request),
+            ExtendedRequest::ShareAcknowledge(request) => acknowledgements!(request),
             _ => return,
         };
         for ((topic, index), offsets, types) in batches.into_iter().filter(|(_, offsets, _)| !offsets.is_empty()) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
-use protocol::Request;
+use protocol::ExtendedRequest;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 
 use super::produce::note_written;
@@ -42,7 +42,7 @@ impl Tap {
     }
 
     pub(super) fn end_transaction(&mut self, pending: &Pending) {
-        let Request::EndTxn(request) = &pending.request else { return };
+        let ExtendedRequest::EndTxn(request) = &pending.request else { return };
         if self.kept().is_some() {
             *self.unanswered_ends.entry(producer_of(request)).or_default() += 1;
         }

@@ -31,6 +31,8 @@ pub(super) struct Draft<'a> {
     pub(super) producers: [Producer; PRODUCERS],
     pub(super) members: [Member; MEMBERS],
     pub(super) has_fetch_session: bool,
+    /// Of its streams group.
+    pub(super) topology: Value,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -53,6 +55,7 @@ pub(super) struct Member {
 pub(super) enum GroupProtocol {
     Classic,
     Consumer,
+    Streams,
 }
 
 impl<'a> Draft<'a> {
@@ -68,6 +71,7 @@ impl<'a> Draft<'a> {
             producers: Default::default(),
             members: Default::default(),
             has_fetch_session: false,
+            topology: Value::Null,
         };
         draft.prefers_newest = draft.chance(30);
         for index in 0..PRODUCERS {

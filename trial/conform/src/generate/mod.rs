@@ -4,7 +4,7 @@
 //! draft      the program so far, what it has probably created, and random choices
 //! mutate     one field stale, empty, oversized or duplicated
 //! users      ACLs, and a user who sends some of the requests
-//! topics, records, producers, offsets, classic_groups, consumer_groups, share_groups, configs, cluster   the episodes
+//! topics, records, producers, offsets, *_groups, configs, cluster   the episodes
 //! ```
 //! No timeout in a request expires while a program runs, except a fetch's short wait.
 
@@ -18,6 +18,7 @@ mod offsets;
 mod producers;
 mod records;
 mod share_groups;
+mod streams_groups;
 mod topics;
 mod users;
 
@@ -59,6 +60,7 @@ pub enum Theme {
     Configs,
     Cluster,
     ShareGroups,
+    StreamsGroups,
 }
 
 /// A few related requests, and how often they are chosen.
@@ -102,8 +104,10 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
         let mut episodes = theme.episodes().to_vec();
         episodes.iter_mut().skip(1).for_each(|(weight, _)| *weight *= draft.pick(&[0, 1, 1, 1, 3]));
         topics::prepare(&mut draft, theme);
-        if theme == Theme::ShareGroups {
-            share_groups::prepare(&mut draft);
+        match theme {
+            Theme::ShareGroups => share_groups::prepare(&mut draft),
+            Theme::StreamsGroups => streams_groups::prepare(&mut draft),
+            _ => {}
         }
         for seed in episode_seeds {
             draft.reseed(seed);
@@ -117,7 +121,7 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
 }
 
 impl Theme {
-    const NAMES: [(Theme, &str); 11] = [
+    const NAMES: [(Theme, &str); 12] = [
         (Theme::Records, "records"),
         (Theme::Idempotence, "idempotence"),
         (Theme::Transactions, "transactions"),
@@ -129,6 +133,7 @@ impl Theme {
         (Theme::Configs, "configs"),
         (Theme::Cluster, "cluster"),
         (Theme::ShareGroups, "share-groups"),
+        (Theme::StreamsGroups, "streams-groups"),
     ];
 
     fn episodes(self) -> &'static [Episode] {
@@ -261,6 +266,27 @@ impl Theme {
                 (1, offsets::fetch),
                 (1, offsets::delete),
             ],
+            Theme::StreamsGroups => &[
+                (14, streams_groups::join),
+                (16, streams_groups::heartbeat),
+                (5, streams_groups::leave),
+                (6, streams_groups::describe),
+                (2, streams_groups::change_standby_replicas),
+                (6, offsets::commit),
+                (3, offsets::fetch),
+                (2, offsets::delete),
+                (3, producers::commit_offsets),
+                (2, classic_groups::list),
+                (2, classic_groups::delete),
+                (1, classic_groups::describe),
+                (1, classic_groups::join),
+                (1, classic_groups::leave),
+                (1, consumer_groups::join),
+                (1, consumer_groups::describe),
+                (2, topics::grow),
+                (1, topics::delete),
+                (1, topics::recreate),
+            ],
             Theme::Topics => &[
                 (14, topics::create_variously),
                 (10, topics::metadata),
@@ -313,6 +339,7 @@ impl Theme {
             Theme::Topics => &[topics::metadata],
             Theme::Configs => &[configs::describe],
             Theme::Cluster => &[],
+            Theme::StreamsGroups => &[streams_groups::describe],
             Theme::ShareGroups => &[share_groups::fetch, share_groups::describe_offsets, share_groups::change_offsets],
         }
     }

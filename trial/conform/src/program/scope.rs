@@ -68,6 +68,8 @@ const CONFINED: &[&str] = &[
     "ShareFetch",
     "ShareGroupDescribe",
     "ShareGroupHeartbeat",
+    "StreamsGroupDescribe",
+    "StreamsGroupHeartbeat",
     "SyncGroup",
     "TxnOffsetCommit",
     "WriteTxnMarkers",

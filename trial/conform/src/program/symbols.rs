@@ -5,6 +5,7 @@
 //! {"pad": TEXT, "to": 249}    TEXT, filled up to that length
 //! @topic0.id  @member1.id  @member1.epoch  @member1.assignment  @producer0.id  @producer0.epoch  @session0.id
 //!                             the value from the latest successful response that had one
+//! @member1.active  @member1.standby  @member1.endpoints      the same for a streams group's tasks and endpoint epoch
 //! @topic0.old_id  @member1.old_id  @producer0.old_id      the id before that
 //! @session0.first  @session0.last      the first range of offsets that its latest ShareFetch with records acquired
 //! @broker                     the broker's id
@@ -103,7 +104,8 @@ impl Symbols {
             ("topic", "id" | "old_id") => json!(UNKNOWN_UUID),
             ("member", "id") => json!(""),
             ("member", "old_id") => json!("unknown-member"),
-            ("member", "assignment") => json!([]),
+            ("member", "assignment" | "active" | "standby") => json!([]),
+            ("member", "endpoints") => json!(0),
             ("member" | "session" | "producer", "epoch") | ("session", "id" | "old_id" | "first" | "last") => json!(0),
             ("producer", "id" | "old_id") => json!(UNKNOWN_PRODUCER_ID),
             _ => return Err(format!("unknown symbol {text}")),
@@ -122,7 +124,7 @@ impl Symbols {
         let (id, epoch) = match (step.api.name, response["error_code"].as_str()) {
             ("JoinGroup", Some("MEMBER_ID_REQUIRED")) => (&response["member_id"], &Value::Null),
             ("JoinGroup", Some(NO_ERROR)) => (&response["member_id"], &response["generation_id"]),
-            ("ConsumerGroupHeartbeat" | "ShareGroupHeartbeat", Some(NO_ERROR)) => {
+            ("ConsumerGroupHeartbeat" | "ShareGroupHeartbeat" | "StreamsGroupHeartbeat", Some(NO_ERROR)) => {
                 (&response["member_id"], &response["member_epoch"])
             }
             ("InitProducerId" | "EndTxn", Some(NO_ERROR)) => (&response["producer_id"], &response["producer_epoch"]),
@@ -148,6 +150,11 @@ impl Symbols {
         }
         if let Some(assignment) = response["assignment"].get("topic_partitions") {
             self.values.insert(format!("@{actor}.assignment"), assignment.clone());
+        }
+        let of_streams =
+            [("active", "active_tasks"), ("standby", "standby_tasks"), ("endpoints", "endpoint_information_epoch")];
+        for (symbol, field) in of_streams.into_iter().filter(|(_, field)| !response[field].is_null()) {
+            self.values.insert(format!("@{actor}.{symbol}"), response[field].clone());
         }
     }
 

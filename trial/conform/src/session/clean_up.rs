@@ -125,10 +125,17 @@ impl<H: Host> Session<H> {
             let members = json!([{ "member_id": id, "group_instance_id": instance }]);
             self.call("LeaveGroup", json!({ "group_id": group, "member_id": id, "members": members })).await?;
         }
-        let share = self.call("ShareGroupDescribe", json!({ "group_ids": [group] })).await?;
-        for member in items(&share["groups"][0]["members"]) {
-            let leave = json!({ "group_id": group, "member_id": member["member_id"], "member_epoch": -1 });
-            self.call("ShareGroupHeartbeat", leave).await?;
+        for [describe, heartbeat] in
+            [["ShareGroupDescribe", "ShareGroupHeartbeat"], ["StreamsGroupDescribe", "StreamsGroupHeartbeat"]]
+        {
+            let described = self.call(describe, json!({ "group_ids": [group] })).await?;
+            for member in items(&described["groups"][0]["members"]) {
+                self.call(
+                    heartbeat,
+                    json!({ "group_id": group, "member_id": member["member_id"], "member_epoch": -1 }),
+                )
+                .await?;
+            }
         }
         self.call("DeleteGroups", deletion).await.map(drop)
     }

@@ -21,14 +21,19 @@ const IGNORED: &[&str] = &[
     "finalized_features_epoch",
     "replica_directory_id",
     "listeners",
+    "endpoint_information_epoch",
 ];
 /// Of these, only whether they are set is compared.
-const SET_OR_NOT: &[&str] = &["host", "port", "cluster_id", "partition_size", "total_bytes", "usable_bytes"];
+const SET_OR_NOT: &[&str] =
+    &["host", "port", "cluster_id", "partition_size", "total_bytes", "usable_bytes", "status_detail"];
 /// The same, for the state of the metadata log.
 const QUORUM: &[&str] =
     &["leader_epoch", "high_watermark", "log_end_offset", "last_fetch_timestamp", "last_caught_up_timestamp"];
 /// The same for share groups, whose epochs also count when partitions were initialized.
 const SHARE_EPOCHS: &[&str] = &["member_epoch", "group_epoch", "assignment_epoch"];
+/// The partitions or tasks of a member.
+const ASSIGNED: &[&str] =
+    &["topic_partitions", "active_tasks", "standby_tasks", "active_partitions", "standby_partitions"];
 /// Arrays whose order has a meaning.
 const ORDERED: &[&str] = &["replica_nodes", "replicas", "synonyms"];
 /// The fields that identify an element of an array, best first.
@@ -40,6 +45,8 @@ const IDENTITY: &[&str] = &[
     "group_id",
     "transactional_id",
     "member_id",
+    "subtopology_id",
+    "status_code",
     "key",
     "feature",
     "resource_name",
@@ -87,8 +94,11 @@ impl<'a> Normalizer<'a> {
             sent_names.extend(scope::names(step, request));
         }
         let members = symbols.ids.iter().filter(|(owner, _)| owner.starts_with("member"));
-        let has_consumer_group = program.steps.iter().any(|step| step.api.name == "ConsumerGroupHeartbeat");
-        let has_several_members = has_consumer_group && members.map(|(_, ids)| ids.len()).sum::<usize>() > 1;
+        let has_assignor = program
+            .steps
+            .iter()
+            .any(|step| matches!(step.api.name, "ConsumerGroupHeartbeat" | "StreamsGroupHeartbeat"));
+        let has_several_members = has_assignor && members.map(|(_, ids)| ids.len()).sum::<usize>() > 1;
         Normalizer { symbols, labels, sent_ids, sent_names, has_several_members }
     }
 
@@ -147,7 +157,7 @@ impl<'a> Normalizer<'a> {
                 *value = api.map_or(value.clone(), |api| json!(api.name));
             }
             ("acquired_records", _) => *value = acquired_ranges(value).into(),
-            ("topic_partitions", _) if self.has_several_members => *value = partition_count(value),
+            (name, _) if self.has_several_members && ASSIGNED.contains(&name) => *value = partition_count(value),
             ("assignment" | "member_assignment", Value::Object(_)) if field.kind == Kind::Bytes => {
                 self.untyped("", value);
                 if let Some(topics) = value["assignment"].get_mut("assigned_partitions") {

@@ -63,7 +63,9 @@ impl Exchange<'_> {
         {
             broken.insert("a member keeps its id", "member_id is not that of the request".into());
         }
-        let names_brokers = self.step.api.name != "DescribeQuorum" && request["endpoint_type"] != CONTROLLERS;
+        let names_brokers =
+            !matches!(self.step.api.name, "DescribeQuorum" | "StreamsGroupHeartbeat" | "StreamsGroupDescribe")
+                && request["endpoint_type"] != CONTROLLERS;
         schema::visit(&self.step.api.response, response, &mut |_, object| {
             self.check_values(object, &mut broken);
             if names_brokers {

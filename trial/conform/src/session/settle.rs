@@ -12,6 +12,8 @@ use crate::wire::{NO_ERROR, error_codes, has_no_error, items};
 
 /// A topic setting without effect during a program.
 const BARRIER_KEY: &str = "file.delete.delay.ms";
+/// A status of a streams group.
+const MISSING_INTERNAL_TOPICS: i8 = 3;
 
 impl<H: Host> Session<H> {
     pub(super) async fn settle(
@@ -50,6 +52,13 @@ impl<H: Host> Session<H> {
             "Produce" if request["acks"] != -1 => self.host.sleep(pace.patience()).await,
             "ConsumerGroupHeartbeat" if request["subscribed_topic_regex"].is_string() => {
                 self.host.sleep(pace.patience()).await;
+            }
+            // Kafka creates the internal topics after its response.
+            "StreamsGroupHeartbeat"
+                if items(&response["status"]).iter().any(|one| one["status_code"] == MISSING_INTERNAL_TOPICS) =>
+            {
+                self.host.sleep(pace.patience()).await;
+                self.barrier().await?;
             }
             "ShareGroupHeartbeat" if may_have_changed => self.await_share_state(request).await?,
             // The records of a closed session are released after the response.

@@ -19,6 +19,7 @@ use crate::workload::admin_log::{self, AdminLog};
 use crate::workload::changes::Changes;
 use crate::workload::clients::{Readers, Running, Starter};
 use crate::workload::phases::Windows;
+use crate::workload::streams::StreamsGroups;
 use crate::workload::written::Written;
 
 /// A cluster under its workload and its faults.
@@ -73,6 +74,7 @@ impl Workload {
             probes: Arc::default(),
             written: Written::new(scenario),
             surges,
+            streams: StreamsGroups::new(scenario),
             compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
         };
         let mut starter = Starter {

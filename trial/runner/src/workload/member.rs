@@ -56,7 +56,7 @@ impl ConsumerTask {
         let join = || {
             let client = client::ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(&host) };
             let reading = ConsumerConfig { out_of_range, ..ConsumerConfig::new(client) };
-            GroupConsumer::new(host.clone(), reading, config.clone(), &self.plan.topics)
+            self.context.streams.join(&host, reading, config.clone(), &self.plan.topics)
         };
         let wants = self.context.all_of(&self.plan.topics);
         let mut member = Member::new(host.clone(), identity, name, &wants, join());

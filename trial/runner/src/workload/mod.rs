@@ -15,6 +15,7 @@ pub(crate) mod phases;
 pub(crate) mod pipeline;
 pub(crate) mod producer;
 pub(crate) mod security;
+pub(crate) mod streams;
 pub(crate) mod surges;
 pub mod tasks;
 pub(crate) mod worker;
@@ -81,6 +82,7 @@ pub struct WorkloadContext {
     pub(crate) compacted: Arc<BTreeSet<String>>,
     pub(crate) written: written::Written,
     pub(crate) surges: surges::Surges,
+    pub(crate) streams: streams::StreamsGroups,
 }
 
 impl WorkloadContext {

@@ -282,7 +282,7 @@ impl PipelineTask {
         let reading =
             ConsumerConfig { out_of_range: OutOfRange::Earliest, ..ConsumerConfig::new(self.context.client(host)) };
         let group = group_config(&self.plan.name, self.plan.protocol.unwrap_or_default());
-        GroupConsumer::new(host.clone(), reading, group, std::slice::from_ref(&self.plan.from))
+        self.context.streams.join(host, reading, group, std::slice::from_ref(&self.plan.from))
     }
 
     async fn begin<H: ClientHost>(&self, host: &H) -> Result<Writer<H>, TransactionError> {

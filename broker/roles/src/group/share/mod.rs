@@ -19,7 +19,7 @@ pub use self::messages::{
     ChangeKind, ShareAssignment, ShareDescription, ShareHeartbeat, ShareMember, ShareRecord, ShareRequest,
     ShareResponse, ShareTopics, StateChange,
 };
-use super::{Answer, Ask, Kind, Listed, Moment, Name, Output, Partitions, Record, Refusal, State, fields};
+use super::{Answer, Ask, Kind, Listed, Moment, Name, Output, Outputs, Partitions, Record, Refusal, State, fields};
 use crate::footprint::release_if_empty;
 use crate::replica::Ticket;
 
@@ -73,7 +73,7 @@ struct Step<'a> {
     all: &'a mut ShareGroups,
     name: &'a Name,
     moment: Moment<'a>,
-    out: &'a mut Vec<Output>,
+    out: &'a mut Outputs,
 }
 
 impl ShareGroups {
@@ -103,7 +103,7 @@ impl ShareGroups {
     }
 
     /// Starts the sessions and resumes the pending changes, after a replay.
-    pub(super) fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+    pub(super) fn begin(&mut self, moment: Moment<'_>, out: &mut Outputs) {
         self.for_each(moment, out, |step| {
             let members: Vec<Name> = step.logged().members.keys().cloned().collect();
             members.iter().for_each(|member| step.renew_session(member));
@@ -116,7 +116,7 @@ impl ShareGroups {
         &mut self,
         moment: Moment<'_>,
         (ticket, name, ask): (Ticket, &Name, Ask),
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Option<Answer>, Refusal> {
         let mut step = Step { all: self, name, moment, out };
         let response = match ask {
@@ -137,7 +137,7 @@ impl ShareGroups {
     }
 
     /// The share coordinators have committed the group's pending change.
-    pub(super) fn on_state_changed(&mut self, moment: Moment<'_>, name: &Name, out: &mut Vec<Output>) {
+    pub(super) fn on_state_changed(&mut self, moment: Moment<'_>, name: &Name, out: &mut Outputs) {
         Step { all: self, name, moment, out }.complete_pending();
     }
 
@@ -145,18 +145,18 @@ impl ShareGroups {
         self.session_ends.first().map(|(at, _, _)| *at)
     }
 
-    pub(super) fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+    pub(super) fn tick(&mut self, moment: Moment<'_>, out: &mut Outputs) {
         while let Some((_, name, member)) = self.session_ends.first().filter(|(at, _, _)| *at <= moment.now).cloned() {
             model::reached!("the session of a share group member expired");
             Step { all: self, name: &name, moment, out }.remove_member(&member);
         }
     }
 
-    pub(super) fn drop_deleted_topics(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+    pub(super) fn drop_deleted_topics(&mut self, moment: Moment<'_>, out: &mut Outputs) {
         self.for_each(moment, out, |step| step.drop_deleted_topics());
     }
 
-    fn for_each(&mut self, moment: Moment<'_>, out: &mut Vec<Output>, act: impl Fn(&mut Step<'_>)) {
+    fn for_each(&mut self, moment: Moment<'_>, out: &mut Outputs, act: impl Fn(&mut Step<'_>)) {
         for name in &self.groups.keys().cloned().collect::<Vec<_>>() {
             act(&mut Step { all: self, name, moment, out });
         }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use host::Host;
 use model::QuotaKey;
 use parking_lot::Mutex;
-use protocol::envelope;
-use protocol::messages::{CreateTopicsRequest, StrBytes, TopicName, string, topic_name};
+use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrBytes, TopicName, string, topic_name};
+use protocol::{ExtendedResponse, envelope};
 
 use super::create_topics::{VERSION, create_as_node, with_defaults};
 use crate::api::{Dispatcher, Outcome, RequestContext, Services, Session};
@@ -25,7 +25,7 @@ const WAITING_MAX: usize = 10_000;
 pub(crate) struct AutoCreate(Mutex<Queue>);
 
 /// A client whose `controller_mutation_rate` a topic counts for.
-struct Requester {
+pub(in crate::api) struct Requester {
     session: Arc<Session>,
     client_id: StrBytes,
 }
@@ -71,9 +71,7 @@ pub(in crate::api) fn create_for<H: Host>(context: &RequestContext<H>, names: Ve
     let (RequestContext { services, session, .. }, client_id) = (context, context.client_id.as_deref().unwrap_or(""));
     let image = services.cluster.metadata.image();
     let quota = image.security.client_quota(QuotaKey::ControllerMutationRate, session.user(), client_id);
-    let requester = quota.map(|_| {
-        Arc::new(Requester { session: Arc::new(session.on_behalf_of(&session.sender())), client_id: string(client_id) })
-    });
+    let requester = quota.map(|_| Arc::new(Requester::of(context)));
     enqueue(services, names, requester.as_ref());
 }
 
@@ -92,7 +90,7 @@ fn enqueue<H: Host>(services: &Arc<Services<H>>, names: Vec<TopicName>, requeste
             let request = with_defaults(&owned.config, names.into_iter());
             match requester {
                 None => create_as_node(&owned, request).await,
-                Some(requester) => requester.send(&owned, &request).await,
+                Some(requester) => _ = requester.send(&owned, &request).await,
             }
             (names, requester) = owned.auto_create.0.lock().next_batch();
         }
@@ -100,14 +98,25 @@ fn enqueue<H: Host>(services: &Arc<Services<H>>, names: Vec<TopicName>, requeste
 }
 
 impl Requester {
+    pub(in crate::api) fn of<H: Host>(RequestContext { session, client_id, .. }: &RequestContext<H>) -> Requester {
+        let client_id = string(client_id.as_deref().unwrap_or(""));
+        Requester { session: Arc::new(session.on_behalf_of(&session.sender())), client_id }
+    }
+
     /// As if the client had sent the request, so that the controller applies its quota.
-    async fn send<H: Host>(&self, services: &Arc<Services<H>>, request: &CreateTopicsRequest) {
+    pub(in crate::api) async fn send<H: Host>(
+        &self,
+        services: &Arc<Services<H>>,
+        request: &CreateTopicsRequest,
+    ) -> Option<CreateTopicsResponse> {
         let dispatcher = Dispatcher { services: services.clone(), session: self.session.clone() };
-        let wrapped = envelope::wrap(&self.session.sender(), &self.client_id, VERSION, request).ok();
-        let accepted = wrapped.and_then(|wrapped| dispatcher.accept(wrapped.request_data).ok());
-        if let Some(Outcome::Pending(response)) = accepted.map(|accepted| dispatcher.start(accepted, None).outcome) {
-            response.await;
-        }
+        let wrapped = envelope::wrap(&self.session.sender(), &self.client_id, VERSION, request).ok()?;
+        let reply = match dispatcher.start(dispatcher.accept(wrapped.request_data).ok()?, None).outcome {
+            Outcome::Ready(reply) => reply,
+            Outcome::Pending(reply) => reply.await,
+            Outcome::NoResponse | Outcome::Close => return None,
+        };
+        if let ExtendedResponse::CreateTopics(response) = reply.response { Some(response) } else { None }
     }
 }
 

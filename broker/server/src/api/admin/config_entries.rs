@@ -10,7 +10,8 @@ use model::Secret;
 use roles::controller::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL,
     CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image, Kind, SHARE_HEARTBEAT_INTERVAL, SHARE_LOCK_DURATION,
-    SHARE_SESSION_TIMEOUT, Source, Syntax, TOPIC_SETTINGS, Topic, TopicSetting, dynamic_kind, is_tls_setting,
+    SHARE_SESSION_TIMEOUT, STREAMS_HEARTBEAT_INTERVAL, STREAMS_INITIAL_DELAY, STREAMS_SESSION_TIMEOUT,
+    STREAMS_STANDBY_REPLICAS, Source, Syntax, TOPIC_SETTINGS, Topic, TopicSetting, dynamic_kind, is_tls_setting,
 };
 
 /// Sources of values (KIP-226).
@@ -188,6 +189,7 @@ impl Describer<'_> {
     }
 
     pub(super) fn group(&self, group: &str) -> Vec<Entry> {
+        let streams = &self.config.added().streams;
         let entry = |setting: &BrokerSetting| {
             let default = match setting.name {
                 CONSUMER_SESSION_TIMEOUT => self.config.groups.consumer_session_timeout.as_millis().to_string(),
@@ -195,6 +197,10 @@ impl Describer<'_> {
                 SHARE_SESSION_TIMEOUT => self.config.shares.session_timeout.as_millis().to_string(),
                 SHARE_HEARTBEAT_INTERVAL => self.config.shares.heartbeat_interval.as_millis().to_string(),
                 SHARE_LOCK_DURATION => self.config.shares.lock_duration.as_millis().to_string(),
+                STREAMS_SESSION_TIMEOUT => streams.session_timeout.as_millis().to_string(),
+                STREAMS_HEARTBEAT_INTERVAL => streams.heartbeat_interval.as_millis().to_string(),
+                STREAMS_INITIAL_DELAY => streams.initial_rebalance_delay.as_millis().to_string(),
+                STREAMS_STANDBY_REPLICAS => streams.standby_replicas.to_string(),
                 _ => setting.default.into(),
             };
             let own = GROUP_SETTINGS.get(self.image, group, setting.name);

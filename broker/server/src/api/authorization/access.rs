@@ -6,8 +6,8 @@ use config::Config;
 use host::Host;
 use model::{Acl, Planted, Time};
 use protocol::Operation::{self, *};
-use protocol::messages::{ApiKey, Uuid, topic_id};
-use protocol::{Api, ErrorCode, Resource};
+use protocol::messages::{Uuid, topic_id};
+use protocol::{ErrorCode, ExtendedApi, ExtendedKey, Resource};
 use roles::controller::{Action, Authorizer, Image};
 use roles::group::Viewer;
 
@@ -23,7 +23,7 @@ pub(crate) const OMITTED: i32 = i32::MIN;
 pub(crate) struct Access(Option<Arc<Enforced>>);
 
 struct Enforced {
-    api: &'static Api,
+    api: &'static ExtendedApi,
     version: i16,
     config: Arc<Config>,
     session: Arc<Session>,
@@ -56,7 +56,7 @@ impl Access {
     pub(crate) fn new<H: Host>(
         services: &Services<H>,
         session: &Arc<Session>,
-        api: &'static Api,
+        api: &'static ExtendedApi,
         version: i16,
     ) -> Access {
         Access((services.config.security.has_authorizer && services.unchecked_api != Some(api.key)).then(|| {
@@ -108,7 +108,7 @@ impl Access {
     /// For listings and alternatives, where "no" is not worth a line in the audit log.
     pub(in crate::api) fn permits(&self, operation: Operation, resource: Resource, name: &str) -> bool {
         self.0.as_ref().is_none_or(|enforced| {
-            let Api { key, permissions, .. } = enforced.api;
+            let ExtendedApi { key, permissions, .. } = enforced.api;
             assert!(
                 permissions.contains(&(operation, resource)),
                 "{key:?} does not declare {operation:?} on {resource:?}"
@@ -169,7 +169,7 @@ impl Access {
 }
 
 /// For planted bugs: the API that this process serves without authorization.
-pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ApiKey> {
+pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ExtendedKey> {
     if model::planted!(
         host.planted(),
         "offset-commit-unauthorized",
@@ -177,7 +177,7 @@ pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ApiKey> {
         had: "a mutant of Trial's broker",
         breaks: "any user can move the offsets of any group",
     ) {
-        return Some(ApiKey::OffsetCommit);
+        return Some(ExtendedKey::OffsetCommit);
     }
     model::planted!(
         host.planted(),
@@ -186,5 +186,5 @@ pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ApiKey> {
         had: "a mutant of Trial's broker",
         breaks: "a user without ACLs is served",
     )
-    .then(|| protocol::SUPPORTED[host.entropy() as usize % protocol::SUPPORTED.len()].key)
+    .then(|| protocol::APIS[host.entropy() as usize % protocol::APIS.len()].key)
 }

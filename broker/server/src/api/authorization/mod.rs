@@ -10,15 +10,16 @@ mod cluster;
 mod groups;
 mod records;
 mod share;
+mod streams;
 mod transactions;
 
 use std::collections::btree_map::{BTreeMap, Entry};
 
-use protocol::messages::RequestMessage;
 use protocol::{ErrorCode, Resource};
 
 pub(super) use self::access::unchecked_api;
 pub(crate) use self::access::{Access, OMITTED};
+use super::Served;
 
 /// Changes a response after its handler.
 pub(super) type Amendment<R> = Box<dyn FnOnce(&mut R) + Send>;
@@ -30,7 +31,7 @@ pub(super) enum Guard<R> {
     Amended(Amendment<R>),
 }
 
-pub(super) trait Guarded: RequestMessage {
+pub(super) trait Guarded: Served {
     /// Only called on a node with an authorizer.
     fn guard(&mut self, access: &Access) -> Guard<Self::Response>;
 }

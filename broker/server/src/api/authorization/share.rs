@@ -27,7 +27,7 @@ of_one_group!(
     DeleteShareGroupOffsetsRequest
 );
 
-impl<A: StateApi> Guarded for A {
+impl<A: StateApi + crate::api::Served> Guarded for A {
     fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
         Guard::unless(access.cluster_denial(), |code| self.respond(std::iter::repeat(Err(code))))
     }

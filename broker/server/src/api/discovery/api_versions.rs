@@ -5,7 +5,7 @@ use host::Host;
 use model::{Endpoint, MetadataVersion, MetadataVersions};
 use protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, string};
-use protocol::{ErrorCode, api, api_versions_response};
+use protocol::{ErrorCode, api_versions_response, extended_api};
 
 use super::kafka_levels;
 use crate::api::{Handler, RequestContext};
@@ -18,19 +18,19 @@ const FEATURES_VERSION: i16 = 3;
 /// First version in which a supported feature can start at level 0. Clients before Kafka 3.9 fail on such a range.
 const LEVEL_ZERO_VERSION: i16 = 4;
 
-/// The features that are always at their highest level: consumer groups (KIP-848), share groups (KIP-932), and a new
-/// producer epoch for each transaction (KIP-890).
-pub(crate) const FIXED_FEATURES: [(&str, i16); 3] =
-    [("group.version", 1), ("share.version", 1), ("transaction.version", 2)];
+/// The features that are always at their highest level: consumer groups (KIP-848), share groups (KIP-932), streams
+/// groups (KIP-1071), and a new producer epoch for each transaction (KIP-890).
+pub(crate) const FIXED_FEATURES: [(&str, i16); 4] =
+    [("group.version", 1), ("share.version", 1), ("streams.version", 1), ("transaction.version", 2)];
 
 impl Handler for ApiVersionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
         let newest = cluster.config.metadata_version_max;
         let mut served = api_versions_response(newest);
-        served
-            .api_keys
-            .retain(|entry| api(entry.api_key).is_some_and(|api| context.session.listener.serves(api.listeners)));
+        served.api_keys.retain(|entry| {
+            extended_api(entry.api_key).is_some_and(|api| context.session.listener.serves(api.listeners))
+        });
         if version < FEATURES_VERSION {
             return served;
         }

@@ -6,13 +6,13 @@ use host::Host;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, topic_id, uuid};
 use roles::controller::{CONSUMER_HEARTBEAT_INTERVAL, GROUP_SETTINGS};
-use roles::group::{Answer, Ask, ConsumerHeartbeat, Groups, Name, Partitions, Refusal};
+use roles::group::{Answer, Ask, ConsumerHeartbeat, ExtendedAsk, Groups, Name, Partitions, Refusal};
 
 use super::join_group::duration;
 use super::{name, name_or_none, wire};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
-use crate::coordinator::group::GroupRequest;
+use crate::coordinator::group::base;
 
 const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 /// First version in which the client must generate its member id (KIP-1082).
@@ -54,7 +54,8 @@ impl Handler for ConsumerGroupHeartbeatRequest {
         let is_leaving = heartbeat.epoch < 0;
         let interval =
             if is_leaving { Duration::ZERO } else { own.unwrap_or(services.config.groups.consumer_heartbeat_interval) };
-        match services.coordinators.send::<Groups>(GroupRequest(Ask::Guide(heartbeat), context.access.viewer())).await {
+        let request = ExtendedAsk::Base(Ask::Guide(heartbeat), context.access.viewer());
+        match base(services.coordinators.send::<Groups>(request).await) {
             Ok(Answer::Guided(guided)) => ConsumerGroupHeartbeatResponse::default()
                 .with_member_id(Some(wire(&guided.member)))
                 .with_member_epoch(guided.epoch)

@@ -7,7 +7,7 @@ use host::Host;
 use protocol::NO_ERROR;
 use protocol::messages::delete_groups_response::DeletableGroupResult;
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
-use roles::group::{Ask, Groups};
+use roles::group::Ask;
 
 use super::name;
 use crate::api::{Handler, RequestContext};
@@ -16,7 +16,7 @@ impl Handler for DeleteGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteGroupsResponse {
         let services = &context.services;
         let delete = |group: GroupId| {
-            let reply = services.coordinators.send::<Groups>(Ask::Delete { group: name(&group) }.into());
+            let reply = services.coordinators.ask_group(Ask::Delete { group: name(&group) });
             async move {
                 let code = reply.await.map_or_else(|error| error.code(), |_| NO_ERROR);
                 DeletableGroupResult::default().with_group_id(group).with_error_code(code)

@@ -5,7 +5,7 @@ use host::Host;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, error_message, string};
 use protocol::{ErrorCode, Resource};
-use roles::group::{Answer, Ask, DescribedMember, Groups, Refusal, State};
+use roles::group::{Answer, Ask, DescribedMember, Refusal, State};
 
 use super::list_groups::state;
 use super::{name, wire};
@@ -25,7 +25,7 @@ impl Handler for DescribeGroupsRequest {
             } else {
                 OMITTED
             };
-            let reply = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) }.into());
+            let reply = services.coordinators.ask_group(Ask::Describe { group: name(&group) });
             async move {
                 let response = DescribedGroup::default().with_group_id(group);
                 match reply.await {

@@ -91,6 +91,6 @@ pub(in crate::api) fn refused(version: i16, member: StrBytes, code: i16) -> Join
 }
 
 /// A negative time counts as zero.
-pub(super) fn duration(milliseconds: i32) -> Duration {
+pub(in crate::api) fn duration(milliseconds: i32) -> Duration {
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }

@@ -20,7 +20,7 @@ use model::LeaderEpoch;
 use protocol::ErrorCode;
 use protocol::messages::{StrBytes, string};
 use roles::controller::Image;
-use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, Refusal};
+use roles::group::{Answer, Ask, CommittedPartition, Name, Refusal};
 
 pub(super) use self::offset_partitions::{OffsetPartitions, TopicKey};
 use crate::api::Services;
@@ -32,7 +32,7 @@ pub(super) async fn send_to_named_group<H: Host>(services: &Services<H>, ask: As
     if ask.group().is_some_and(|group| group.is_empty()) {
         return Err(CoordinatorError::Refused(Refusal::InvalidGroupId));
     }
-    services.coordinators.send::<Groups>(ask.into()).await
+    services.coordinators.ask_group(ask).await
 }
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught

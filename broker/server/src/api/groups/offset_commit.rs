@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
@@ -11,6 +12,7 @@ use roles::group::{Answer, Ask, Groups, OffsetCommit, Refusal};
 use super::{OffsetPartitions, TopicKey, committed, name, name_or_none};
 use crate::api::{EagerHandler, Handled, RequestContext};
 use crate::coordinator::CoordinatorError;
+use crate::coordinator::group::base;
 
 /// First version with member epochs and GROUP_ID_NOT_FOUND (KIP-848).
 const MEMBER_EPOCHS_SINCE: i16 = 9;
@@ -44,7 +46,7 @@ impl EagerHandler for OffsetCommitRequest {
             partitions,
         };
         let topics_remain = Box::new(requested.topics_remain(&services.cluster));
-        let reply = services.coordinators.send_if::<Groups>(Ask::Commit(commit).into(), topics_remain);
+        let reply = services.coordinators.send_if::<Groups>(Ask::Commit(commit).into(), topics_remain).map(base);
         Handled::later(async move {
             response(requested.finish(match reply.await {
                 Ok(Answer::Committed(results)) => Ok(results),

@@ -4,7 +4,7 @@ use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
-use roles::group::{Answer, Ask, Groups};
+use roles::group::{Answer, Ask};
 
 use super::{OffsetPartitions, TopicKey, name};
 use crate::api::{Handler, RequestContext};
@@ -22,7 +22,7 @@ impl Handler for OffsetDeleteRequest {
         }
         let delete = Ask::DeleteOffsets { group: name(&request.group_id), partitions };
         let response = OffsetDeleteResponse::default();
-        let results = match services.coordinators.send::<Groups>(delete.into()).await {
+        let results = match services.coordinators.ask_group(delete).await {
             Ok(Answer::OffsetsDeleted(results)) => results,
             Ok(_) => return response.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => return response.with_error_code(error.code()),

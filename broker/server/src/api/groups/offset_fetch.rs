@@ -13,7 +13,7 @@ use protocol::messages::offset_fetch_response::{
 };
 use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, string, topic_id, topic_name, uuid};
 use roles::controller::Image;
-use roles::group::{Answer, Ask, Committed, Groups, Name, OffsetFetch, Refusal};
+use roles::group::{Answer, Ask, Committed, Name, OffsetFetch, Refusal};
 
 use super::{name, wire};
 use crate::api::{Handler, RequestContext, Services};
@@ -73,7 +73,7 @@ fn fetch_group<H: Host>(
     let is_member = group.member_id.is_some() || 0 <= group.member_epoch;
     let by = is_member.then(|| (group.member_id.as_ref().map(name).unwrap_or_default(), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
-    let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch).into());
+    let result = services.coordinators.ask_group(Ask::Fetch(fetch));
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
         match (result.await, group.topics) {

@@ -7,7 +7,7 @@ use protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartit
 use protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, uuid};
 use roles::controller::{GROUP_SETTINGS, SHARE_HEARTBEAT_INTERVAL};
 use roles::group::share::{ShareHeartbeat, ShareRequest, ShareResponse};
-use roles::group::{Answer, Ask, Groups, Partitions, Refusal};
+use roles::group::{Answer, Ask, Partitions, Refusal};
 
 use super::{INVALID_MEMBER_ID, ensure_state_topic, is_member_id};
 use crate::api::groups::{name, name_or_none};
@@ -41,7 +41,7 @@ async fn heartbeat<H: Host>(
         client_host: context.session.client_host.clone(),
         topics: request.subscribed_topic_names.map(|topics| topics.iter().map(|topic| name(topic)).collect()),
     });
-    let answer = services.coordinators.send::<Groups>(Ask::Share { group, request: heartbeat }.into()).await?;
+    let answer = services.coordinators.ask_group(Ask::Share { group, request: heartbeat }).await?;
     let Answer::Share(ShareResponse::Heartbeat { epoch, assignment, is_initializing }) = answer else {
         return Err(CoordinatorError::Unavailable);
     };

@@ -12,7 +12,7 @@ use host::Host;
 use protocol::messages::topic_name;
 
 use super::admin::auto_create;
-use super::{Handler, RequestContext};
+use super::{Handler, RequestContext, Served};
 use crate::coordinator::SHARE_STATE_TOPIC;
 use crate::coordinator::share::wire::StateApi;
 
@@ -20,7 +20,7 @@ use crate::coordinator::share::wire::StateApi;
 const MEMBER_ID_LENGTH_MAX: usize = 36;
 const INVALID_MEMBER_ID: &str = "the member id must have 1 to 36 characters";
 
-impl<A: StateApi> Handler for A {
+impl<A: StateApi + Served> Handler for A {
     async fn handle<H: Host>(context: &RequestContext<H>, request: A) -> A::Response {
         context.services.coordinators.serve_share_state(&request).await
     }

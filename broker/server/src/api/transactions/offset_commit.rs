@@ -11,6 +11,7 @@ use roles::group::{Answer, Ask, CommittedPartition, Groups, OffsetCommit, Refusa
 use super::{ClientSupport, verify_partition, writer};
 use crate::api::groups::{OffsetPartitions, TopicKey, committed, name, name_or_none};
 use crate::api::{Handler, RequestContext, Services};
+use crate::coordinator::group::base;
 use crate::coordinator::{GROUPS_TOPIC, partition_of};
 use crate::replication::partition::Transaction;
 
@@ -83,7 +84,7 @@ async fn stage<H: Host>(
         partitions,
     };
     let stage = Ask::Stage { commit, producer, epoch };
-    match services.coordinators.send_if::<Groups>(stage.into(), Box::new(precondition)).await {
+    match base(services.coordinators.send_if::<Groups>(stage.into(), Box::new(precondition)).await) {
         Ok(Answer::Committed(results)) => Ok(results),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(error) => Err(error.code()),

@@ -4,31 +4,50 @@ mod consumer_records;
 pub(crate) mod records;
 mod share_records;
 mod stale;
+mod streams_records;
 
 use std::pin::Pin;
 use std::sync::Arc;
 
 use config::Config;
 use config::groups::GroupConfig;
+use futures_util::FutureExt;
 use host::Host;
 use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, StateField, StateFields, Time};
 use protocol::records::Record;
 use roles::controller::Image;
 use roles::footprint::{Footprint, Growth};
 use roles::group::share::{ShareSettings, StateChange};
-use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal, Viewer};
+use roles::group::streams::StreamsResponse;
+use roles::group::{
+    self, Answer, Ask, ExtendedAnswer, ExtendedAsk, ExtendedOutput, ExtendedRecord, Groups, Input, Name, Output,
+    Outputs, Refusal,
+};
 use roles::replica::Ticket;
 
 use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
-use super::{Coordinators, GROUPS_TOPIC};
+use super::{CoordinatorError, Coordinators, GROUPS_TOPIC};
 
-/// A request, with its client if the response depends on the topics that it may see.
-#[derive(Clone, Debug)]
-pub(crate) struct GroupRequest(pub(crate) Ask, pub(crate) Option<Viewer>);
+/// The outcome of an [`Ask`].
+pub(crate) fn base(outcome: Result<ExtendedAnswer, CoordinatorError>) -> Result<Answer, CoordinatorError> {
+    match outcome? {
+        ExtendedAnswer::Base(answer) => Ok(answer),
+        _ => Err(CoordinatorError::Unavailable),
+    }
+}
 
-impl From<Ask> for GroupRequest {
-    fn from(request: Ask) -> GroupRequest {
-        GroupRequest(request, None)
+/// The outcome of a [`StreamsRequest`](roles::group::streams::StreamsRequest).
+pub(crate) fn streams(outcome: Result<ExtendedAnswer, CoordinatorError>) -> Result<StreamsResponse, CoordinatorError> {
+    match outcome? {
+        ExtendedAnswer::Streams(response) => Ok(response),
+        _ => Err(CoordinatorError::Unavailable),
+    }
+}
+
+impl<H: Host> Coordinators<H> {
+    /// [`Coordinators::send`] for an [`Ask`].
+    pub(crate) fn ask_group(&self, ask: Ask) -> impl Future<Output = Result<Answer, CoordinatorError>> + Send + use<H> {
+        self.send::<Groups>(ask.into()).map(base)
     }
 }
 
@@ -42,8 +61,8 @@ impl Role for Groups {
         },
     };
 
-    type Request = GroupRequest;
-    type Response = Answer;
+    type Request = ExtendedAsk;
+    type Response = ExtendedAnswer;
     type Error = Refusal;
     type Event = Input;
     /// A share group, and the change to its state.
@@ -53,10 +72,11 @@ impl Role for Groups {
     fn new(config: &Config, planted: Planted, now: Time) -> Groups {
         let shares = ShareSettings { session_timeout: config.shares.session_timeout, size_max: config.shares.size_max };
         let groups = Groups::new(config.groups.settings(planted), now).with_share_settings(shares);
+        let groups = groups.with_streams_settings(config.added().streams);
         if config.security.has_authorizer { groups.with_authorizer() } else { groups }
     }
 
-    fn key(GroupRequest(request, _): &GroupRequest) -> Option<&str> {
+    fn key(request: &ExtendedAsk) -> Option<&str> {
         request.group().map(|group| &**group)
     }
 
@@ -66,8 +86,10 @@ impl Role for Groups {
 
     fn replay(&mut self, batch: &BatchHeader, record: &Record, names: &mut records::Names) -> Result<(), String> {
         match records::decode(record, names)? {
-            Some(record) if batch.is_transactional() => self.replay_staged(ProducerId(batch.producer_id), record),
-            Some(decoded) => self.replay_at(decoded, record.timestamp),
+            Some(ExtendedRecord::Base(record)) if batch.is_transactional() => {
+                self.replay_staged(ProducerId(batch.producer_id), record)
+            }
+            Some(decoded) => self.replay_extended(decoded, record.timestamp),
             None => {}
         }
         Ok(())
@@ -89,18 +111,18 @@ impl Role for Groups {
 
     fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Groups>>) {
         self.begin(moment.now, moment.cluster);
-        decide(moment, out, |moment, outputs| self.begin_share_groups(moment, outputs));
+        decide(moment, out, |moment, outputs| self.resume(moment, outputs));
     }
 
     fn deadline(&self) -> Option<Time> {
         Some(self.deadline())
     }
 
-    fn may_write(GroupRequest(request, _): &GroupRequest) -> bool {
+    fn may_write(request: &ExtendedAsk) -> bool {
         request.may_write()
     }
 
-    fn needs_confirmation(GroupRequest(request, _): &GroupRequest) -> ResultFilter<Self> {
+    fn needs_confirmation(request: &ExtendedAsk) -> ResultFilter<Self> {
         stale::needs_confirmation(request)
     }
 
@@ -108,11 +130,10 @@ impl Role for Groups {
         &mut self,
         moment: Moment<'_>,
         ticket: Ticket,
-        request: Box<GroupRequest>,
+        request: Box<ExtendedAsk>,
         out: &mut Vec<Decision<Groups>>,
     ) {
-        let GroupRequest(request, viewer) = *request;
-        decide(moment, out, |moment, outputs| self.request_from(viewer, moment, (ticket, request), outputs));
+        decide(moment, out, |moment, outputs| self.on_request(moment, ticket, *request, outputs));
     }
 
     fn on_event(&mut self, moment: Moment<'_>, event: Input, out: &mut Vec<Decision<Groups>>) {
@@ -131,8 +152,8 @@ impl Role for Groups {
         self.footprint()
     }
 
-    fn growth(&self, cluster: &Image, GroupRequest(request, _): &GroupRequest) -> Growth {
-        self.growth(cluster, request)
+    fn growth(&self, cluster: &Image, request: &ExtendedAsk) -> Growth {
+        self.extended_growth(cluster, request)
     }
 
     fn fields(&self) -> StateFields {
@@ -156,23 +177,31 @@ impl Role for Groups {
 }
 
 fn step(groups: &mut Groups, moment: Moment<'_>, input: Input, out: &mut Vec<Decision<Groups>>) {
-    decide(moment, out, |moment, outputs| groups.step(moment, input, outputs));
+    decide(moment, out, |moment, outputs| groups.on_input(moment, input, outputs));
 }
 
-fn decide(moment: Moment<'_>, out: &mut Vec<Decision<Groups>>, act: impl FnOnce(group::Moment<'_>, &mut Vec<Output>)) {
+fn decide(moment: Moment<'_>, out: &mut Vec<Decision<Groups>>, act: impl FnOnce(group::Moment<'_>, &mut Outputs)) {
     let Moment { now, clock, chance, cluster } = moment;
-    let mut outputs = Vec::new();
+    let mut outputs = Outputs::default();
     act(group::Moment { now, clock, chance, cluster }, &mut outputs);
-    out.extend(outputs.into_iter().map(|output| match output {
-        Output::Append(record) => {
-            Decision::Append { of: record.group().clone(), record: records::encode(&record, clock), writer: None }
-        }
-        Output::Stage { producer, epoch, record } => {
-            let of = record.group().clone();
-            Decision::Append { of, record: records::encode(&record, clock), writer: Some((producer, epoch)) }
-        }
-        Output::End { marker, groups } => Decision::End { of: groups, marker },
-        Output::ChangeShareState { group, change } => Decision::Perform { of: group.clone(), effect: (group, change) },
-        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
+    let append = |record: ExtendedRecord, writer| Decision::Append {
+        of: record.group().clone(),
+        record: records::encode(&record, clock),
+        writer,
+    };
+    out.extend(outputs.0.into_iter().map(|output| match output {
+        ExtendedOutput::Append(record) => append(record, None),
+        ExtendedOutput::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
+        ExtendedOutput::Base(output) => match output {
+            Output::Append(record) => append(ExtendedRecord::Base(record), None),
+            Output::Stage { producer, epoch, record } => append(ExtendedRecord::Base(record), Some((producer, epoch))),
+            Output::End { marker, groups } => Decision::End { of: groups, marker },
+            Output::ChangeShareState { group, change } => {
+                Decision::Perform { of: group.clone(), effect: (group, change) }
+            }
+            Output::Reply { ticket, answer, of } => {
+                Decision::Reply { ticket, response: answer.map(ExtendedAnswer::Base), of }
+            }
+        },
     }));
 }

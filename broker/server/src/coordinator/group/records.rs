@@ -12,7 +12,8 @@
 //!   6 target assignment epoch    group                     0
 //!   7 target assignment          group, member             0
 //!   8 current assignment         group, member             0
-//!   10 and above                 see `share_records.rs`
+//!   10 to 15, and 10000          see `share_records.rs`
+//!   17 to 23                     see `streams_records.rs`
 //! ```
 
 use std::time::Duration;
@@ -21,10 +22,10 @@ use bytes::{Buf, BufMut, Bytes, TryGetError};
 use model::{LeaderEpoch, Timestamp};
 use protocol::consumer_protocol::Subscription;
 use protocol::records::Record;
-use roles::group::{self, ClassicMember, ClassicState, Committed, Name};
+use roles::group::{self, ClassicMember, ClassicState, Committed, ExtendedRecord, Name};
 use roles::limits::NAME_BYTES_MAX;
 
-use super::{consumer_records, share_records};
+use super::{consumer_records, share_records, streams_records};
 
 const OFFSET: i16 = 1;
 const CLASSIC: i16 = 2;
@@ -39,41 +40,50 @@ const OFFSET_WITH_EXPIRY: i16 = 1;
 const OFFSET_VALUE: i16 = 3;
 const CLASSIC_VALUE: i16 = 3;
 
-pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
+pub(crate) fn encode(record: &ExtendedRecord, clock: Timestamp) -> Record {
     let (mut key, mut value) = (Vec::new(), Vec::new());
     let has_value = match record {
-        group::Record::Offset { group, topic, partition, committed } => {
-            put_key(&mut key, OFFSET, &[group, topic]);
-            key.put_i32(*partition);
-            committed.as_ref().map(|committed| put_committed(&mut value, committed))
-        }
-        group::Record::Classic { group, state } => {
-            put_key(&mut key, CLASSIC, &[group]);
-            state.as_ref().map(|state| put_classic(&mut value, state))
-        }
-        group::Record::Epoch { group, epoch } => {
-            put_key(&mut key, EPOCH, &[group]);
-            epoch.map(|epoch| consumer_records::put_epoch(&mut value, epoch))
-        }
-        group::Record::Member { group, member, said: metadata } => {
-            put_key(&mut key, MEMBER, &[group, member]);
-            metadata.as_ref().map(|metadata| consumer_records::put_member(&mut value, metadata))
-        }
-        group::Record::TargetEpoch { group, epoch } => {
-            put_key(&mut key, TARGET_EPOCH, &[group]);
-            epoch.map(|epoch| consumer_records::put_target_epoch(&mut value, epoch))
-        }
-        group::Record::Target { group, member, partitions } => {
-            put_key(&mut key, TARGET, &[group, member]);
-            partitions.as_ref().map(|partitions| consumer_records::put_target(&mut value, partitions))
-        }
-        group::Record::Current { group, member, current } => {
-            put_key(&mut key, CURRENT, &[group, member]);
-            current.as_ref().map(|current| consumer_records::put_current(&mut value, current))
-        }
-        group::Record::Share { group, record } => share_records::encode(group, record, &mut key, &mut value),
+        ExtendedRecord::Base(record) => encode_base(record, &mut key, &mut value),
+        ExtendedRecord::Streams { group, record } => streams_records::encode(group, record, &mut key, &mut value),
+        _ => unreachable!("every record has a format"),
     };
     Record { timestamp: clock, key: Some(key.into()), value: has_value.map(|()| value.into()), headers: Vec::new() }
+}
+
+/// Returns `None` for a tombstone.
+fn encode_base(record: &group::Record, key: &mut Vec<u8>, value: &mut Vec<u8>) -> Option<()> {
+    match record {
+        group::Record::Offset { group, topic, partition, committed } => {
+            put_key(key, OFFSET, &[group, topic]);
+            key.put_i32(*partition);
+            committed.as_ref().map(|committed| put_committed(value, committed))
+        }
+        group::Record::Classic { group, state } => {
+            put_key(key, CLASSIC, &[group]);
+            state.as_ref().map(|state| put_classic(value, state))
+        }
+        group::Record::Epoch { group, epoch } => {
+            put_key(key, EPOCH, &[group]);
+            epoch.map(|epoch| consumer_records::put_epoch(value, epoch))
+        }
+        group::Record::Member { group, member, said: metadata } => {
+            put_key(key, MEMBER, &[group, member]);
+            metadata.as_ref().map(|metadata| consumer_records::put_member(value, metadata))
+        }
+        group::Record::TargetEpoch { group, epoch } => {
+            put_key(key, TARGET_EPOCH, &[group]);
+            epoch.map(|epoch| consumer_records::put_target_epoch(value, epoch))
+        }
+        group::Record::Target { group, member, partitions } => {
+            put_key(key, TARGET, &[group, member]);
+            partitions.as_ref().map(|partitions| consumer_records::put_target(value, partitions))
+        }
+        group::Record::Current { group, member, current } => {
+            put_key(key, CURRENT, &[group, member]);
+            current.as_ref().map(|current| consumer_records::put_current(value, current))
+        }
+        group::Record::Share { group, record } => share_records::encode(group, record, key, value),
+    }
 }
 
 /// The last names that were decoded. Most records have the group and topic of the previous one, and share the strings.
@@ -94,11 +104,22 @@ fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
 }
 
 /// Returns `None` for a record type that this broker does not use.
-pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group::Record>, String> {
-    let mut key = record.key.clone().unwrap_or_default();
-    let value = record.value.clone();
+pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<ExtendedRecord>, String> {
+    let (mut key, value) = (record.key.clone().unwrap_or_default(), record.value.clone());
+    match key.try_get_i16().map_err(|error| error.to_string())? {
+        kind if streams_records::KINDS.contains(&kind) => streams_records::decode(kind, key, value).map(Some),
+        kind => Ok(decode_base(kind, key, value, names)?.map(ExtendedRecord::Base)),
+    }
+}
+
+fn decode_base(
+    kind: i16,
+    mut key: Bytes,
+    value: Option<Bytes>,
+    names: &mut Names,
+) -> Result<Option<group::Record>, String> {
     let read = |error: TryGetError| error.to_string();
-    match key.try_get_i16().map_err(read)? {
+    match kind {
         // Type 0 is Kafka's older key for an offset, with the same fields.
         0 | OFFSET => {
             let (group, topic) = (name(&mut key, &mut names.group)?, name(&mut key, &mut names.topic)?);

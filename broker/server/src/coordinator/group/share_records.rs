@@ -20,8 +20,8 @@ use roles::group::{Name, Record};
 
 use super::records::{put_key, text as key_text};
 use crate::coordinator::flexible::{
-    VERSION, check_version, count, partitions, put_count, put_partitions, put_tagged, put_text, put_varint, skip_tags,
-    tagged, text, truncated,
+    VERSION, check_version, count, int, name, partitions, put_count, put_partitions, put_tagged, put_text, put_varint,
+    skip_tags, tagged, text, truncated,
 };
 
 const MEMBER: i16 = 10;
@@ -87,14 +87,6 @@ pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Res
         _ => ShareRecord::StateEpoch(value.map_or(Ok(0), int)?),
     };
     Ok(Some(Record::Share { group, record }))
-}
-
-fn int(value: &mut Bytes) -> Result<i32, String> {
-    value.try_get_i32().map_err(truncated)
-}
-
-fn name(value: &mut Bytes) -> Result<Name, String> {
-    text(value).map(Option::unwrap_or_default)
 }
 
 fn member(value: &mut Bytes) -> Result<ShareMember, String> {
@@ -186,7 +178,10 @@ mod tests {
             names: [(topic, "jobs".into())].into(),
             metadata_end: Offset(40),
         };
-        let record = Record::Share { group: "workers".into(), record: ShareRecord::Topics(Some(topics)) };
+        let record = roles::group::ExtendedRecord::Base(Record::Share {
+            group: "workers".into(),
+            record: ShareRecord::Topics(Some(topics)),
+        });
         let mut encoded = records::encode(&record, Timestamp(0));
         assert_eq!(records::decode(&encoded, &mut Default::default()), Ok(Some(record)));
         while let Some(value) = encoded.value.as_mut().filter(|value| !value.is_empty()) {

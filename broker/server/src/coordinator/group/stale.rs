@@ -1,10 +1,15 @@
 //! The responses that a deposed group coordinator must not send, because it lacks the latest members and offsets.
 
-use roles::group::{Answer, Ask, Groups, Refusal};
+use model::streams::Status;
+use roles::group::streams::StreamsResponse;
+use roles::group::{Answer, Ask, ExtendedAnswer, ExtendedAsk, Groups, Refusal};
 
 use crate::coordinator::role::ResultFilter;
 
-pub(super) fn needs_confirmation(request: &Ask) -> ResultFilter<Groups> {
+pub(super) fn needs_confirmation(request: &ExtendedAsk) -> ResultFilter<Groups> {
+    let ExtendedAsk::Base(request, _) = request else {
+        return if request.may_write() { ends_streams_thread } else { |_| false };
+    };
     match request {
         // Group members resume from these offsets.
         Ask::Fetch(fetch) if fetch.only_stable => |_| true,
@@ -16,11 +21,23 @@ pub(super) fn needs_confirmation(request: &Ask) -> ResultFilter<Groups> {
         // Descriptions stay available while too few replicas are in sync.
         request if !request.may_write() => |result| result == Err(&Refusal::FencedInstanceId),
         _ => |result| match result {
-            Ok(Answer::Left(each) | Answer::OffsetsDeleted(each)) => {
+            Ok(ExtendedAnswer::Base(Answer::Left(each) | Answer::OffsetsDeleted(each))) => {
                 each.iter().any(|one| one.as_ref().is_err_and(is_fatal))
             }
             result => result.is_err_and(is_fatal),
         },
+    }
+}
+
+/// The group's topology and tasks are state too, and so are the topics behind a status.
+fn ends_streams_thread(result: Result<&ExtendedAnswer, &Refusal>) -> bool {
+    let fatal = [Status::MISSING_SOURCE_TOPICS, Status::INCORRECTLY_PARTITIONED_TOPICS];
+    match result {
+        Ok(ExtendedAnswer::Streams(StreamsResponse::Assignment(assignment))) => {
+            assignment.statuses.iter().any(|status| fatal.contains(&status.code))
+        }
+        Ok(_) => false,
+        Err(refusal) => is_fatal(refusal) || matches!(refusal, Refusal::InvalidRequest(_)),
     }
 }
 

@@ -18,7 +18,7 @@ use roles::group::{Answer, Ask, Groups, Kind, Name};
 use roles::share::ShareKey;
 
 use super::coordinator_key;
-use crate::coordinator::{CoordinatorError, Coordinators, GROUPS_TOPIC, SHARE_STATE_TOPIC, partition_of};
+use crate::coordinator::{CoordinatorError, Coordinators, GROUPS_TOPIC, SHARE_STATE_TOPIC, group, partition_of};
 
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 /// Below every epoch that a group coordinator assigns, so a request with it cannot replace existing state.
@@ -72,7 +72,9 @@ impl<H: Host> Coordinators<H> {
     /// Checks the state that one group coordinator expects at the share coordinators in `due`, and returns those of them
     /// that have it now. `None` if the group coordinator is unavailable.
     async fn check_share_groups(&self, image: &Image, shard: PartitionId, mut due: Epochs) -> Option<Epochs> {
-        let Answer::Listed(groups) = self.send_to::<Groups>(Some(shard), Ask::List.into(), None).await.ok()? else {
+        let Answer::Listed(groups) =
+            group::base(self.send_to::<Groups>(Some(shard), Ask::List.into(), None).await).ok()?
+        else {
             return None;
         };
         for listed in groups.into_iter().filter(|listed| listed.kind == Kind::Share) {
@@ -87,7 +89,7 @@ impl<H: Host> Coordinators<H> {
     }
 
     async fn initialized(&self, group: &Name) -> Option<Vec<ShareKey>> {
-        match self.send::<Groups>(Ask::Share { group: group.clone(), request: ShareRequest::Describe }.into()).await {
+        match self.ask_group(Ask::Share { group: group.clone(), request: ShareRequest::Describe }).await {
             Ok(Answer::Share(ShareResponse::Described(description))) => Some(super::keys_of(&description)),
             Err(CoordinatorError::Refused(_)) => Some(Vec::new()),
             _ => None,

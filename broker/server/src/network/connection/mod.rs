@@ -18,7 +18,7 @@ use futures_util::FutureExt;
 use host::{Connection, Host, buggify};
 use model::{Bug, Time};
 use protocol::messages::ApiKey;
-use protocol::{FrameError, Header, Response};
+use protocol::{ExtendedResponse, FrameError, Header};
 use thiserror::Error;
 
 use self::inbox::{Frame, Inbox};
@@ -124,7 +124,7 @@ impl<H: Host> Link<H> {
         &mut self,
         services: &Services<H>,
         header: &Header,
-        response: Response,
+        response: ExtendedResponse,
     ) -> Result<(), CloseReason> {
         self.outbox.push(services, header.api_key, services.host.now(), Encoded::new(header, response.into())?).await?;
         self.outbox.flush(services).await

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use host::{Host, Tls, timeout};
 use model::{ScramCredential, ScramMechanism, Secret};
-use protocol::{Listeners, Request};
+use protocol::{ExtendedRequest, Listeners};
 use security::scram;
 
 use super::CloseReason;
@@ -87,14 +87,14 @@ impl Provisional {
     pub(super) fn holds_back<H: Host>(&self, services: &Services<H>, request: &Accepted) -> bool {
         let metadata = &services.cluster.metadata;
         let forms_quorum = || match &request.request {
-            Some(Request::Fetch(fetch)) => metadata.is_metadata_fetch(request.header.version, fetch),
+            Some(ExtendedRequest::Fetch(fetch)) => metadata.is_metadata_fetch(request.header.version, fetch),
             Some(
-                Request::Vote(_)
-                | Request::BeginQuorumEpoch(_)
-                | Request::EndQuorumEpoch(_)
-                | Request::FetchSnapshot(_),
+                ExtendedRequest::Vote(_)
+                | ExtendedRequest::BeginQuorumEpoch(_)
+                | ExtendedRequest::EndQuorumEpoch(_)
+                | ExtendedRequest::FetchSnapshot(_),
             )
-            | Some(Request::ApiVersions(_) | Request::SaslHandshake(_))
+            | Some(ExtendedRequest::ApiVersions(_) | ExtendedRequest::SaslHandshake(_))
             | None => true,
             Some(_) => false,
         };

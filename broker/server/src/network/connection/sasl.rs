@@ -12,7 +12,7 @@ use config::security::SaslMechanism;
 use host::Host;
 use model::{Bug, Time};
 use protocol::messages::{ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse, error_message, string};
-use protocol::{ErrorCode, Header, Request, Response};
+use protocol::{ErrorCode, ExtendedRequest, ExtendedResponse, Header};
 use security::{Accounts, Exchange, Login, LoginError, Mechanism, Step};
 
 use super::provisional::EarlyPassword;
@@ -39,7 +39,8 @@ fn unauthenticated(why: impl ToString) -> CloseReason {
 }
 
 fn unexpected(accepted: &Accepted) -> CloseReason {
-    let api = ApiKey::try_from(accepted.header.api_key).map_or_else(|_| "a request".into(), |key| format!("{key:?}"));
+    let api = protocol::extended_api(accepted.header.api_key)
+        .map_or_else(|| "a request".into(), |api| format!("{:?}", api.key));
     unauthenticated(format!("the client sent {api} before it had logged in; check its security.protocol"))
 }
 
@@ -54,13 +55,13 @@ pub(super) async fn log_in<H: Host>(
         Some((previous, handshake)) => (Some(previous), handshake),
         None => (None, until_handshake(dispatcher, link).await?),
     };
-    let Some(Request::SaslHandshake(request)) = &handshake.request else { return Err(unexpected(&handshake)) };
+    let Some(ExtendedRequest::SaslHandshake(request)) = &handshake.request else { return Err(unexpected(&handshake)) };
     let name = |(one, _): &(SaslMechanism, _)| one.mechanism.name();
     let offered = authentication.mechanisms.iter().map(|one| string(name(one))).collect();
     let response = SaslHandshakeResponse::default().with_mechanisms(offered);
     let Some((settings, keys)) = authentication.mechanisms.iter().find(|one| name(one) == &*request.mechanism) else {
         let response = response.with_error_code(ErrorCode::UnsupportedSaslMechanism.code());
-        link.respond(services, &handshake.header, Response::SaslHandshake(response)).await?;
+        link.respond(services, &handshake.header, ExtendedResponse::SaslHandshake(response)).await?;
         let why = request
             .mechanism
             .parse::<Mechanism>()
@@ -68,7 +69,7 @@ pub(super) async fn log_in<H: Host>(
             .unwrap_or_else(|| "it is not in sasl.enabled.mechanisms".into());
         return Err(unauthenticated(format!("the client asked for {:?}: {why}", request.mechanism.as_str())));
     };
-    link.respond(services, &handshake.header, Response::SaslHandshake(response)).await?;
+    link.respond(services, &handshake.header, ExtendedResponse::SaslHandshake(response)).await?;
 
     let is_bare = handshake.header.version == 0;
     let mut conversation = Conversation { dispatcher, settings, keys, previous, is_bare, early: None };
@@ -136,7 +137,7 @@ impl<H: Host> Conversation<'_, H> {
             return Ok((None, frame));
         }
         let accepted = self.dispatcher.accept(frame)?;
-        if let Some(Request::SaslAuthenticate(request)) = &accepted.request {
+        if let Some(ExtendedRequest::SaslAuthenticate(request)) = &accepted.request {
             return Ok((Some(accepted.header.clone()), request.auth_bytes.clone()));
         }
         let closed = unexpected(&accepted);
@@ -200,7 +201,7 @@ impl<H: Host> Conversation<'_, H> {
         let response = SaslAuthenticateResponse::default()
             .with_auth_bytes(message.into())
             .with_session_lifetime_ms(lifetime_ms.try_into().unwrap_or(i64::MAX));
-        link.respond(&self.dispatcher.services, &header, Response::SaslAuthenticate(response)).await
+        link.respond(&self.dispatcher.services, &header, ExtendedResponse::SaslAuthenticate(response)).await
     }
 
     async fn fail(&self, link: &mut Link<H>, header: Option<Header>, error: &LoginError) -> CloseReason {
@@ -212,7 +213,7 @@ impl<H: Host> Conversation<'_, H> {
             let response = SaslAuthenticateResponse::default()
                 .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
                 .with_error_message(Some(error_message(&error.response(mechanism))));
-            let _closed_anyway = link.respond(services, &header, Response::SaslAuthenticate(response)).await;
+            let _closed_anyway = link.respond(services, &header, ExtendedResponse::SaslAuthenticate(response)).await;
         }
         unauthenticated(format!("{}: {error}", mechanism.name()))
     }

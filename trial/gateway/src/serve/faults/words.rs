@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use audit::{REFUSABLE, Trigger, error_by_name};
-use protocol::messages::ApiKey;
+use protocol::ExtendedKey;
 use scenarios::{ClockOffset, PartitionName, Selector, Span};
 
 use crate::serve::Signal;
@@ -154,7 +154,7 @@ fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, Strin
             }
             let (error, is_lasting) =
                 error.strip_suffix(" until the client gives up").map_or((error, false), |error| (error, true));
-            if is_lasting && trigger.apis() != [ApiKey::Produce] {
+            if is_lasting && trigger.apis() != [ExtendedKey::Produce] {
                 return Err("only a Produce can fail until the client gives up".into());
             }
             let unknown = || format!("unknown error {error:?}; write Kafka's name, such as NOT_ENOUGH_REPLICAS");

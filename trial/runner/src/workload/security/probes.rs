@@ -35,7 +35,7 @@ impl ApiProbe {
     fn parse(line: &'static str) -> Option<ApiProbe> {
         let [head, needs, request] = line.split(" | ").collect::<Vec<_>>()[..] else { return None };
         let (api, range) = head.split_once(' ').unwrap_or((head, ""));
-        let served = protocol::SUPPORTED.iter().find(|served| format!("{:?}", served.key) == api)?;
+        let served = protocol::APIS.iter().find(|served| format!("{:?}", served.key) == api)?;
         let versions = match range.split_once('-') {
             Some((oldest, newest)) => oldest.parse().ok()?..=newest.parse().ok()?,
             None => served.min..=served.max,

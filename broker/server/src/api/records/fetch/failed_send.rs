@@ -2,7 +2,7 @@
 
 use host::{FileRange, Host, on_disk};
 use model::PartitionId;
-use protocol::Response;
+use protocol::ExtendedResponse;
 use protocol::messages::topic_id;
 use storage::StorageError;
 
@@ -12,11 +12,11 @@ use crate::api::Services;
 /// again and reports a disk error to the replica manager, or else the client would retry forever.
 pub(crate) async fn check_failed_send<H: Host>(
     services: &Services<H>,
-    response: &Response,
+    response: &ExtendedResponse,
     position: usize,
     range: &FileRange,
 ) {
-    let Response::Fetch(response) = response else { return };
+    let ExtendedResponse::Fetch(response) = response else { return };
     let unsent = response
         .responses
         .iter()
