@@ -3,9 +3,13 @@
 use std::time::Duration;
 
 use roles::AddedSettings;
+use roles::controller::address_limits;
+use roles::group::Assignor;
 
 use crate::Config;
-use crate::keys::Key;
+use crate::entries::Entries;
+use crate::keys::{Draft, Key};
+use crate::problem::{Problem, Severity};
 use crate::table::INT_MAX;
 
 impl Config {
@@ -13,6 +17,48 @@ impl Config {
         &self.topic_defaults.added
     }
 }
+
+const PER_IP: &str = "max.connections.per.ip";
+const OVERRIDES: &str = "max.connections.per.ip.overrides";
+const ASSIGNORS: &str = "group.consumer.assignors";
+
+pub(crate) const KEYS: &[Key] = keys! {
+    in [topic_defaults added] {
+        /// Whether topics can be deleted. If not, this node refuses DeleteTopics, also when another node forwards it.
+        "delete.topic.enable" => may_delete_topics: bool, boolean();
+
+        /// The most record bytes in a fetch response, whatever the client asks for. The first batch is always returned.
+        "fetch.max.bytes" => fetch_bytes_max: usize, bytes(1024, INT_MAX);
+
+        /// The most partitions in one page of a DescribeTopicPartitions response.
+        "max.request.partition.size.limit" => described_partitions_max: usize, count(1, INT_MAX);
+
+        /// How many connections a broker accepts per second; further ones wait. Controller listeners are exempt, and so
+        /// is the inter-broker listener if clients have another.
+        "max.connection.creation.rate" => connection_rate_max: u64, count(1, INT_MAX);
+
+        /// How many connections one IP address can have open; further ones are closed at once. This includes other
+        /// brokers. Controller listeners are exempt. 0 needs `max.connections.per.ip.overrides`.
+        "max.connections.per.ip" => connections_per_ip_max: u64, count(0, INT_MAX);
+
+        /// Addresses with another limit than `max.connections.per.ip`. Host names are not supported.
+        "max.connections.per.ip.overrides", text(
+            "A comma-separated list of `IP address:count`",
+            |config| Some(config.added().connections_per_ip_overrides.clone()),
+            set_overrides
+        ), absent "none";
+
+        /// The group protocols that clients may use. `classic` is required. Share groups are always available.
+        "group.coordinator.rebalance.protocols", text(
+            "A comma-separated list of `classic`, `consumer`, `streams` and `share`",
+            get_protocols,
+            set_protocols
+        );
+
+        /// The assignors that members of consumer groups may ask for. The first is the default.
+        "group.consumer.assignors", text("A comma-separated list of `uniform` and `range`", get_assignors, set_assignors);
+    }
+};
 
 pub(crate) const STREAMS: &[Key] = keys! {
     in [topic_defaults added streams] {
@@ -47,3 +93,77 @@ pub(crate) const STREAMS: &[Key] = keys! {
         "group.streams.max.standby.replicas" => standby_replicas_max: usize, count(0, INT_MAX);
     }
 };
+
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|item| !item.is_empty())
+}
+
+fn is_address_limit(item: &str) -> bool {
+    address_limits(item).next().is_some()
+}
+
+fn set_overrides(draft: &mut Draft, text: &str) -> Result<(), String> {
+    let limits: Vec<_> = items(text).filter(|item| is_address_limit(item)).collect();
+    draft.config.topic_defaults.added.connections_per_ip_overrides = limits.join(",");
+    Ok(())
+}
+
+fn get_protocols(config: &Config) -> Option<String> {
+    let added = config.added();
+    let all = [("classic", true), ("consumer", added.has_consumer_protocol), ("streams", added.has_streams_protocol)];
+    Some(all.iter().filter(|(_, is_on)| *is_on).map(|(name, _)| *name).collect::<Vec<_>>().join(","))
+}
+
+fn set_protocols(draft: &mut Draft, text: &str) -> Result<(), String> {
+    let text = text.to_ascii_lowercase();
+    if let Some(unknown) = items(&text).find(|item| !["classic", "consumer", "streams", "share"].contains(item)) {
+        return Err(format!("has \"{unknown}\", which is not a group protocol"));
+    }
+    let has = |protocol| items(&text).any(|item| item == protocol);
+    if !has("classic") {
+        return Err("must have \"classic\"".into());
+    }
+    let added = &mut draft.config.topic_defaults.added;
+    (added.has_consumer_protocol, added.has_streams_protocol) = (has("consumer"), has("streams"));
+    Ok(())
+}
+
+/// By its name, or by that of its class in Kafka.
+fn assignor(name: &str) -> Option<Assignor> {
+    match name.strip_prefix("org.apache.kafka.coordinator.group.assignor.") {
+        Some(class) => Assignor::by_name(&class.strip_suffix("Assignor")?.to_ascii_lowercase()),
+        None => Assignor::by_name(name),
+    }
+}
+
+fn get_assignors(config: &Config) -> Option<String> {
+    Some(config.added().consumer_assignors.iter().map(|assignor| assignor.name()).collect::<Vec<_>>().join(","))
+}
+
+fn set_assignors(draft: &mut Draft, text: &str) -> Result<(), String> {
+    let known: Vec<_> = items(text).filter_map(assignor).collect();
+    if !known.is_empty() {
+        draft.config.topic_defaults.added.consumer_assignors = known;
+    }
+    Ok(())
+}
+
+/// Warns of the items that Kafka accepts and that are skipped here, and refuses a limit that admits no client.
+pub(crate) fn check(entries: &Entries) -> Vec<Problem> {
+    let skipped = |key, is_used: fn(&str) -> bool, help: &str| {
+        let entry = entries.get(key)?;
+        let item = items(entry.value.text()).find(|item| !is_used(item))?;
+        Some(entry.problem(Severity::Warning, format!("{item:?} in {key} is ignored"), help))
+    };
+    let has_overrides = entries.get(OVERRIDES).is_some_and(|entry| items(entry.value.text()).any(is_address_limit));
+    let lockout = entries.get(PER_IP).filter(|entry| entry.value.integer() == Some(0) && !has_overrides);
+    let problems = [
+        skipped(OVERRIDES, is_address_limit, "write an IP address and a number, such as 10.0.0.7:200"),
+        skipped(ASSIGNORS, |name| assignor(name).is_some(), "Java classes cannot be loaded: use uniform or range"),
+        lockout.map(|entry| {
+            let help = format!("raise it, or list the clients' addresses in {OVERRIDES}");
+            entry.problem(Severity::Error, format!("no client can connect if {PER_IP} is 0"), help)
+        }),
+    ];
+    problems.into_iter().flatten().collect()
+}

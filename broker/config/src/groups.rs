@@ -90,7 +90,6 @@ table! {
 
 /// Kafka's keys that are accepted with a warning and have no effect. A name that ends with a dot is a prefix.
 pub(crate) const NO_EFFECT: &[&str] = &[
-    "group.consumer.assignors",
     "group.consumer.regex.refresh.interval.ms",
     "group.coordinator.",
     "group.share.",

@@ -10,7 +10,7 @@ use roles::controller::CLEANER_RATE;
 use crate::entries::{Entries, Entry, Origin, Value};
 use crate::keys::{Key, keys};
 use crate::problem::{Problem, Severity};
-use crate::{Config, VOID, groups, node, security, transactions};
+use crate::{Config, VOID, added, groups, node, security, transactions};
 
 /// How one of Kafka's keys is treated.
 #[derive(Clone, Copy)]
@@ -58,11 +58,9 @@ const KEYS: &[(&str, Meaning)] = &[
     ("port", Replaced(USE_LISTENERS)),
     ("advertised.host.name", Replaced(USE_ADVERTISED)),
     ("advertised.port", Replaced(USE_ADVERTISED)),
-    ("max.connection.creation.rate", Replaced(SET_DYNAMICALLY)),
-    ("max.connections.per.ip", Replaced(SET_DYNAMICALLY)),
-    ("max.connections.per.ip.overrides", Replaced(SET_DYNAMICALLY)),
     ("leader.replication.throttled.rate", Replaced(USE_THROTTLE)),
     ("follower.replication.throttled.rate", Replaced(USE_THROTTLE)),
+    ("replica.alter.log.dirs.io.max.bytes.per.second", Replaced(SET_DYNAMICALLY)),
     ("ssl.", Refused(UNKNOWN_PROTECTION)),
     ("sasl.", Refused(UNKNOWN_PROTECTION)),
     ("delegation.token.secret.key", Refused(NO_TOKENS)),
@@ -75,7 +73,6 @@ const KEYS: &[(&str, Meaning)] = &[
     ("create.topic.policy.class.name", Refused(NO_PLUGINS)),
     ("client.quota.callback.class", Refused(NO_PLUGINS)),
     ("controlled.shutdown.enable", Only("true", ALWAYS_ON)),
-    ("delete.topic.enable", Only("true", ALWAYS_ON)),
     ("log.cleaner.enable", Only("true", ALWAYS_ON)),
     ("remote.log.storage.system.enable", Only("false", "there is no tiered storage: remove the key")),
     (
@@ -159,6 +156,7 @@ pub(crate) fn translate(entries: &mut Entries) -> Vec<Problem> {
             problems.push(entry.key_problem(Severity::NoEffect, format!("{} has no effect", entry.name), "remove it"));
         }
     }
+    problems.extend(added::check(entries));
     if let Some(Entry { value: value @ (Value::Untyped(_) | Value::Fraction(_)), .. }) = entries.get_mut(CLEANER_RATE)
         && let (None, Ok(number)) = (value.integer(), value.text().parse::<f64>())
     {

@@ -74,7 +74,7 @@ pub fn keys() -> impl Iterator<Item = Key> {
 /// The key at this position of [`keys`], for use in constants.
 pub const fn nth(mut index: usize) -> Option<Key> {
     let mut tables: &[&[Key]] =
-        &[node::KEYS, groups::KEYS, shares::KEYS, added::STREAMS, transactions::KEYS, security::KEYS];
+        &[node::KEYS, added::KEYS, groups::KEYS, shares::KEYS, added::STREAMS, transactions::KEYS, security::KEYS];
     while let [table, rest @ ..] = tables {
         if index < table.len() {
             return Some(table[index]);

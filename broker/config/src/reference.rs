@@ -77,7 +77,7 @@ pub fn markdown() -> String {
          deleted.\n\n{}\
          \n## Client metrics subscriptions\n\n{}\
          \n## Loggers\n\n{}",
-        table(BrokerSetting::all()),
+        table(BrokerSetting::all().filter(|setting| Key::named(setting.name).is_none())),
         table(GROUP_SETTINGS.settings.iter()),
         table(CLIENT_METRICS_SETTINGS.settings.iter()),
         include_str!("reference/loggers.md"),

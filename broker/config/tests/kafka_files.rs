@@ -52,14 +52,26 @@ fn a_listener_without_a_host_advertises_the_name_of_the_machine() {
 
 #[test]
 fn usual_tuning_is_accepted_with_warnings() {
-    let text = "num.io.threads=16\nlog.cleaner.threads=2\nfetch.max.bytes=1000000\ngroup.share.enable=false\n\
+    let text = "num.io.threads=16\nlog.cleaner.threads=2\nbackground.threads=4\ngroup.share.enable=false\n\
                 security.inter.broker.protocol=plaintext\nauthorizer.class.name=\nmetric.reporters=a.B\n\
                 remote.log.storage.system.enable=false\nlistener.name.internal.max.connections=5\n\
                 log.cleaner.io.max.bytes.per.second=1.7976931348623157E308\n";
-    let words = ["can be removed: ", "num.io.threads", "log.cleaner.threads", "fetch.max.bytes", "`metrics.listener`"];
+    let words = ["can be removed: ", "num.io.threads", "log.cleaner.threads", "background.threads", "`metrics.listener`"];
     assert_eq!(warned(properties(text), &words), Config::default());
     warned(properties("log.roll.jitter.ms=1000"), &["can be removed: log.roll.jitter.ms"]);
     assert_eq!(properties("max.connections=2147483647").read().unwrap().config.connections_max, 2_147_483_647);
+}
+
+#[test]
+fn list_items_that_only_kafka_supports_are_skipped_with_a_warning() {
+    let text = "group.consumer.assignors=a.Own,org.apache.kafka.coordinator.group.assignor.RangeAssignor\n\
+                max.connections.per.ip.overrides=gateway:9,10.0.0.7:200\n";
+    let config = warned(properties(text), &["\"a.Own\" in group.consumer.assignors", "\"gateway:9\" in max.conn"]);
+    assert_eq!(config.added().consumer_assignors, [roles::group::Assignor::Range]);
+    assert_eq!(config.added().connections_per_ip_overrides, "10.0.0.7:200");
+    refused(properties("max.connections.per.ip=0"), &["no client can connect", "max.connections.per.ip.overrides"]);
+    refused(properties("group.coordinator.rebalance.protocols=consumer"), &["must have \"classic\""]);
+    refused(properties("group.coordinator.rebalance.protocols=classic,stream"), &["\"stream\", which is not"]);
 }
 
 #[test]

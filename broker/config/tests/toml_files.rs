@@ -160,7 +160,7 @@ fn kafkas_other_names_say_the_same_and_the_finest_unit_has_the_last_word() {
 fn what_tunes_kafka_alone_is_taken_and_what_nobody_would_get_is_refused() {
     let taken = "num.network.threads = 3\nsocket.send.buffer.bytes = 102400\ndelete.topic.enable = true\n";
     assert_eq!(read(taken).unwrap(), default_config());
-    refuses("delete.topic.enable = false", &["delete.topic.enable can only be true"]);
+    refuses("log.cleaner.enable = false", &["log.cleaner.enable can only be true"]);
     refuses("ssl.keystore.locaton = \"keys\"", &["check its spelling"]);
     refuses("zookeeper.connect = \"x\"", &["controller.quorum.voters"]);
     refuses("log.retention.hours = \"a day\"", &["log.retention.hours takes a whole number", "use log.retention.ms"]);

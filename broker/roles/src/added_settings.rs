@@ -1,10 +1,39 @@
 //! The values of the broker's keys that its released configuration types have no field for.
 
+use crate::group::Assignor;
 use crate::group::streams::StreamsSettings;
 
 /// `config::added` has the keys.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AddedSettings {
+    pub may_delete_topics: bool,
+    pub fetch_bytes_max: usize,
+    pub described_partitions_max: usize,
+    pub connection_rate_max: u64,
+    pub connections_per_ip_max: u64,
+    /// In the form that [`address_limits`](crate::controller::address_limits) reads.
+    pub connections_per_ip_overrides: String,
+    pub has_consumer_protocol: bool,
+    pub has_streams_protocol: bool,
+    /// Never empty. The first is the default.
+    pub consumer_assignors: Vec<Assignor>,
     pub streams: StreamsSettings,
+}
+
+impl Default for AddedSettings {
+    fn default() -> AddedSettings {
+        AddedSettings {
+            may_delete_topics: true,
+            fetch_bytes_max: 55 << 20,
+            described_partitions_max: 2000,
+            connection_rate_max: i32::MAX as u64,
+            connections_per_ip_max: i32::MAX as u64,
+            connections_per_ip_overrides: String::new(),
+            has_consumer_protocol: true,
+            has_streams_protocol: true,
+            consumer_assignors: Assignor::ALL.into(),
+            streams: StreamsSettings::default(),
+        }
+    }
 }

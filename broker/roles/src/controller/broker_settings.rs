@@ -40,12 +40,12 @@ pub static FOLLOWER_THROTTLE: BrokerSetting = BrokerSetting {
     means: "The most that a broker fetches per second for its replicas that are out of sync. Only applies to replicas in the topic's `follower.replication.throttled.replicas`. In-sync replicas are never throttled.",
 };
 
-/// Accepted because Kafka's tools remove all three throttles together after a reassignment.
-static DIRECTORY_THROTTLE: BrokerSetting = BrokerSetting {
+/// Bytes per second that a broker may copy between its log directories.
+pub static DIRECTORY_THROTTLE: BrokerSetting = BrokerSetting {
     name: "replica.alter.log.dirs.io.max.bytes.per.second",
     kind: RATE,
     default: NO_LIMIT,
-    means: "Accepted for compatibility, without effect: replicas cannot be moved between the directories of a broker.",
+    means: "The most that a broker copies per second for replicas that move between its log directories.",
 };
 
 /// The replication throttles.
@@ -174,7 +174,7 @@ pub(super) fn check_together(image: &Image, broker: Option<BrokerId>) -> Result<
 }
 
 impl BrokerSetting {
-    /// Every setting that can only be set on a running cluster.
+    /// The settings of running brokers, other than [`DYNAMIC_KEYS`] and the defaults for topics.
     pub fn all() -> impl Iterator<Item = &'static BrokerSetting> {
         let others = [&CONNECTION_RATE, &CONNECTIONS_PER_IP, &CONNECTIONS_PER_IP_OVERRIDES, &VERIFICATION];
         BROKER_SETTINGS.into_iter().chain(others).chain(&UNUSED)

@@ -58,7 +58,7 @@ use model::{BrokerId, MetadataVersion, Planted, Time};
 
 pub use self::broker_settings::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES,
-    DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind, is_tls_setting,
+    DIRECTORY_THROTTLE, DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind, is_tls_setting,
 };
 pub use self::command::{
     AlterConfigs, AlterPartition, AssignDirectories, Command, ConfigChanges, ConfigOperation, ConfigResource,

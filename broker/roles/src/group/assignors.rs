@@ -8,19 +8,23 @@ use model::TopicId;
 /// Partitions by topic.
 pub type Partitions = assignors::Partitions<TopicId>;
 
+/// An assignor of consumer groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Assignor {
+#[non_exhaustive]
+pub enum Assignor {
     #[default]
     Uniform,
     Range,
 }
 
 impl Assignor {
-    pub(super) fn by_name(name: &str) -> Option<Assignor> {
-        [Assignor::Uniform, Assignor::Range].into_iter().find(|assignor| assignor.name() == name)
+    pub(crate) const ALL: [Assignor; 2] = [Assignor::Uniform, Assignor::Range];
+
+    pub fn by_name(name: &str) -> Option<Assignor> {
+        Assignor::ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
-    pub(super) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Assignor::Uniform => "uniform",
             Assignor::Range => "range",

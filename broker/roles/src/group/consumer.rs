@@ -212,10 +212,6 @@ impl Consumers {
         (self.epoch, self.target_epoch, self.members.iter().map(described).collect())
     }
 
-    pub(super) fn assignor(&self) -> &'static str {
-        self.preferred().name()
-    }
-
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
         let now = step.now();
         if step.settings.planted.has(Bug::SilentMemberStays) {
@@ -424,7 +420,7 @@ impl Consumers {
     /// Computes a new target assignment.
     fn assign(&mut self, step: &mut Step<'_>, wanted: &Wanted, cluster: &Image) {
         self.note_matches(wanted);
-        let assignor = self.preferred();
+        let assignor = self.preferred_assignor().unwrap_or(step.default_assignor);
         let candidate = |(id, member): (&Name, &Member)| {
             let topics = wanted.get(id).cloned().unwrap_or_default();
             // Static members come first, by instance id, so that a restart does not change their ranges.
@@ -445,14 +441,14 @@ impl Consumers {
     }
 
     /// The assignor that most members ask for.
-    fn preferred(&self) -> Assignor {
+    pub(super) fn preferred_assignor(&self) -> Option<Assignor> {
         let mut votes: BTreeMap<Assignor, usize> = BTreeMap::new();
         for asked in self.members.values().filter_map(|member| member.said.assignor.as_deref()) {
             if let Some(assignor) = Assignor::by_name(asked) {
                 *votes.entry(assignor).or_default() += 1;
             }
         }
-        votes.into_iter().rev().max_by_key(|(_, votes)| *votes).map(|(assignor, _)| assignor).unwrap_or_default()
+        votes.into_iter().rev().max_by_key(|(_, votes)| *votes).map(|(assignor, _)| assignor)
     }
 
     /// Validates the sender of an offset commit or fetch.

@@ -48,7 +48,7 @@ pub use self::ask::{
     Ask, CommittedPartition, ConsumerHeartbeat, Heartbeat, Identity, JoinGroup, OffsetCommit, OffsetFetch, Protocol,
     SyncGroup,
 };
-pub use self::assignors::Partitions;
+pub use self::assignors::{Assignor, Partitions};
 use self::classic::Classic;
 use self::consumer::Consumers;
 pub use self::consumer::Viewer;
@@ -175,6 +175,7 @@ pub struct Groups {
     groups: BTreeMap<Name, Group>,
     shares: ShareGroups,
     streams_settings: StreamsSettings,
+    default_assignor: Assignor,
     /// Each group's next deadline.
     due: BTreeSet<(Time, Name)>,
     check_offsets_at: Time,
@@ -199,6 +200,7 @@ struct Group {
 struct Step<'a> {
     settings: &'a Settings,
     streams_settings: &'a StreamsSettings,
+    default_assignor: Assignor,
     moment: Moment<'a>,
     group: &'a Name,
     out: &'a mut Outputs,
@@ -226,6 +228,7 @@ impl Groups {
             groups: BTreeMap::new(),
             shares: ShareGroups::default(),
             streams_settings: StreamsSettings::default(),
+            default_assignor: Assignor::default(),
             due: BTreeSet::new(),
             check_offsets_at,
             has_authorizer: false,
@@ -239,6 +242,11 @@ impl Groups {
 
     pub fn with_streams_settings(self, streams_settings: StreamsSettings) -> Groups {
         Groups { streams_settings, ..self }
+    }
+
+    /// Sets the assignor of consumer groups whose members ask for none.
+    pub fn with_default_assignor(self, default_assignor: Assignor) -> Groups {
+        Groups { default_assignor, ..self }
     }
 
     /// For a broker that enforces ACLs, and passes each request with its [`Viewer`].
@@ -567,7 +575,7 @@ impl Groups {
         let is_hidden = name.is_empty() && self.settings.planted.has(Bug::NamelessGroupNeverEnds);
         let group = self.groups.get_mut(name).filter(|_| !is_hidden)?;
         let mut step =
-            Step { settings: &self.settings, streams_settings: &self.streams_settings, moment, group: name, out };
+            Step { settings: &self.settings, streams_settings: &self.streams_settings, default_assignor: self.default_assignor, moment, group: name, out };
         let done = act(group, &mut step);
         group.classic.release_unused();
         group.consumers.release_unused();

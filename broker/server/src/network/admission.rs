@@ -10,7 +10,7 @@ use host::Host;
 use model::{QuotaKey, Time};
 use parking_lot::Mutex;
 use protocol::Listeners;
-use roles::controller::{CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits};
+use roles::controller::{BrokerSetting, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits};
 
 use crate::api::{ListenerScope, Services};
 use crate::cluster::Cluster;
@@ -47,9 +47,13 @@ impl Admission {
         if !listener.serves(Listeners::Broker) {
             return Some(Admitted(None));
         }
-        let image = cluster.image();
+        let (image, configured) = (cluster.image(), config.added());
+        let dynamic = |setting: &BrokerSetting| {
+            image.broker_config(Some(config.node_id), setting.name).or_else(|| image.broker_config(None, setting.name))
+        };
+        let number = |setting| dynamic(setting).and_then(|value| value.parse::<u64>().ok());
         if !is_only_for_nodes(config, listener) {
-            let rate = CONNECTION_RATE.number(&image, config.node_id).unwrap_or(u64::MAX);
+            let rate = number(&CONNECTION_RATE).unwrap_or(configured.connection_rate_max);
             let (now, turn) = (host.now(), self.window.lock().take_turn(host.now(), rate));
             if now < turn {
                 host.sleep_until(turn).await;
@@ -58,12 +62,12 @@ impl Admission {
         let Ok(address) = peer.parse::<SocketAddr>().map(|peer| peer.ip().to_canonical()) else {
             return Some(Admitted(None));
         };
-        let overrides = CONNECTIONS_PER_IP_OVERRIDES.sources(&image, Some(config.node_id));
-        let own = overrides.first().and_then(|(_, list)| address_limits(list).find(|(known, _)| *known == address));
-        let max = own.map(|(_, max)| max as u64).or_else(|| CONNECTIONS_PER_IP.number(&image, config.node_id));
+        let overrides = dynamic(&CONNECTIONS_PER_IP_OVERRIDES).unwrap_or(&configured.connections_per_ip_overrides);
+        let own = address_limits(overrides).find(|(known, _)| *known == address).map(|(_, max)| max as u64);
+        let max = own.or_else(|| number(&CONNECTIONS_PER_IP)).unwrap_or(configured.connections_per_ip_max);
         let mut open = self.open.lock();
         let count = open.get(&address).copied().unwrap_or(0);
-        if max.is_some_and(|max| max <= count as u64) {
+        if max <= count as u64 {
             return None;
         }
         open.insert(address, count + 1);

@@ -12,7 +12,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, Image, Refusal, Reply, TopicReference, repeated};
 
-use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
+use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
@@ -31,6 +31,11 @@ impl Handler for DeleteTopicsRequest {
         } else {
             topics.map(|topic| (topic.name, topic.topic_id)).collect()
         };
+        if !cluster.config.added().may_delete_topics {
+            let message = "topic deletion is disabled by delete.topic.enable".into();
+            let disabled = ApiError { code: ErrorCode::TopicDeletionDisabled.code(), message };
+            return for_version(version, refuse_all(&named, &disabled));
+        }
         let known = cluster.image();
         let (named, duplicates) = split_duplicates(&known, &named);
         let mut response = delete(context, &named, request.timeout_ms).await;
@@ -91,16 +96,18 @@ async fn delete<H: Host>(context: &RequestContext<H>, named: &[NameOrId], timeou
         Some(DeleteTopicsResponse::default().with_responses(outcomes.collect::<Option<Vec<_>>>()?))
     })
     .await;
-    result.unwrap_or_else(|error| {
-        let refused = |(name, id): &NameOrId| {
-            DeletableTopicResult::default()
-                .with_name(name.clone())
-                .with_topic_id(*id)
-                .with_error_code(error.code)
-                .with_error_message(Some(error_message(&error.message)))
-        };
-        DeleteTopicsResponse::default().with_responses(named.iter().map(refused).collect())
-    })
+    result.unwrap_or_else(|error| refuse_all(named, &error))
+}
+
+fn refuse_all(named: &[NameOrId], error: &ApiError) -> DeleteTopicsResponse {
+    let refused = |(name, id): &NameOrId| {
+        DeletableTopicResult::default()
+            .with_name(name.clone())
+            .with_topic_id(*id)
+            .with_error_code(error.code)
+            .with_error_message(Some(error_message(&error.message)))
+    };
+    DeleteTopicsResponse::default().with_responses(named.iter().map(refused).collect())
 }
 
 fn outcome((name, id): &NameOrId, result: Result<(TopicId, String), Refusal>) -> DeletableTopicResult {
@@ -114,7 +121,8 @@ fn outcome((name, id): &NameOrId, result: Result<(TopicId, String), Refusal>) ->
     }
 }
 
-/// Adapts the response to older versions: before 6 there are no topic ids, and before 5 no error messages.
+/// Adapts the response to older versions: before 6 there are no topic ids, before 5 no error messages, and before 3
+/// no TOPIC_DELETION_DISABLED.
 fn for_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
     for topic in &mut response.responses {
         if version < 6 {
@@ -125,6 +133,9 @@ fn for_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopics
         }
         if version < 5 {
             topic.error_message = None;
+        }
+        if version < 3 && topic.error_code == ErrorCode::TopicDeletionDisabled.code() {
+            topic.error_code = ErrorCode::InvalidRequest.code();
         }
     }
     response

@@ -44,23 +44,21 @@ impl Handler for UpdateFeaturesRequest {
 
 /// Converts Kafka's level numbers to ours, and the `allow_downgrade` flag of version 0 to an upgrade type.
 fn normalize_request(version: i16, mut request: UpdateFeaturesRequest) -> UpdateFeaturesRequest {
-    for update in request.feature_updates.iter_mut().filter(|update| *update.feature == *MetadataVersion::FEATURE) {
-        update.max_version_level = kafka_levels::normalize(update.max_version_level);
-    }
     for update in request.feature_updates.iter_mut().filter(|_| version == 0) {
         update.upgrade_type = if update.allow_downgrade { SAFE_DOWNGRADE } else { UPGRADE };
         update.allow_downgrade = false;
+    }
+    for update in request.feature_updates.iter_mut().filter(|update| *update.feature == *MetadataVersion::FEATURE) {
+        update.max_version_level = kafka_levels::normalize(update.max_version_level, update.upgrade_type == UPGRADE);
     }
     request
 }
 
 async fn update<H: Host>(context: &RequestContext<H>, mut request: UpdateFeaturesRequest) -> Result<(), ApiError> {
     let cluster = &context.services.cluster;
-    // A feature with a fixed level can only be set to that level, which changes nothing.
-    request.feature_updates.retain(|update| {
-        !api_versions::FIXED_FEATURES.contains(&(update.feature.as_str(), update.max_version_level))
-            || !(UPGRADE..=UNSAFE_DOWNGRADE).contains(&update.upgrade_type)
-    });
+    let requested = request.feature_updates.iter().filter_map(|update| parse_update(update).ok()).next_back();
+    let resulting = requested.map_or(cluster.image().metadata_version(), |(level, _)| level);
+    request.feature_updates.retain(|update| !follows_from(resulting, update));
     request.feature_updates.iter().try_for_each(|update| parse_update(update).map(drop))?;
     // Of several updates of one feature the last counts, as in Kafka.
     let Some(update) = request.feature_updates.pop() else { return Ok(()) };
@@ -80,10 +78,17 @@ async fn update<H: Host>(context: &RequestContext<H>, mut request: UpdateFeature
     }
 }
 
+/// True if `update` sets another feature to the level that it has anyway at this `metadata.version`.
+fn follows_from(version: MetadataVersion, update: &FeatureUpdateKey) -> bool {
+    let feature = api_versions::FEATURES.iter().find(|(name, ..)| *name == update.feature.as_str());
+    let level = feature.map(|&(_, level, since)| if since <= version { level } else { 0 });
+    level == Some(update.max_version_level) && (UPGRADE..=UNSAFE_DOWNGRADE).contains(&update.upgrade_type)
+}
+
 fn parse_update(update: &FeatureUpdateKey) -> Result<(MetadataVersion, LevelChange), ApiError> {
     let refused = |message| ApiError { code: ErrorCode::InvalidUpdateVersion.code(), message };
     if update.feature.as_str() != MetadataVersion::FEATURE {
-        return Err(refused(format!("feature {} cannot be updated; only metadata.version can", &*update.feature)));
+        return Err(refused(format!("feature {} cannot be updated by itself; its level follows from metadata.version", &*update.feature)));
     }
     let level = u16::try_from(update.max_version_level).ok().filter(|level| 0 < *level);
     let level = level.ok_or_else(|| refused("metadata.version must be at least 1".into()))?;
@@ -146,6 +151,13 @@ mod tests {
         assert_eq!(read("metadata.version", 0, 2), Err(version));
         assert_eq!(read("metadata.version", -3, 1), Err(version));
         assert_eq!(read("metadata.version", 2, 9), Err(version));
+    }
+
+    #[test]
+    fn other_features_follow_metadata_version() {
+        let eligible = |level| update("eligible.leader.replicas.version", level, UPGRADE);
+        assert_eq!([4, 5].map(|version| follows_from(MetadataVersion(version), &eligible(1))), [false, true]);
+        assert_eq!([4, 5].map(|version| follows_from(MetadataVersion(version), &eligible(0))), [true, false]);
     }
 
     #[test]

@@ -18,10 +18,19 @@ const FEATURES_VERSION: i16 = 3;
 /// First version in which a supported feature can start at level 0. Clients before Kafka 3.9 fail on such a range.
 const LEVEL_ZERO_VERSION: i16 = 4;
 
-/// The features that are always at their highest level: consumer groups (KIP-848), share groups (KIP-932), streams
-/// groups (KIP-1071), and a new producer epoch for each transaction (KIP-890).
-pub(crate) const FIXED_FEATURES: [(&str, i16); 4] =
-    [("group.version", 1), ("share.version", 1), ("streams.version", 1), ("transaction.version", 2)];
+/// Kafka's other features, which are at their highest level from a `metadata.version` on, and at 0 before it.
+pub(crate) const FEATURES: [(&str, i16, MetadataVersion); 6] = [
+    ("eligible.leader.replicas.version", 1, MetadataVersion::ELIGIBLE_REPLICAS),
+    ("group.version", 1, MetadataVersion::OLDEST),
+    ("kraft.version", 1, MetadataVersion::VOTERS),
+    ("share.version", 1, MetadataVersion::OLDEST),
+    ("streams.version", 1, MetadataVersion::OLDEST),
+    ("transaction.version", 2, MetadataVersion::OLDEST),
+];
+
+fn features_at(version: MetadataVersion) -> impl Iterator<Item = (&'static str, i16)> {
+    FEATURES.into_iter().filter(move |(_, _, since)| *since <= version).map(|(name, level, _)| (name, level))
+}
 
 impl Handler for ApiVersionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {
@@ -42,10 +51,10 @@ impl Handler for ApiVersionsRequest {
         }
         let reported = |level| kafka_levels::level_for_client(&request.client_software_name, on_the_wire(level));
         let known = MetadataVersions::up_to(newest);
-        let fixed = FIXED_FEATURES.into_iter().filter(|_| LEVEL_ZERO_VERSION <= version);
+        let others = features_at(newest).filter(|_| LEVEL_ZERO_VERSION <= version);
         let supported = [(MetadataVersion::FEATURE, reported(known.oldest), reported(known.newest))]
             .into_iter()
-            .chain(fixed.map(|(name, level)| (name, 0, level)))
+            .chain(others.map(|(name, level)| (name, 0, level)))
             .map(|(name, min, max)| {
                 SupportedFeatureKey::default().with_name(string(name)).with_min_version(min).with_max_version(max)
             });
@@ -55,7 +64,8 @@ impl Handler for ApiVersionsRequest {
             // This node has no metadata yet, so it does not know the finalized features.
             return response;
         }
-        let levels = [(MetadataVersion::FEATURE, reported(image.metadata_version()))].into_iter().chain(FIXED_FEATURES);
+        let current = image.metadata_version();
+        let levels = [(MetadataVersion::FEATURE, reported(current))].into_iter().chain(features_at(current));
         let finalized = levels.map(|(name, level)| {
             let feature = FinalizedFeatureKey::default().with_name(string(name));
             feature.with_min_version_level(level).with_max_version_level(level)

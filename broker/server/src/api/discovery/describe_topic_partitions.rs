@@ -13,9 +13,6 @@ use super::metadata::offline_replicas;
 use crate::api::{Handler, RequestContext, wire_id, wire_ids};
 use crate::coordinator::is_internal;
 
-/// Upper limit on the partitions in one response (`max.request.partition.size.limit`).
-const PARTITIONS_MAX: usize = 2000;
-
 impl Handler for DescribeTopicPartitionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeTopicPartitionsResponse {
         if !has_valid_cursor(&request) {
@@ -27,7 +24,8 @@ impl Handler for DescribeTopicPartitionsRequest {
         }
         let (cluster, access) = (&context.services.cluster, &context.access);
         let image = cluster.image();
-        let mut remaining = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PARTITIONS_MAX);
+        let page_max = cluster.config.added().described_partitions_max;
+        let mut remaining = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, page_max);
         let mut names: Vec<&str> = match request.topics.as_slice() {
             [] => image
                 .topic_ids

@@ -23,6 +23,11 @@ const CONSUMER_MEMBER: i8 = 1;
 impl Handler for ConsumerGroupDescribeRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupDescribeResponse {
         let (services, version) = (&context.services, context.version);
+        if !services.config.added().has_consumer_protocol {
+            let disabled = DescribedGroup::default().with_error_code(ErrorCode::UnsupportedVersion.code());
+            let groups = request.group_ids.into_iter().map(|group| disabled.clone().with_group_id(group));
+            return ConsumerGroupDescribeResponse::default().with_groups(groups.collect());
+        }
         let image = services.cluster.image();
         let describe = |group: GroupId| {
             let operations = if request.include_authorized_operations {

@@ -6,7 +6,8 @@ use host::Host;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, topic_id, uuid};
 use roles::controller::{CONSUMER_HEARTBEAT_INTERVAL, GROUP_SETTINGS};
-use roles::group::{Answer, Ask, ConsumerHeartbeat, ExtendedAsk, Groups, Name, Partitions, Refusal};
+use protocol::ErrorCode;
+use roles::group::{Assignor, Answer, Ask, ConsumerHeartbeat, ExtendedAsk, Groups, Name, Partitions, Refusal};
 
 use super::join_group::duration;
 use super::{name, name_or_none, wire};
@@ -14,14 +15,17 @@ use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::group::base;
 
-const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 /// First version in which the client must generate its member id (KIP-1082).
 const OWN_MEMBER_ID_SINCE: i16 = 1;
 
 impl Handler for ConsumerGroupHeartbeatRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupHeartbeatResponse {
         let services = &context.services;
-        if let Err(refusal) = check(context.version, &request) {
+        let settings = services.config.added();
+        if !settings.has_consumer_protocol {
+            return ConsumerGroupHeartbeatResponse::default().with_error_code(ErrorCode::UnsupportedVersion.code());
+        }
+        if let Err(refusal) = check(context.version, &request, &settings.consumer_assignors) {
             return refused(&CoordinatorError::Refused(refusal));
         }
         let owned = request.topic_partitions.map(|topics| {
@@ -79,7 +83,7 @@ fn refused(error: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
 }
 
 /// The checks that Kafka makes before it looks up the group.
-fn check(version: i16, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
+fn check(version: i16, request: &ConsumerGroupHeartbeatRequest, assignors: &[Assignor]) -> Result<(), Refusal> {
     let is_blank = |text: Option<&StrBytes>| text.is_some_and(|text| text.trim().is_empty());
     let invalid = |error| Err(Refusal::InvalidRequest(error));
     let epoch = request.member_epoch;
@@ -110,7 +114,7 @@ fn check(version: i16, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Re
         }
     }
     match &request.server_assignor {
-        Some(assignor) if !ASSIGNORS.contains(&assignor.as_str()) => Err(Refusal::UnsupportedAssignor),
+        Some(name) if assignors.iter().all(|assignor| assignor.name() != name.as_str()) => Err(Refusal::UnsupportedAssignor),
         _ => Ok(()),
     }
 }

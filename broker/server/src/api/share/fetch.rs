@@ -23,8 +23,6 @@ use crate::memory::Charge;
 use crate::replication::partition::{Changes, Isolation, Watcher};
 use crate::share::{Delivery, Lease, SessionPartition, SessionView, ShareRead};
 
-/// Upper limit on the record bytes in one response.
-const RESPONSE_BYTES_MAX: usize = 64 << 20;
 const BATCH_OPTIMIZED: i64 = 0;
 const RECORD_LIMIT: i64 = 1;
 
@@ -119,7 +117,7 @@ impl<'a, H: Host> ShareFetch<'a, H> {
     ) -> Self {
         let (context, bytes) = (session.context, |limit| usize::try_from(limit).unwrap_or(0));
         let bytes_max =
-            bytes(request.max_bytes).min(context.fetch_bytes_max.unwrap_or(usize::MAX)).min(RESPONSE_BYTES_MAX);
+            bytes(request.max_bytes).min(context.fetch_bytes_max.unwrap_or(usize::MAX)).min(context.services.config.added().fetch_bytes_max);
         ShareFetch {
             session,
             view,

@@ -18,6 +18,9 @@ impl Handler for StreamsGroupDescribeRequest {
         let describe = |group: &Arc<str>| {
             let mut response = DescribedGroup { group_id: group.clone(), ..Default::default() };
             async move {
+                if !context.services.config.added().has_streams_protocol {
+                    return DescribedGroup { error_code: ErrorCode::UnsupportedVersion.code(), ..response };
+                }
                 if response.group_id.is_empty() {
                     return DescribedGroup { error_code: ErrorCode::InvalidGroupId.code(), ..response };
                 }

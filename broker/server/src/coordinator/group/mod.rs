@@ -73,6 +73,7 @@ impl Role for Groups {
         let shares = ShareSettings { session_timeout: config.shares.session_timeout, size_max: config.shares.size_max };
         let groups = Groups::new(config.groups.settings(planted), now).with_share_settings(shares);
         let groups = groups.with_streams_settings(config.added().streams);
+        let groups = groups.with_default_assignor(config.added().consumer_assignors[0]);
         if config.security.has_authorizer { groups.with_authorizer() } else { groups }
     }
 

@@ -30,8 +30,6 @@ use crate::memory::Charge;
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Backlog, Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
-/// Upper limit on the record bytes in one response.
-const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// First version in which a consumer sends its rack and can be redirected to a follower there (KIP-392).
 const FOLLOWERS_SERVE_SINCE: i16 = 11;
@@ -103,7 +101,7 @@ impl EagerHandler for FetchRequest {
                     return Handled::now(FetchResponse::default().with_error_code(error.code()));
                 }
             };
-        let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX);
+        let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(services.config.added().fetch_bytes_max);
         let (bytes_max, is_throttled) =
             (bytes_max.min(context.fetch_bytes_max.unwrap_or(usize::MAX)), context.fetch_bytes_max == Some(0));
         let (mut partitions, isolation) =
