@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use toml::Table;
 
 use crate::fault::{ExtendedFault, Trigger};
+use crate::log_dir_moves::LogDirMove;
 use crate::scenario::Scenario;
 use crate::streams::StreamsGroup;
 use crate::workload::{Application, Traffic};
@@ -25,6 +26,7 @@ pub struct ExtendedScenario {
     pub base: Scenario,
     pub applications: Vec<Application>,
     pub streams_groups: Vec<StreamsGroup>,
+    pub log_dir_moves: Vec<LogDirMove>,
     pub traffic: Traffic,
     /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
     slots: Vec<Slot>,
@@ -47,6 +49,8 @@ pub(crate) struct Additions {
     applications: Vec<Application>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     streams_groups: Vec<StreamsGroup>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    log_dir_moves: Vec<LogDirMove>,
     #[serde(default, skip_serializing_if = "Traffic::is_default")]
     traffic: Traffic,
     #[schemars(skip)]
@@ -55,14 +59,14 @@ pub(crate) struct Additions {
 }
 
 impl Additions {
-    pub(crate) const KEYS: &[&str] = &["applications", "streams_groups", "traffic", "faults"];
+    pub(crate) const KEYS: &[&str] = &["applications", "streams_groups", "log_dir_moves", "traffic", "faults"];
 }
 
 impl ExtendedScenario {
     pub(crate) fn new(base: Scenario, additions: Additions) -> ExtendedScenario {
         let mut scenario = ExtendedScenario::from(base);
         (scenario.applications, scenario.traffic) = (additions.applications, additions.traffic);
-        scenario.streams_groups = additions.streams_groups;
+        (scenario.streams_groups, scenario.log_dir_moves) = (additions.streams_groups, additions.log_dir_moves);
         scenario.set_faults(additions.faults);
         scenario
     }
@@ -107,6 +111,7 @@ impl ExtendedScenario {
         self.slots.is_empty()
             && self.applications.is_empty()
             && self.streams_groups.is_empty()
+            && self.log_dir_moves.is_empty()
             && self.traffic.is_default()
     }
 
@@ -118,6 +123,7 @@ impl ExtendedScenario {
             let additions = Additions {
                 applications,
                 streams_groups: self.streams_groups.clone(),
+                log_dir_moves: self.log_dir_moves.clone(),
                 traffic,
                 faults: self.all_faults(),
             };
@@ -139,6 +145,7 @@ impl From<Scenario> for ExtendedScenario {
             base,
             applications: Vec::new(),
             streams_groups: Vec::new(),
+            log_dir_moves: Vec::new(),
             traffic: Traffic::default(),
             slots: Vec::new(),
         }

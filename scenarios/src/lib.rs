@@ -21,6 +21,7 @@ mod expect;
 mod extended;
 mod fault;
 mod group;
+mod log_dir_moves;
 mod old;
 mod parse;
 mod quiet;
@@ -51,6 +52,7 @@ pub use fault::{
     Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StopKind, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
+pub use log_dir_moves::LogDirMove;
 pub use old::Old;
 pub use quiet::Quiet;
 pub use random::{Profile, random, scenarios, with_exclusions};

@@ -17,6 +17,7 @@ mod fetch_session;
 mod group;
 mod groups;
 mod hanging;
+mod log_dirs;
 mod look_up;
 mod node;
 mod partition;
@@ -46,6 +47,7 @@ pub use group::{
 };
 pub use groups::{GroupInfo, GroupListing, GroupMember};
 pub use hanging::HangingTransaction;
+pub use log_dirs::{LogDir, LogInDir};
 pub use model::AcknowledgeType;
 pub use partition::{TopicPartition, partition_of_key};
 pub use placement::{Election, Move, Target};

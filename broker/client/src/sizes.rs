@@ -32,7 +32,7 @@ impl<H: Host> Admin<H> {
             let Ok(mut node) = self.cluster.connect(endpoint).await else { continue };
             let Ok(answer) = node.ask(|_version| request, wait_max).await else { continue };
             for topic in answer.results.iter().flat_map(|directory| &directory.topics) {
-                for partition in &topic.partitions {
+                for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
                     let name = TopicPartition::new(topic.name.as_str(), partition.partition_index);
                     sizes.insert((name, broker), u64::try_from(partition.partition_size).unwrap_or(0));
                 }

@@ -46,7 +46,7 @@ pub(crate) const KEYS: &[Key] = keys! {
             "A comma-separated list of `IP address:count`",
             |config| Some(config.added().connections_per_ip_overrides.clone()),
             set_overrides
-        ), absent "none";
+        );
 
         /// The group protocols that clients may use. `classic` is required. Share groups are always available.
         "group.coordinator.rebalance.protocols", text(

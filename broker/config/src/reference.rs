@@ -62,7 +62,9 @@ pub fn markdown() -> String {
         let default = if default.is_empty() { "none".into() } else { format!("`{default}`") };
         let _ = writeln!(text, "| `{name}` | | {} | {default} | {means} |", takes(&Form::of_kind(*kind)));
     }
-    let dynamic_keys = DYNAMIC_KEYS.map(|(name, _)| format!("`{name}`")).join(", ");
+    let of_file = BrokerSetting::all().map(|setting| setting.name).filter(|name| Key::named(name).is_some());
+    let dynamic_keys = DYNAMIC_KEYS.iter().map(|(name, _)| *name).chain(of_file).map(|name| format!("`{name}`"));
+    let dynamic_keys = dynamic_keys.collect::<Vec<_>>().join(", ");
     let _ = write!(
         text,
         "\n## Settings of running brokers\n\n\

@@ -19,6 +19,7 @@ macro_rules! for_each_extended_api {
             StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) 0..=0, Broker, Exclusive,
                 [Read Group, Describe Topic, Create Topic, Create Cluster];
             StreamsGroupDescribe(StreamsGroupDescribeRequest) 0..=0, Broker, Query, [Describe Group, Describe Topic];
+            AlterReplicaLogDirs(AlterReplicaLogDirsRequest) 1..=2, Broker, Exclusive, [Alter Cluster];
         }
     };
 }

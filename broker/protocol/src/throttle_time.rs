@@ -38,5 +38,5 @@ throttle_time! {
         InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState
         ReadShareGroupStateSummary;
     added:
-        StreamsGroupHeartbeat StreamsGroupDescribe;
+        StreamsGroupHeartbeat StreamsGroupDescribe AlterReplicaLogDirs;
 }

@@ -11,7 +11,7 @@ use storage::repair::{BadSectors, Loss, Survey};
 use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
 use crate::disks::set_aside::{self, SetAside};
-use crate::disks::{data_directory, directory_epochs, incomplete, partition_directories};
+use crate::disks::{data_directory, directory_epochs, incomplete, moved_logs, partition_directories};
 
 /// A node's copy of the metadata. Its last records may not be committed, and the cluster may have gone on since.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,7 +65,10 @@ pub fn entry<D: Disk>(disk: &D, data_directory: &str, name: &str) -> Entry {
     if name == LOG_NAME {
         return Entry::MetadataLog;
     }
-    if partition_directories::is_pending_deletion(name) || name == set_aside::DIRECTORY {
+    let is_of_move = moved_logs::parse_future(name).is_some()
+        || moved_logs::parse_moved(name).is_some()
+        || moved_logs::is_marked(disk, &format!("{data_directory}/{name}"));
+    if is_of_move || partition_directories::is_pending_deletion(name) || name == set_aside::DIRECTORY {
         return Entry::Retired;
     }
     let Some(index) = partition_directories::index_of(name) else { return Entry::Foreign };

@@ -234,6 +234,16 @@ impl<F: File> Index<F> {
         Some((file, self.changes))
     }
 
+    /// The number of changes to the file, if there is one.
+    pub(crate) fn file_changes(&self) -> Option<u32> {
+        self.file.as_ref().map(|_| self.changes)
+    }
+
+    /// Uses the copy of its file in `directory` from now on.
+    pub(crate) fn relocate<D: Disk<File = F>>(&mut self, disk: &D, directory: &str, base: Offset) {
+        self.file = self.file.as_ref().map(|_| IndexFile::of(disk, directory, base));
+    }
+
     /// Marks the first `changes` as durable.
     pub(crate) fn synced(&mut self, changes: u32) {
         self.synced_changes = self.synced_changes.max(changes).min(self.changes);

@@ -45,6 +45,7 @@ pub mod clean_shutdown;
 mod compaction;
 mod config;
 mod consumed;
+mod copy;
 mod epoch_checkpoint;
 mod error;
 mod files;
@@ -82,6 +83,7 @@ mod withheld;
 
 pub use compaction::{Compaction, Due, KeptCompaction, PendingSwap, RewrittenBatch, Step, Swap, fit_to_end};
 pub use config::{CleanupPolicy, LogConfig};
+pub use copy::{CopyError, CopyStep, FormerFiles, LogCopy, StateFiles};
 pub use error::StorageError;
 pub use files::is_log_file;
 pub use log::Log;

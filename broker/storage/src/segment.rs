@@ -21,6 +21,8 @@ pub(crate) struct Segment<F: File> {
     pub(crate) end: Offset,
     pub(crate) path: String,
     pub(crate) file: F,
+    /// Tells it from a later segment with the same base offset.
+    pub(crate) identity: Arc<()>,
     /// Bytes that belong to the log. The file may be longer while a truncation is not yet durable.
     pub(crate) length: u64,
     /// Bytes that are durable.
@@ -52,6 +54,7 @@ impl<F: File> Segment<F> {
             end: base,
             path,
             file,
+            identity: Arc::default(),
             length: 0,
             synced_length: 0,
             has_surplus: false,

@@ -87,6 +87,7 @@ fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
     for (place, one) in scenario.changes.iter().enumerate() {
         change(scenario, place, one)?;
     }
+    crate::log_dir_moves::check(scenario)?;
     quiet(scenario)?;
     expect(scenario)
 }

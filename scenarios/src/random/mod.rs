@@ -79,6 +79,7 @@ mod slow_transaction;
 mod steady;
 mod stops;
 mod streams;
+mod log_dir_moves;
 mod topic_recreation;
 mod traffic;
 mod unclean_election;
@@ -126,6 +127,7 @@ impl ExtendedScenario {
         coordinators::spare_quorum(&mut scenario);
         traffic::add_to(&mut scenario, seed, profile);
         streams::add_to(&mut scenario, seed, profile);
+        log_dir_moves::add_to(&mut scenario, seed, profile);
         scenario
     }
 }

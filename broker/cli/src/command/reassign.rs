@@ -1,5 +1,6 @@
-//! `broker reassign`: partitions move to other brokers while they are written to.
+//! `broker reassign`: partitions move to other brokers or disks while they are written to.
 
+mod log_dir;
 mod replication_factor;
 
 use std::collections::BTreeSet;
@@ -17,7 +18,7 @@ use crate::failure::Failure;
 /// How often those who watch a move look.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Move partitions to other brokers, and list or cancel moves.
+/// Move partitions to other brokers or log directories, and list or cancel moves.
 ///
 /// The new brokers copy the partition while the old ones keep it. Once the new replicas are in sync, the old ones are deleted.
 /// Clients can read and write throughout, and no record is lost if a broker fails during the move.
@@ -30,6 +31,7 @@ pub(crate) struct Reassign {
 #[derive(Subcommand)]
 enum What {
     Start(Start),
+    LogDir(log_dir::MoveToLogDir),
     /// List the partitions that are being moved, and their progress.
     List {
         /// Print the progress until all moves are complete.
@@ -38,7 +40,7 @@ enum What {
         #[command(flatten)]
         cluster: ClusterAccess,
     },
-    /// Cancel the moves of a topic and remove its throttle. Its partitions stay on their old brokers.
+    /// Cancel the moves of a topic and remove its throttle. Its partitions stay where they are.
     Cancel {
         /// The topic.
         name: String,
@@ -97,9 +99,14 @@ impl Reassign {
                 let cluster = start.cluster.clone();
                 cluster.run(async move |host, config| start.run(host, config).await)
             }
+            What::LogDir(command) => command.run(),
             What::List { wait, cluster } => cluster.run(async move |host: RealHost, config| {
                 let admin = Admin::new(host.clone(), config);
-                if wait { watch(&host, &admin, None).await } else { list(&admin).await }
+                if !wait {
+                    return list(&admin).await;
+                }
+                log_dir::wait(&host, &admin, |_| true).await?;
+                watch(&host, &admin, None).await
             }),
             What::Cancel { name, cluster } => cluster.run(async move |host, config| cancel(host, config, &name).await),
             What::Unthrottle { name, cluster } => {
@@ -199,6 +206,7 @@ fn joined(ids: &[BrokerId]) -> String {
 async fn unthrottle(admin: &Admin<RealHost>, name: &str) -> Result<(), Failure> {
     find_topic(admin, name).await?;
     admin.lift_throttle(&[name.into()].into()).await.map_err(refused)?;
+    log_dir::unthrottle(admin, name).await?;
     super::print(&format!("{name} is no longer throttled\n"))
 }
 
@@ -226,9 +234,11 @@ fn spread(name: &str, topic: &TopicInfo, over: &[BrokerId]) -> Result<Vec<Target
 
 async fn list(admin: &Admin<RealHost>) -> Result<(), Failure> {
     let moves = admin.reassignments().await.map_err(refused)?;
-    if moves.is_empty() {
+    let between_directories = log_dir::moves(admin).await?;
+    if moves.is_empty() && between_directories.is_empty() {
         return super::print("no partition is being moved\n");
     }
+    between_directories.iter().try_for_each(|moving| super::print(&format!("{moving}\n")))?;
     let sizes = admin.sizes(&moves).await.map_err(refused)?;
     moves.iter().try_for_each(|moving| super::print(&describe_move(moving, &sizes)))
 }
@@ -274,10 +284,13 @@ async fn cancel(host: RealHost, config: ClientConfig, name: &str) -> Result<(), 
     let moves = admin.reassignments().await.map_err(refused)?;
     let own = moves.into_iter().filter(|moving| *moving.partition.topic == *name);
     let cancelled: Vec<_> = own.map(|moving| (moving.partition, None)).collect();
-    if cancelled.is_empty() {
+    let count = cancelled.len() + log_dir::cancel(&admin, name).await?;
+    if count == 0 {
         return Err(Failure::failed(format!("no partition of {name} is being moved")));
     }
-    admin.reassign(&cancelled).await.map_err(refused)?;
-    admin.lift_throttle(&[name.into()].into()).await.map_err(refused)?;
-    super::print(&format!("cancelled the moves of {} partition(s) of {name}\n", cancelled.len()))
+    if !cancelled.is_empty() {
+        admin.reassign(&cancelled).await.map_err(refused)?;
+        admin.lift_throttle(&[name.into()].into()).await.map_err(refused)?;
+    }
+    super::print(&format!("cancelled the moves of {count} partition(s) of {name}\n"))
 }

@@ -15,7 +15,7 @@ use host::{Disk, Host};
 use model::{BrokerEpoch, BrokerId, Bug, ClusterId, DirectoryId};
 use thiserror::Error;
 
-use super::{journal_replay, meta_backup, partition_directories};
+use super::{journal_replay, meta_backup, moved_logs, partition_directories};
 
 const FILE: &str = "meta.properties";
 
@@ -269,7 +269,7 @@ async fn lock_and_read<H: Host>(
 }
 
 /// Checks that no partition is in two directories. Two topics that had the same name may each have one: the metadata
-/// decides which of them was deleted.
+/// decides which of them was deleted. The copy that a move has made does not count.
 fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
     if logs.len() < 2 {
         return Ok(());
@@ -280,6 +280,13 @@ fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), 
         // One that cannot be listed will be missed as soon as anything is opened there.
         for name in partition_directories::partitions(disk, other).unwrap_or_default() {
             let Some(one) = seen.insert(name.clone(), other) else { continue };
+            let is_copy = |path| moved_logs::is_marked(disk, &format!("{path}/{name}"));
+            if is_copy(other.as_str()) {
+                seen.insert(name, one);
+                continue;
+            } else if is_copy(one) {
+                continue;
+            }
             let owner = |path| partition_directories::owner(disk, &format!("{path}/{name}")).ok().flatten();
             match (owner(one), owner(other)) {
                 (Some(topic), Some(another)) if topic != another => {

@@ -57,6 +57,11 @@ impl LogDirectories {
         (0..).zip(&self.all).zip(failures).map(|((number, directory), failure)| (number, &*directory.path, failure))
     }
 
+    /// The number of the one with this id, if it can be used.
+    pub(crate) fn find_online(&self, id: DirectoryId) -> Option<usize> {
+        self.online().into_iter().find(|&number| self.id(number) == Some(id))
+    }
+
     /// The numbers of those that can be used.
     pub(crate) fn online(&self) -> Vec<usize> {
         self.each().filter(|(_, _, failure)| failure.is_none()).map(|(number, _, _)| number).collect()
@@ -91,8 +96,8 @@ impl LogDirectories {
         *self.failures.borrow()
     }
 
-    /// Learns of each one that fails.
-    pub(crate) fn failures(&self) -> watch::Receiver<usize> {
+    /// Changes when one fails, and when a replica has moved.
+    pub(crate) fn changes(&self) -> watch::Receiver<usize> {
         self.failures.subscribe()
     }
 
@@ -104,8 +109,8 @@ impl LogDirectories {
         is_first
     }
 
-    /// Notifies the tasks that report to the controller of a failure. Called once the directory's replicas are known.
-    pub(crate) fn notify_failure(&self) {
+    /// Notifies the tasks that report to the controller. After a failure, the directory's replicas must be known.
+    pub(crate) fn notify_change(&self) {
         self.failures.send_modify(|failed| *failed = self.state.read().failures.iter().flatten().count());
     }
 

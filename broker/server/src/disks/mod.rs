@@ -8,5 +8,6 @@ pub(crate) mod journal_replay;
 pub(crate) mod log_directories;
 pub(crate) mod log_repair;
 mod meta_backup;
+pub(crate) mod moved_logs;
 pub(crate) mod partition_directories;
 pub(crate) mod set_aside;

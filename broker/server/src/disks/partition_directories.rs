@@ -15,7 +15,7 @@ use host::{Disk, Host};
 use model::{Planted, TopicId};
 use storage::checkpoint::{create_directory, read_file, replace_file, seal};
 
-use super::incomplete;
+use super::{incomplete, moved_logs};
 
 const METADATA_FILE: &str = "partition.metadata";
 const DELETE_SUFFIX: &str = "-delete";
@@ -101,9 +101,12 @@ pub(crate) fn is_owned_or_unclaimed<D: Disk>(disk: &D, directory: &str, topic: T
 /// Makes the directory this topic's, for good.
 pub(crate) async fn claim<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<()> {
     create_directory(disk, directory).await?;
-    let name = directory.rsplit('/').next().unwrap_or(directory);
-    let text = claim_text(topic, name);
-    replace_file(disk, &format!("{directory}/{METADATA_FILE}"), text.as_bytes()).await
+    claim_as(disk, directory, directory.rsplit('/').next().unwrap_or(directory), topic).await
+}
+
+/// Claims a directory that will be renamed to `name`.
+pub(crate) async fn claim_as<D: Disk>(disk: &D, directory: &str, name: &str, topic: TopicId) -> io::Result<()> {
+    replace_file(disk, &format!("{directory}/{METADATA_FILE}"), claim_text(topic, name).as_bytes()).await
 }
 
 /// Replaces a claim that is damaged or unreadable. A valid one of another topic stays.
@@ -152,7 +155,7 @@ pub(crate) async fn remove_in_steps<H: Host, E>(host: &H, mut step: impl FnMut()
 pub(crate) async fn remove<H: Host>(host: &H, renamed: &str) -> io::Result<()> {
     let disk = host.disk();
     let is_own = |name: &String| {
-        storage::is_log_file(name) || [METADATA_FILE, incomplete::FILE].contains(&name.trim_end_matches(".tmp"))
+        storage::is_log_file(name) || [METADATA_FILE, incomplete::FILE, moved_logs::MARKER].contains(&name.trim_end_matches(".tmp"))
     };
     let (own, foreign): (Vec<_>, Vec<_>) = disk.list(renamed)?.into_iter().partition(is_own);
     let mut names = own.into_iter();

@@ -142,7 +142,7 @@ async fn send_heartbeats<H: Host>(
     broker_state: &watch::Sender<BrokerState>,
     stopping: &mut watch::Receiver<bool>,
 ) {
-    let mut failures = replicas.directories.failures();
+    let mut failures = replicas.directories.changes();
     // The controller must see the old epochs of the directories before they are overwritten, and the new ones before this broker leads.
     let mut has_written_epochs = false;
     loop {

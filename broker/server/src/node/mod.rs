@@ -32,7 +32,7 @@ use crate::network::listener;
 use crate::replication::producer_expiry::ProducerExpiry;
 use crate::replication::{
     ReplicaManager, background, checkpoints, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks,
-    journal, retention,
+    journal, moves, retention,
 };
 use crate::{LATE, metrics};
 
@@ -168,6 +168,9 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, fetcher::run(replicas.clone())));
         tasks.push(spawn(&host, failed_replicas::leave_in_sync_sets(replicas.clone())));
         tasks.push(spawn(&host, lifecycle::run(replicas.clone(), broker_state, wants_to_stop)));
+        if 1 < config.log_directories.len() {
+            tasks.push(spawn(&host, moves::run(replicas.clone())));
+        }
         if replicas.directories.have_ids() {
             tasks.push(spawn(&host, directory_assignments::run(replicas.clone())));
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use host::Host;
 use model::{Bug, Event, Offset, PartitionId, TopicId};
-use roles::controller::{FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
+use roles::controller::{DIRECTORY_THROTTLE, FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
 use roles::replica::Assignment;
 
 use super::ReplicaManager;
@@ -21,6 +21,7 @@ impl<H: Host> ReplicaManager<H> {
     pub(crate) async fn apply(self: &Arc<Self>, before: &Image, image: &Image) {
         let is_first = before.end == Offset::ZERO;
         if is_first {
+            self.find_moves(image).await;
             for directory in self.directories.online() {
                 self.clear_strays(directory, image).await;
                 self.find_incomplete_logs(directory, image).await;
@@ -33,8 +34,12 @@ impl<H: Host> ReplicaManager<H> {
         let has_same_defaults = image.has_broker_configs_of(before);
         if !has_same_defaults {
             let keeps = self.host.planted().has(Bug::ThrottleNeverLifted);
-            let rates = [&LEADER_THROTTLE, &FOLLOWER_THROTTLE].map(|rate| rate.number(image, self.config.node_id));
-            for (throttle, rate) in [&self.throttles.leader, &self.throttles.follower].into_iter().zip(rates) {
+            for (throttle, setting) in [
+                (&self.throttles.leader, &LEADER_THROTTLE),
+                (&self.throttles.follower, &FOLLOWER_THROTTLE),
+                (&self.throttles.directories, &DIRECTORY_THROTTLE),
+            ] {
+                let rate = setting.number(image, self.config.node_id);
                 let is_lifted = rate.is_none_or(|rate| i64::MAX as u64 <= rate);
                 if !is_lifted || !keeps {
                     throttle.set(rate);

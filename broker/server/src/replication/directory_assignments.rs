@@ -1,7 +1,7 @@
 //! Reports the log directory of each replica to the controller where the metadata has another (AssignReplicasToDirs,
 //! KIP-858), so that the controller knows which replicas a failed disk takes offline. A new replica is created in the
-//! directory that the controller assigned, so this concerns disks that were replaced or are not mounted, and replicas
-//! from before directories had ids.
+//! directory that the controller assigned, so this concerns replicas that were moved, disks that were replaced or are
+//! not mounted, and replicas from before directories had ids.
 //!
 //! The controller refuses a new directory for the last in-sync replica: its records are either still on the old disk or
 //! lost. Only the operator can tell which, so the broker logs an error at the start and repeats it periodically.
@@ -48,7 +48,7 @@ struct Assignments {
 /// Runs for as long as the node lives.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let mut applied = replicas.cluster.applied.subscribe();
-    let mut failures = replicas.directories.failures();
+    let mut changes = replicas.directories.changes();
     if applied.wait_for(|image| replicas.cluster.is_registered_in(image)).await.is_err() {
         return;
     }
@@ -58,7 +58,9 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let mut has_reported_rollback = !replicas.failed.incomplete().is_empty();
     loop {
         applied.mark_unchanged();
-        failures.mark_unchanged();
+        if changes.borrow_and_update().has_changed() {
+            assignments.reported = Arc::default();
+        }
         let unreported = assignments.unreported(&replicas);
         let epoch = *replicas.cluster.broker_epoch.lock();
         if !has_reported_rollback && !unreported.is_empty() {
@@ -84,7 +86,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
         tokio::select! {
             biased;
             changed = applied.changed() => if changed.is_err() { return },
-            changed = failures.changed() => {
+            changed = changes.changed() => {
                 if changed.is_err() {
                     return;
                 }
@@ -128,7 +130,7 @@ impl Assignments {
                     continue;
                 }
                 let actual =
-                    || replicas.partition(id).and_then(|partition| replicas.directories.id(partition.directory));
+                    || replicas.partition(id).and_then(|partition| replicas.directories.id(partition.directory()));
                 let Some(directory) = replicas.directories.lost(id).or_else(actual) else {
                     are_all_open = false;
                     continue;

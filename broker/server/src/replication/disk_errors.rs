@@ -19,7 +19,7 @@ impl<H: Host> ReplicaManager<H> {
     /// that no retry can fix takes the directory offline. The caller handles all other errors.
     pub(crate) fn handle_error(&self, partition: PartitionId, error: &PartitionError) {
         let PartitionError::Storage(storage) = error else { return };
-        if let Some(directory) = self.partition(partition).map(|partition| partition.directory) {
+        if let Some(directory) = self.partition(partition).map(|partition| partition.directory()) {
             self.handle_storage_error(directory, partition, storage);
         }
     }
@@ -63,7 +63,9 @@ impl<H: Host> ReplicaManager<H> {
             error = why,
             "a log directory failed and is offline until restart; continuing with the others"
         );
-        let gone = self.remove_partitions_in(directory);
+        let mut gone = self.remove_partitions_in(directory);
+        // The controller takes these offline too.
+        gone.extend(self.unreported_moves_from(directory).into_iter().filter_map(|id| self.remove_partition(id)));
         gone.iter().for_each(|partition| partition.abandon());
         // And those that could not even be opened.
         let mut replicas: BTreeSet<PartitionId> = self.failed.forget_in(directory).into_iter().collect();
@@ -71,7 +73,7 @@ impl<H: Host> ReplicaManager<H> {
         replicas.iter().for_each(|&id| self.mark_lost(id, self.directories.id(directory)));
         let replicas = replicas.into_iter().collect();
         self.host.witness(Event::LogDirectoryFailed { directory: path.into(), replicas });
-        self.directories.notify_failure();
+        self.directories.notify_change();
     }
 
     pub(crate) fn mark_lost(&self, replica: PartitionId, directory: Option<DirectoryId>) {

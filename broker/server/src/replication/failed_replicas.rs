@@ -29,7 +29,7 @@ use tokio::sync::{Notify, watch};
 use super::ReplicaManager;
 use super::isr_updates::{self, ALTER_PARTITION_VERSION};
 use super::opening::Origin;
-use super::partition::PartitionError;
+use super::partition::{Partition, PartitionError};
 use crate::disks::partition_directories;
 use crate::topic_settings::TopicSettings;
 
@@ -311,6 +311,19 @@ impl<H: Host> ReplicaManager<H> {
         back.into_iter().for_each(|partition| self.host.witness(Event::RoomAgain { partition }));
     }
 
+    /// The replica has moved to another log directory, so the space of its former one no longer concerns it.
+    pub(super) fn on_moved(&self, partition: &Partition<H>) {
+        let mut known = self.failed.known.lock();
+        let Some(failed) = known.get_mut(&partition.id) else { return };
+        failed.directory = partition.directory();
+        if !failed.cause.is_damage() {
+            model::reached!("a replica moved away from a full disk");
+            known.remove(&partition.id);
+            partition.resume_fetching();
+            self.host.witness(Event::RoomAgain { partition: partition.id });
+        }
+    }
+
     /// Resets the damaged logs that are out of their in-sync sets. They then fetch everything from their leaders.
     pub(crate) async fn reset_damaged_logs(&self, image: &Image) {
         for (id, directory) in self.failed.resettable(self.config.node_id, image) {
@@ -338,15 +351,17 @@ impl<H: Host> ReplicaManager<H> {
     async fn reset_log(
         &self,
         id: PartitionId,
-        directory: usize,
+        mut directory: usize,
         topic: &Topic,
         state: &controller::Partition,
         image: &Image,
     ) -> Result<bool, PartitionError> {
-        if let Some(partition) = self.partition(id)
-            && self.close_damaged(&partition).await.is_none()
-        {
-            return Ok(false);
+        if let Some(partition) = self.partition(id) {
+            if self.close_damaged(&partition).await.is_none() {
+                return Ok(false);
+            }
+            // It may have moved since the damage was found.
+            directory = partition.directory();
         }
         let log = self.closed_log(directory, id, &topic.name);
         let path = log.path();

@@ -39,15 +39,22 @@ pub(crate) struct HighWatermarks {
 impl HighWatermarks {
     /// The offset below which this replica has known its records to be committed, in this run or an earlier one.
     pub(crate) fn committed<H: Host>(&self, partition: &Partition<H>) -> Offset {
-        let kept = self.known.lock().get(&partition.directory).and_then(|known| known.get(&partition.id).copied());
+        let kept = self.known.lock().get(&partition.directory()).and_then(|known| known.get(&partition.id).copied());
         let status = partition.log_status();
         status.high_watermark.max(kept.unwrap_or_default()).min(status.end)
+    }
+
+    /// The replica has moved to another log directory.
+    pub(super) fn moved(&self, id: PartitionId, from: usize, to: usize) {
+        let mut known = self.known.lock();
+        let offset = known.entry(from).or_default().remove(&id);
+        known.entry(to).or_default().insert(id, offset.unwrap_or_default());
     }
 
     /// The log may have been truncated: what it gets in the place of the removed records is not known to be committed.
     pub(crate) fn update<H: Host>(&self, partition: &Partition<H>) {
         let committed = self.committed(partition);
-        self.known.lock().entry(partition.directory).or_default().insert(partition.id, committed);
+        self.known.lock().entry(partition.directory()).or_default().insert(partition.id, committed);
     }
 }
 

@@ -11,7 +11,7 @@ use model::{Event, PartitionId};
 use roles::controller::{Image, ROLLED_BACK, TopicSetting};
 
 use super::{ReplicaManager, high_watermarks};
-use crate::disks::{incomplete, partition_directories};
+use crate::disks::{incomplete, moved_logs, partition_directories};
 
 impl<H: Host> ReplicaManager<H> {
     /// Finds them at a start, before any log is opened.
@@ -21,20 +21,29 @@ impl<H: Host> ReplicaManager<H> {
         for (id, state) in image.partitions().filter(|(_, state)| state.replicas.contains(&own)) {
             let is_electable = state.in_sync.contains(&own) || image.eligible_replicas(id).contains(&own);
             let is_expected = is_electable && state.directories.get(&own).copied() == self.directories.id(directory);
-            assigned.insert(id, (image.topics[&id.topic].name.clone(), is_expected));
+            let destination = self.unreported_destination(id, state);
+            let destination = destination.map(|id| self.directories.find_online(id));
+            let topic = image.topics[&id.topic].name.clone();
+            assigned.insert(id, (topic, is_expected, destination));
         }
         let (disk, here, all) =
             (self.host.disk().clone(), log_directory.to_owned(), self.config.log_directories.clone());
         let finding = async move {
             let committed = high_watermarks::read(&disk, &here);
-            assigned.retain(|id, (topic, is_expected)| {
+            assigned.retain(|id, (topic, is_expected, destination)| {
                 let path = |parent| partition_directories::directory_of(parent, topic, id.index);
-                let is_gone = || all.iter().all(|parent| incomplete::is_gone(&disk, &path(parent)));
-                incomplete::is_marked(&disk, &path(&here)) || *is_expected && committed.contains_key(id) && is_gone()
+                // The copy of a move counts only where the replica is known to be.
+                let has_none = |(number, parent): (usize, _)| {
+                    let is_known = number == directory || *destination == Some(Some(number));
+                    incomplete::is_gone(&disk, &path(parent)) || !is_known && moved_logs::is_marked(&disk, &path(parent))
+                };
+                let is_gone = || all.iter().map(String::as_str).enumerate().all(has_none);
+                let had_log = committed.contains_key(id) || destination.is_some();
+                incomplete::is_marked(&disk, &path(&here)) || *is_expected && had_log && is_gone()
             });
             assigned
         };
-        for (id, (topic, _)) in on_disk(&self.host, log_directory, finding).await {
+        for (id, (topic, ..)) in on_disk(&self.host, log_directory, finding).await {
             model::reached!("a start found a log that may lack acknowledged records");
             tracing::error!(
                 partition = format!("{topic}-{}", id.index),

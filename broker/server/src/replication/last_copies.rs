@@ -66,18 +66,19 @@ impl<H: Host> ReplicaManager<H> {
 
     async fn reopen(
         &self,
-        directory: usize,
+        mut directory: usize,
         id: PartitionId,
         topic: &Topic,
         state: &controller::Partition,
         image: &Image,
     ) -> Result<(), PartitionError> {
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
-        let log = self.closed_log(directory, id, &topic.name);
         if let Some(partition) = self.partition(id) {
             let Some(end) = self.close_damaged(&partition).await else { return Ok(()) };
+            // It may have moved since the damage was found.
+            directory = partition.directory();
             // Even if this fails, the log is opened again and serves what it can.
-            if let Err(error) = self.repair(log.clone(), state, end).await {
+            if let Err(error) = self.repair(self.closed_log(directory, id, &topic.name), state, end).await {
                 self.resume(self.open(directory, id, &topic.name, settings, Origin::Disk).await?, image, settings)?;
                 self.on_log_damaged(directory, id, &error);
                 return Err(error.into());
@@ -85,7 +86,7 @@ impl<H: Host> ReplicaManager<H> {
         }
         let partition = match self.open(directory, id, &topic.name, settings, Origin::Disk).await {
             Err(StorageError::Corrupt { .. }) => {
-                self.repair(log, state, Offset::ZERO).await?;
+                self.repair(self.closed_log(directory, id, &topic.name), state, Offset::ZERO).await?;
                 self.open(directory, id, &topic.name, settings, Origin::Disk).await?
             }
             opened => opened?,
@@ -129,7 +130,7 @@ impl<H: Host> ReplicaManager<H> {
         image: &Image,
         settings: TopicSettings,
     ) -> Result<(), PartitionError> {
-        let (id, directory) = (partition.id, partition.directory);
+        let (id, directory) = (partition.id, partition.directory());
         self.failed.forget(id);
         if !self.directories.is_online(directory) {
             self.mark_lost(id, self.directories.id(directory));

@@ -16,7 +16,8 @@ use tokio::sync::{Mutex as AsyncMutex, RwLock as AsyncRwLock, mpsc};
 use super::checkpoints::DueCheckpoints;
 use super::failed_replicas::FailedReplicas;
 use super::high_watermarks::HighWatermarks;
-use super::partition::{BackgroundTask, Partition};
+use super::moves::Moves;
+use super::partition::{BackgroundTask, Partition, Place};
 use super::removing::Leftover;
 use super::throttle::Throttles;
 use crate::cluster::Cluster;
@@ -43,6 +44,9 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(super) leftovers: Mutex<Vec<Leftover>>,
     /// The log directories that have no stray partitions of unknown origin.
     pub(super) cleared: Mutex<BTreeSet<usize>>,
+    /// Held while the metadata mark of a log directory is written.
+    pub(super) marking: AsyncMutex<()>,
+    pub(crate) moves: Moves<H::Disk>,
     pub(crate) directories: LogDirectories,
     pub(crate) failed: FailedReplicas,
     /// By the number of the log directory; then that of the metadata directory, if it is separate.
@@ -103,6 +107,8 @@ impl<H: Host> ReplicaManager<H> {
             unopened: Mutex::default(),
             leftovers: Mutex::default(),
             cleared: Mutex::default(),
+            marking: AsyncMutex::default(),
+            moves: Moves::default(),
             directories: LogDirectories::new(directories.logs.clone()),
             failed: FailedReplicas::default(),
             throttles: Throttles::default(),
@@ -116,10 +122,20 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
+    /// What a partition uses of its log directory.
+    pub(super) fn place(&self, directory: usize) -> Place<H::Disk> {
+        Place {
+            directory,
+            free_space: self.free_space[directory].clone(),
+            due_checkpoints: self.due_checkpoints[directory].clone(),
+            journal: self.journals.get(directory).cloned(),
+        }
+    }
+
     /// Adds an opened partition.
     pub(crate) fn add_partition(&self, partition: Partition<H>) -> Arc<Partition<H>> {
         let partition = Arc::new(partition);
-        self.directories.add_replica(partition.directory);
+        self.directories.add_replica(partition.directory());
         self.partitions.write().insert(partition.id, partition.clone());
         partition
     }
@@ -127,7 +143,7 @@ impl<H: Host> ReplicaManager<H> {
     /// Removes a partition, without touching its files.
     pub(crate) fn remove_partition(&self, id: PartitionId) -> Option<Arc<Partition<H>>> {
         let partition = self.partitions.write().remove(&id)?;
-        self.directories.remove_replica(partition.directory);
+        self.directories.remove_replica(partition.directory());
         Some(partition)
     }
 
@@ -138,7 +154,7 @@ impl<H: Host> ReplicaManager<H> {
 
     /// Removes all partitions of a failed log directory.
     pub(super) fn remove_partitions_in(&self, directory: usize) -> Vec<Arc<Partition<H>>> {
-        self.partitions.write().extract_if(.., |_, one| one.directory == directory).map(|(_, one)| one).collect()
+        self.partitions.write().extract_if(.., |_, one| one.directory() == directory).map(|(_, one)| one).collect()
     }
 
     pub(crate) fn partition(&self, id: PartitionId) -> Option<Arc<Partition<H>>> {
@@ -156,7 +172,7 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// Like [`ReplicaManager::collect_partitions`], for one partition.
-    pub(crate) fn find_in_partition<T>(&self, id: PartitionId, find: impl Fn(&Partition<H>) -> Option<T>) -> Option<T> {
+    pub(crate) fn find_in_partition<T>(&self, id: PartitionId, find: impl FnOnce(&Partition<H>) -> Option<T>) -> Option<T> {
         self.partitions.read().get(&id).and_then(|partition| find(partition))
     }
 

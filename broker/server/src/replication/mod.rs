@@ -17,6 +17,7 @@ pub(crate) mod journal;
 mod last_copies;
 pub(crate) mod leadership;
 mod manager;
+pub(crate) mod moves;
 mod opening;
 pub(crate) mod partition;
 pub(crate) mod producer_expiry;

@@ -18,7 +18,7 @@ use super::apply::Changed;
 use super::partition::{Partition, Shared};
 use super::removing::Leftover;
 use super::strays::case_collisions;
-use crate::disks::partition_directories;
+use crate::disks::{moved_logs, partition_directories};
 use crate::topic_settings::TopicSettings;
 
 /// The segment size when the simulator wants many segments.
@@ -265,9 +265,18 @@ impl<H: Host> ReplicaManager<H> {
             match self.host.disk().list(&path).map(|_| owner()) {
                 // What a topic of this name left there that is gone has nothing to do with this one.
                 Ok(Some(other)) if other != id.topic => {}
+                Ok(_) if moved_logs::is_marked(self.host.disk(), &path) => {}
                 Ok(_) => return Some(directory),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => self.handle_storage_error(directory, id, &StorageError::of(&path, &error)),
+            }
+        }
+        if let Some(destination) = self.unreported_destination(id, state) {
+            if let Some(directory) = self.directories.find_online(destination) {
+                return Some(directory);
+            } else if 0 < self.directories.offline_count() {
+                self.directories.mark_lost(id, destination);
+                return None;
             }
         }
         if let Some(lost) = self.directories.lost_with(state, self.config.node_id, is_old) {
@@ -288,6 +297,10 @@ impl<H: Host> ReplicaManager<H> {
     ) -> Result<Partition<H>, StorageError> {
         let directory = partition_directories::directory_of(self.directories.path(directory_number), topic, id.index);
         self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
+        if moved_logs::is_marked(self.host.disk(), &directory) {
+            model::reached!("a start completed a move between log directories");
+            moved_logs::unmark(self.host.disk(), &directory).await.map_err(|error| StorageError::of(&directory, &error))?;
+        }
         let planted = self.host.planted();
         // A size that the simulator makes tiny stays so until a setting changes.
         let is_small = buggify!(self.host, "segments were made tiny");
@@ -300,9 +313,6 @@ impl<H: Host> ReplicaManager<H> {
         let (mut log, recovery) = Log::open(self.host.disk(), &directory, config).await?;
         log.mark_recovered();
         log.keep_in(self.recent.clone());
-        if let Some(journal) = self.journals.get(directory_number) {
-            log.use_journal(journal.clone());
-        }
         if let Some(to) = recovery.begun_anew {
             self.host.witness(Event::LogBegunAnew { partition: id, to });
             let settled = log.begin_settling().run().await?;
@@ -327,12 +337,10 @@ impl<H: Host> ReplicaManager<H> {
             host: self.host.clone(),
             flush_policy: self.config.flush_policy,
             background: self.background.clone(),
-            due_checkpoints: self.due_checkpoints[directory_number].clone(),
             counters: self.counters.clone(),
-            free_space: self.free_space[directory_number].clone(),
             internal_topic: self.internal_topics.iter().copied().find(|internal| *internal == topic),
         };
-        Ok(Partition::new(id, directory_number, shared, settings, replica, log))
+        Ok(Partition::new(id, self.place(directory_number), shared, settings, replica, log))
     }
 
     /// Syncs every log for the last time, and writes the clean shutdown marker to each directory whose logs all
@@ -344,7 +352,7 @@ impl<H: Host> ReplicaManager<H> {
             if let Err(error) = &closed {
                 tracing::error!(partition = %partition.id, %error, "cannot sync the log at shutdown");
             }
-            (partition.directory, closed.is_ok())
+            (partition.directory(), closed.is_ok())
         });
         let closed: Vec<(usize, bool)> = stream::iter(closing).buffer_unordered(LOGS_CLOSED_AT_ONCE).collect().await;
         // A broker that never registered has opened no log, so everything is as the previous process left it.

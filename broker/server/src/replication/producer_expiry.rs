@@ -84,10 +84,11 @@ impl<H: Host> ProducerExpiry<H> {
             return;
         }
         for partition in replicas.partitions() {
-            partition.expire_producers(
-                self.times.lock().entry((partition.directory, partition.id)).or_default(),
-                expiration,
-            );
+            let (mut times, id, directory) = (self.times.lock(), partition.id, partition.directory());
+            let others = (0..replicas.config.log_directories.len()).filter(|other| *other != directory);
+            let before_move = others.filter_map(|other| times.remove(&(other, id))).last();
+            let own = times.entry((directory, id)).or_insert_with(|| before_move.unwrap_or_default());
+            partition.expire_producers(own, expiration);
         }
         let is_assigned =
             |id| image.partition(id).is_some_and(|state| state.replicas.contains(&replicas.config.node_id));

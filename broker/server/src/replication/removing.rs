@@ -52,7 +52,7 @@ impl<H: Host> ReplicaManager<H> {
         partition.remove().await;
         self.host.witness(Event::ReplicaRemoved { partition: id });
         let delay = partition.settings().file_delete_delay;
-        self.delete_directory(partition.directory, &format!("{topic}-{}", id.index), id.topic, delay).await;
+        self.delete_directory(partition.directory(), &format!("{topic}-{}", id.index), id.topic, delay).await;
     }
 
     /// Renames a directory now, and deletes it after `delay` (`file.delete.delay.ms`).

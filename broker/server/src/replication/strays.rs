@@ -107,6 +107,7 @@ impl<H: Host> ReplicaManager<H> {
     /// Writes the current mark to log directories in which partitions are about to be opened. A directory with strays of unknown origin
     /// gets none, since the next start would take it as proof against them.
     pub(super) async fn mark_directories(&self, directories: BTreeSet<usize>) {
+        let _turn = self.marking.lock().await;
         let mark = self.cluster.metadata.mark();
         for directory in directories {
             if !self.cleared.lock().contains(&directory) {

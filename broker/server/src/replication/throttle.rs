@@ -16,16 +16,18 @@ use roles::controller::{Topic, is_throttled};
 
 use crate::counters::Count;
 
-/// Both directions of one node.
+/// The throttles of one node.
 #[derive(Default)]
 pub(crate) struct Throttles {
     /// `leader.replication.throttled.rate`
     pub(crate) leader: Throttle,
     /// `follower.replication.throttled.rate`
     pub(crate) follower: Throttle,
+    /// `replica.alter.log.dirs.io.max.bytes.per.second`
+    pub(crate) directories: Throttle,
 }
 
-/// One direction.
+/// One limit.
 #[derive(Default)]
 pub(crate) struct Throttle {
     /// There is a limit. Nearly always there is none, and nothing to lock for.
@@ -67,6 +69,11 @@ impl Throttle {
         let rate = state.bytes_per_second?;
         let is_closed = rate == 0 || now < state.closed_until;
         Some(if is_closed { 0 } else { usize::try_from(rate).unwrap_or(usize::MAX) })
+    }
+
+    /// When the bytes so far are paid for.
+    pub(crate) fn closed_until(&self) -> Time {
+        self.state.lock().closed_until
     }
 
     /// The limit in force; none: there is no limit.

@@ -147,7 +147,7 @@ impl<H: Host> Shares<H> {
                 charge
             }
         };
-        let directory = self.replicas.directories.path(leader.partition.directory);
+        let directory = self.replicas.directories.path(leader.partition.directory());
         let verified = async move { range.read().ok().filter(|bytes| is_intact(bytes)) };
         if let Some(bytes) = on_disk(&leader.host, directory, verified).await {
             return Ok(Some((bytes, Some(charge))));

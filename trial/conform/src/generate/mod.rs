@@ -297,6 +297,7 @@ impl Theme {
                 (4, topics::reassign),
                 (2, topics::list_reassignments),
                 (3, topics::describe_log_dirs),
+                (3, topics::alter_log_dirs),
                 (2, records::produce),
             ],
             Theme::Configs => &[

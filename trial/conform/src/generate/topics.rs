@@ -168,3 +168,13 @@ pub(super) fn describe_log_dirs(draft: &mut Draft) {
     let request = json!({ "topics": draft.mostly(topics, &[Value::Null]) });
     draft.request("DescribeLogDirs", request);
 }
+
+pub(super) fn alter_log_dirs(draft: &mut Draft) {
+    describe_log_dirs(draft);
+    let directory = |draft: &mut Draft| {
+        let path = draft.mostly("@log_dir", &[json!("/no/such/directory"), json!("relative"), json!("")]);
+        json!({ "path": path, "topics": draft.topics_with("partitions", |_, index| json!(index)) })
+    };
+    let request = json!({ "dirs": [directory(draft)] });
+    draft.request("AlterReplicaLogDirs", request);
+}

@@ -32,6 +32,7 @@ const CONFINED: &[&str] = &[
     "AddPartitionsToTxn",
     "AlterConfigs",
     "AlterPartitionReassignments",
+    "AlterReplicaLogDirs",
     "AlterShareGroupOffsets",
     "ConsumerGroupDescribe",
     "ConsumerGroupHeartbeat",

@@ -9,6 +9,7 @@
 //! @topic0.old_id  @member1.old_id  @producer0.old_id      the id before that
 //! @session0.first  @session0.last      the first range of offsets that its latest ShareFetch with records acquired
 //! @broker                     the broker's id
+//! @log_dir                    the first log directory in the latest DescribeLogDirs response
 //! @time                       ten minutes before the run started
 //! @sequence                   in a batch: the next sequence number of its producer and epoch in its partition
 //! @last_sequence              the first sequence number of the batch before
@@ -100,6 +101,7 @@ impl Symbols {
         let unbound = match (kind, property) {
             ("sequence" | "last_sequence", "") => return Ok(json!(text)),
             ("broker", "") => json!(self.broker_id),
+            ("log_dir", "") => json!("/no/such/directory"),
             ("time", "") => json!(self.time_ms()),
             ("topic", "id" | "old_id") => json!(UNKNOWN_UUID),
             ("member", "id") => json!(""),
@@ -119,6 +121,9 @@ impl Symbols {
         self.bind_topics(response);
         if step.api.name == "Produce" {
             return self.bind_sequences(request, response);
+        }
+        if let Some(path) = response["results"][0].get("log_dir") {
+            self.values.insert("@log_dir".into(), path.clone());
         }
         let Some(actor) = step.actor.as_deref() else { return };
         let (id, epoch) = match (step.api.name, response["error_code"].as_str()) {

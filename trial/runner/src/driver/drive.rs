@@ -14,7 +14,7 @@ use crate::faults::operator::Operator;
 use crate::nodes::{Nodes, disk_use};
 use crate::results::WORKLOAD_BEGINS;
 use crate::view::ClusterView;
-use crate::workload::WorkloadContext;
+use crate::workload::{WorkloadContext, log_dir_moves};
 use crate::workload::admin_log::{self, AdminLog};
 use crate::workload::changes::Changes;
 use crate::workload::clients::{Readers, Running, Starter};
@@ -51,6 +51,7 @@ impl Workload {
             log.completed(log.requested(admin_log::create_topic(topic, scenario)));
         }
         let changes = Changes::start(world, scenario, start, &bootstrap, &log);
+        log_dir_moves::start(world, scenario, start, &bootstrap, &changes);
         nodes.first_voter_removal = changes.voter_removals.iter().min().copied();
         let (monitor, surges) = (monitor.clone(), monitor.surges());
         let operator = Operator::new(move || monitor.view(), &log, &bootstrap);

@@ -218,10 +218,12 @@ impl Nodes {
     /// Where a server keeps the log of a partition.
     pub(crate) fn log_directory(&self, member: usize, partition: &PartitionName) -> String {
         let roots = self.log_dirs(member);
-        let mut places = roots.iter().map(|root| format!("{root}/{}-{}", partition.topic, partition.index)).rev();
+        let places = || roots.iter().map(|root| format!("{root}/{}-{}", partition.topic, partition.index));
         let disk = self.node(member).disk();
-        let first = places.next_back().unwrap_or_default();
-        places.find(|place| disk.has_directory(place)).unwrap_or(first)
+        // The copy that a move has made is the log only once the other one is gone.
+        let is_copy = |place: &String| disk.look().open(&format!("{place}/partition.future")).is_ok();
+        let found = places().rev().filter(|place| disk.has_directory(place)).min_by_key(is_copy);
+        found.or_else(|| places().next()).unwrap_or_default()
     }
 
     /// The log directories of a server.

@@ -34,6 +34,7 @@ pub fn check(scenario: &ExtendedScenario, source: &str) -> miette::Result<()> {
         (*old != Old::default(), "[old]"),
         (security.is_some(), "[security]"),
         (!scenario.applications.is_empty(), "[[applications]]"),
+        (!scenario.log_dir_moves.is_empty(), "[[log_dir_moves]]"),
         (cluster.voters.is_some(), "cluster.voters"),
         (cluster.config.contains_key(RELEASE), "an earlier release"),
         (is_compacted, "compaction"),
@@ -112,6 +113,7 @@ pub fn possible_part(mut scenario: ExtendedScenario) -> ExtendedScenario {
     let faults = scenario.all_faults().into_iter();
     scenario.set_faults(faults.filter(|fault| impossible_fault(fault).is_none() && !is_configuration(fault)));
     scenario.make_triggers_optional();
+    scenario.log_dir_moves.clear();
     let Scenario { cluster, old, security, changes, expect, .. } = &mut scenario.base;
     (cluster.voters, *old, *security) = Default::default();
     cluster.config.retain(|key, _| KEYS_OF_RANDOM.contains(&key.as_str()));

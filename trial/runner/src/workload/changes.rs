@@ -18,10 +18,10 @@ use crate::workload::admin_log::{AdminLog, create_topic};
 use crate::workload::{client_config, extremes, sleep_until, tasks};
 
 /// Pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(300);
+pub(super) const PAUSE: Duration = Duration::from_millis(300);
 
 /// Why the last attempt failed, if one did.
-type LastError = Arc<Mutex<Option<String>>>;
+pub(super) type LastError = Arc<Mutex<Option<String>>>;
 
 /// The changes of a run: which are not done yet, and what came of them.
 #[derive(Clone, Default)]
@@ -63,8 +63,7 @@ impl Changes {
             let (world, change, bootstrap, own) = (world.clone(), change.clone(), bootstrap.to_vec(), changes.clone());
             let listeners = listeners.clone();
             let first = awaited_by(&change, scenario);
-            let last_error = LastError::default();
-            own.open.lock().insert(change.to_string(), last_error.clone());
+            let last_error = own.begin(&change.to_string());
             tasks::start(&world.clone(), &name, move |host| {
                 let (world, change, topic) = (world.clone(), change.clone(), topic.clone());
                 let (bootstrap, own, listeners) = (bootstrap.clone(), own.clone(), listeners.clone());
@@ -106,11 +105,22 @@ impl Changes {
                         *known = count.max(*known);
                     }
                     world.note(What::Note { text: format!("completed: {change}") });
-                    own.open.lock().remove(&change.to_string());
+                    own.end(&change.to_string());
                 }
             });
         }
         changes
+    }
+
+    /// Adds a change that must be done by the end of the run.
+    pub(super) fn begin(&self, change: &str) -> LastError {
+        let last_error = LastError::default();
+        self.open.lock().insert(change.into(), last_error.clone());
+        last_error
+    }
+
+    pub(super) fn end(&self, change: &str) {
+        self.open.lock().remove(change);
     }
 
     /// Waits until all are done; returns a sentence for each that is late or got a wrong response.

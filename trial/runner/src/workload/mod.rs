@@ -5,6 +5,7 @@
 pub(crate) mod admin_log;
 pub mod application;
 pub mod changes;
+pub(crate) mod log_dir_moves;
 pub(crate) mod clients;
 pub mod consumer;
 pub(crate) mod extremes;

@@ -1,6 +1,7 @@
 //! DescribeLogDirs: this broker's disk usage, by log directory and partition (KIP-113, KIP-827).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use host::{Disk, Host, Space};
 use protocol::ErrorCode;
@@ -11,15 +12,18 @@ use protocol::messages::describe_log_dirs_response::{
 use protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, string, topic_name};
 
 use crate::api::{Handler, RequestContext, Services};
+use crate::replication::partition::Partition;
 
 impl Handler for DescribeLogDirsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeLogDirsResponse {
         let services = &context.services;
+        // Read once, so that a replica that moves meanwhile is still in exactly one directory.
+        let replicas: Vec<_> = services.replicas.partitions().into_iter().map(|one| (one.directory(), one)).collect();
         let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
             let result = DescribeLogDirsResult::default().with_log_dir(string(path));
             match services.host.disk().space(path) {
                 Ok(space) if failure.is_none() => {
-                    with_space(result, space).with_topics(topics(services, directory, request.topics.as_deref()))
+                    with_space(result, space).with_topics(topics(services, &replicas, directory, request.topics.as_deref()))
                 }
                 Ok(_) | Err(_) => result.with_error_code(ErrorCode::KafkaStorageError.code()),
             }
@@ -33,24 +37,33 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
     result.with_total_bytes(bytes(space.total)).with_usable_bytes(bytes(space.free))
 }
 
-/// The requested partitions in one directory. A null list of topics requests all of them.
+/// The requested logs in one directory, and the copies that moves are making there. A null list of topics requests all of them.
 fn topics<H: Host>(
     services: &Services<H>,
+    replicas: &[(usize, Arc<Partition<H>>)],
     directory: usize,
     requested: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {
     let image = services.cluster.image();
     let mut topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-    for partition in services.replicas.partitions().iter().filter(|partition| partition.directory == directory) {
-        let Some(topic) = image.topics.get(&partition.id.topic) else { continue };
-        if is_requested(requested, &topic.name, partition.id.index) {
-            let standing = partition.log_status();
-            let described = DescribeLogDirsPartition::default()
-                .with_partition_index(partition.id.index)
-                .with_partition_size(i64::try_from(standing.bytes).unwrap_or(i64::MAX))
-                .with_offset_lag(standing.lag);
-            topics.entry(&topic.name).or_default().push(described);
-        }
+    for (present, partition) in replicas {
+        let is_here = *present == directory;
+        let copy = services.replicas.moves.progress(partition.id).filter(|copy| !is_here && copy.to == directory);
+        let topic = image.topics.get(&partition.id.topic).filter(|_| is_here || copy.is_some());
+        let Some(topic) = topic.filter(|topic| is_requested(requested, &topic.name, partition.id.index)) else {
+            continue;
+        };
+        let log = partition.log_status();
+        let (bytes, lag) = match copy {
+            Some(copy) => (copy.bytes, (log.end.0 - copy.end.unwrap_or(log.start).0).max(0)),
+            None => (log.bytes, log.lag),
+        };
+        let described = DescribeLogDirsPartition::default()
+            .with_partition_index(partition.id.index)
+            .with_partition_size(i64::try_from(bytes).unwrap_or(i64::MAX))
+            .with_offset_lag(lag)
+            .with_is_future_key(!is_here);
+        topics.entry(&topic.name).or_default().push(described);
     }
     let topics = topics.into_iter().map(|(name, partitions)| {
         DescribeLogDirsTopic::default().with_name(topic_name(name)).with_partitions(partitions)

@@ -1,6 +1,7 @@
 //! Administrative requests. Those that change metadata are decided by the active controller; other nodes forward them.
 
 mod alter_configs;
+pub(super) mod alter_replica_log_dirs;
 pub(super) mod auto_create;
 mod config_entries;
 pub(super) mod config_resource;

@@ -6,8 +6,7 @@ use protocol::messages::describe_user_scram_credentials_response::DescribeUserSc
 use protocol::messages::*;
 
 use super::{Access, Guard, Guarded};
-use crate::api::admin::elect_leaders;
-use crate::api::admin::reassignments;
+use crate::api::admin::{alter_replica_log_dirs, elect_leaders, reassignments};
 use crate::api::forward::ApiError;
 use crate::api::security::{quotas, users};
 
@@ -37,6 +36,7 @@ of_the_cluster! {
     AlterClientQuotasRequest => |request, code| quotas::refuse_all(request, &error(code));
     AlterPartitionReassignmentsRequest => |request, code| reassignments::refuse_all(request, &error(code));
     AlterPartitionRequest;
+    AlterReplicaLogDirsRequest => alter_replica_log_dirs::refuse_all;
     AlterUserScramCredentialsRequest => |request, code| users::refuse_all(request, &error(code));
     AssignReplicasToDirsRequest;
     BeginQuorumEpochRequest;

@@ -72,7 +72,7 @@ impl<R: Role> Shard<R> {
         let coordinator = Coordinator {
             coordinators: coordinators.clone(),
             host: host.clone(),
-            directory: config.log_directories.get(partition.directory).cloned().unwrap_or_default(),
+            directory: config.log_directories.get(partition.directory()).cloned().unwrap_or_default(),
             partition,
             cluster: coordinators.cluster.applied.subscribe(),
             epoch,

@@ -70,7 +70,7 @@ impl<H: Host> Partition<H> {
     /// Starts to advance the log start offset to `to`. Does nothing while another change is in progress; the caller
     /// must retry.
     pub(super) fn move_start(&self, state: &mut MutexGuard<'_, State<H>>, to: Offset, reason: LogStartReason) {
-        if state.is_start_moving() || state.reset.is_some() || state.is_removed {
+        if state.is_start_moving() || state.reset.is_some() || state.is_removed || state.is_switching {
             return;
         }
         let Some(pending) = state.log.begin_start(to) else { return };

@@ -9,6 +9,7 @@ mod decisions;
 mod following;
 mod log_start;
 mod look_up;
+mod moving;
 mod producers;
 mod reads;
 mod reset;
@@ -20,6 +21,7 @@ mod watchers;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::{Bytes, BytesMut};
@@ -39,6 +41,7 @@ use tokio::sync::{Notify, oneshot};
 pub(crate) use self::following::Fetched;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
 pub(crate) use self::look_up::{Lookup, Requester};
+pub(crate) use self::moving::{Pause, Place};
 pub(crate) use self::reads::{Backlog, Isolation, Read};
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};
@@ -47,10 +50,8 @@ pub(crate) use self::transactions::{MarkerRequest, Transaction};
 use self::unknown_producers::UnknownProducers;
 use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
-use super::checkpoints::DueCheckpoints;
 use super::throttle::Throttled;
 use crate::counters::{Counters, Traffic};
-use crate::disks::free_space::FreeSpace;
 use crate::topic_settings::TopicSettings;
 
 /// Why an operation on a partition failed.
@@ -107,23 +108,19 @@ pub(crate) struct Shared<H: Host> {
     pub(crate) host: H,
     pub(crate) flush_policy: FlushPolicy,
     pub(crate) background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
-    pub(crate) due_checkpoints: Arc<DueCheckpoints>,
     pub(crate) counters: Arc<Counters>,
-    pub(crate) free_space: Arc<FreeSpace<H::Disk>>,
     pub(crate) internal_topic: Option<&'static str>,
 }
 
 /// One partition that this broker holds.
 pub(crate) struct Partition<H: Host> {
     pub(crate) id: PartitionId,
-    /// The index of its log directory.
-    pub(crate) directory: usize,
+    /// That of `State::place`, for readers without the lock.
+    directory: AtomicUsize,
     host: H,
     flush_policy: FlushPolicy,
     background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
-    due_checkpoints: Arc<DueCheckpoints>,
     counters: Arc<Counters>,
-    free_space: Arc<FreeSpace<H::Disk>>,
     /// The name of its topic, if a coordinator writes it.
     pub(crate) internal_topic: Option<&'static str>,
     pub(crate) traffic: Traffic,
@@ -132,7 +129,7 @@ pub(crate) struct Partition<H: Host> {
     /// Held during a sync.
     syncing: Arc<tokio::sync::Mutex<()>>,
     /// Held during a checkpoint.
-    checkpointing: tokio::sync::Mutex<()>,
+    checkpointing: Arc<tokio::sync::Mutex<()>>,
     /// Held during a compaction.
     compacting: Arc<tokio::sync::Mutex<()>>,
     /// Held during each step of a log start change or a reset.
@@ -152,6 +149,9 @@ enum SyncStage {
 struct State<H: Host> {
     replica: Replica,
     log: Log<H::Disk>,
+    place: Place<H::Disk>,
+    /// During a [`Pause`].
+    is_switching: bool,
     responses: BTreeMap<Ticket, oneshot::Sender<Result<Offset, Refusal>>>,
     next_ticket: u64,
     sync: SyncStage,
@@ -194,17 +194,21 @@ fn view<D: Disk>(log: &Log<D>, policy: FlushPolicy) -> LogView<'_> {
 impl<H: Host> Partition<H> {
     pub(crate) fn new(
         id: PartitionId,
-        directory: usize,
+        place: Place<H::Disk>,
         shared: Shared<H>,
         settings: TopicSettings,
         replica: Replica,
-        log: Log<H::Disk>,
+        mut log: Log<H::Disk>,
     ) -> Partition<H> {
-        let Shared { host, flush_policy, background, due_checkpoints, counters, free_space, internal_topic } = shared;
+        let Shared { host, flush_policy, background, counters, internal_topic } = shared;
+        let directory = AtomicUsize::new(place.directory);
+        place.use_journal(&mut log);
         let state = State {
             unknown_producers: UnknownProducers::new(&host, log.start()),
             replica,
             log,
+            place,
+            is_switching: false,
             responses: BTreeMap::new(),
             next_ticket: 0,
             sync: SyncStage::Idle,
@@ -226,19 +230,22 @@ impl<H: Host> Partition<H> {
             host,
             flush_policy,
             background,
-            due_checkpoints,
             counters,
-            free_space,
             internal_topic,
             traffic: Traffic::default(),
             settings: RwLock::new(settings),
             throttled: RwLock::default(),
             syncing: Arc::default(),
-            checkpointing: tokio::sync::Mutex::default(),
+            checkpointing: Arc::default(),
             compacting: Arc::default(),
             starting: Arc::default(),
             state: Mutex::new(state),
         }
+    }
+
+    /// The index of its log directory.
+    pub(crate) fn directory(&self) -> usize {
+        self.directory.load(Ordering::Acquire)
     }
 
     /// What holds for its topic.
@@ -489,7 +496,7 @@ impl<H: Host> Partition<H> {
     }
 
     fn append(&self, state: &mut MutexGuard<'_, State<H>>, bytes: &Bytes) -> Result<(), PartitionError> {
-        self.free_space.check()?;
+        state.place.free_space.check()?;
         state.log.append_and_keep(bytes)?;
         for item in batches(bytes) {
             let (header, batch) = item?;

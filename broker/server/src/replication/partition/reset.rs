@@ -37,7 +37,7 @@ impl<H: Host> Partition<H> {
     /// Starts a reset, unless the log start offset is already changing. The leader's next response then triggers it
     /// again.
     pub(super) fn begin_reset(&self, state: &mut State<H>, to: Offset) {
-        if state.is_start_moving() || state.reset.is_some() || state.is_removed {
+        if state.is_start_moving() || state.reset.is_some() || state.is_removed || state.is_switching {
             return;
         }
         state.reset = Some(Reset::default());

@@ -58,12 +58,13 @@ impl<H: Host> Partition<H> {
                 _ if self.host.planted().has(Bug::CommittedTailNotSetAside) => return false,
                 Saving::Done(saved) if saved == tail => return false,
                 Saving::Running => return true,
+                _ if state.is_switching => return true,
                 Saving::Idle | Saving::Done(_) => state.saving = Saving::Running,
             }
             tail
         };
         let (partition, owner) = (self.clone(), replicas.clone());
-        self.host.spawn_on_disk(replicas.directories.path(self.directory), async move {
+        self.host.spawn_on_disk(replicas.directories.path(self.directory()), async move {
             let saving = partition.save(&owner, tail).await;
             partition.state.lock().saving = saving;
         });
@@ -78,7 +79,7 @@ impl<H: Host> Partition<H> {
             "offsets {from}..{end} of {name} were truncated and may have been committed: the leader of epoch \
              {leader_epoch} lacks them, as after an unclean election or a restore of its disk"
         );
-        let (disk, log_directory) = (self.host.disk(), replicas.directories.path(self.directory));
+        let (disk, log_directory) = (self.host.disk(), replicas.directories.path(self.directory()));
         let error = match set_aside::create(disk, log_directory, name, self.id.topic, &reason).await {
             Ok(directory) => match self.copy(tail, &directory).await {
                 Ok(true) => {
@@ -104,7 +105,7 @@ impl<H: Host> Partition<H> {
             %error,
             "cannot save committed records that the leader lacks; the replica stays out of sync and retries"
         );
-        replicas.handle_storage_error(self.directory, self.id, &error);
+        replicas.handle_storage_error(self.directory(), self.id, &error);
         self.host.sleep(BACKOFF).await;
         Saving::Idle
     }

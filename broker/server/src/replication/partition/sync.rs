@@ -42,7 +42,7 @@ impl<H: Host> Partition<H> {
     }
 
     pub(super) fn begin_sync(&self, state: &mut MutexGuard<'_, State<H>>) -> Option<Syncing> {
-        if state.sync != SyncStage::Idle || !self.is_sync_due(&state.log) {
+        if state.sync != SyncStage::Idle || state.is_switching || !self.is_sync_due(&state.log) {
             return None;
         }
         let pending = match self.flush_policy {
@@ -91,7 +91,7 @@ impl<H: Host> Partition<H> {
     pub(super) fn checkpoint_if_needed(&self, state: &mut State<H>) {
         if self.flush_policy == FlushPolicy::Commit && !state.is_checkpoint_queued && state.log.needs_checkpoint() {
             state.is_checkpoint_queued = true;
-            self.due_checkpoints.add(self.id);
+            state.place.due_checkpoints.add(self.id);
         }
     }
 

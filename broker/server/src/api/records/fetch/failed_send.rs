@@ -30,7 +30,7 @@ pub(crate) async fn check_failed_send<H: Host>(
     let Some(partition) = id.and_then(|topic| services.replicas.partition(PartitionId { topic, index })) else {
         return;
     };
-    let (directory, own) = (services.replicas.directories.path(partition.directory), range.clone());
+    let (directory, own) = (services.replicas.directories.path(partition.directory()), range.clone());
     match on_disk(&services.host, directory, async move { own.read().map(|_| ()) }).await {
         // A range that has been truncated in the meantime is not a disk error.
         Err(error) if error.kind() != std::io::ErrorKind::UnexpectedEof => {

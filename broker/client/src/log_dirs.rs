@@ -1,0 +1,87 @@
+//! The replicas in a broker's log directories, and moves between those directories (KIP-113).
+
+use std::collections::BTreeMap;
+
+use host::Host;
+use model::Endpoint;
+use protocol::NO_ERROR;
+use protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, string, topic_name};
+
+use crate::{Admin, ClientError, Resource, TopicPartition};
+
+const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+
+/// One of a broker's `log.dirs`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LogDir {
+    pub path: String,
+    pub is_online: bool,
+    pub logs: BTreeMap<TopicPartition, LogInDir>,
+}
+
+/// A replica's log, or the copy of it that a move is making.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LogInDir {
+    pub bytes: u64,
+    pub is_future: bool,
+}
+
+impl<H: Host> Admin<H> {
+    /// Asks the broker at `endpoint`, once.
+    ///
+    /// # Errors
+    /// If it does not respond, or refuses the request.
+    pub async fn log_dirs(&self, endpoint: &Endpoint) -> Result<Vec<LogDir>, ClientError> {
+        let mut node = self.cluster.connect(endpoint).await?;
+        let request = DescribeLogDirsRequest::default().with_topics(None);
+        let response = node.ask(|_version| request, self.cluster.config().request_timeout).await?;
+        ClientError::from_code(response.error_code, None).map_or(Ok(()), Err)?;
+        let directories = response.results.into_iter().map(|directory| {
+            let mut logs = BTreeMap::new();
+            for (topic, log) in directory.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |log| (topic, log))) {
+                let (bytes, is_future) = (u64::try_from(log.partition_size).unwrap_or(0), log.is_future_key);
+                logs.insert(TopicPartition::new(topic.name.as_str(), log.partition_index), LogInDir { bytes, is_future });
+            }
+            LogDir { path: directory.log_dir.to_string(), is_online: directory.error_code == NO_ERROR, logs }
+        });
+        Ok(directories.collect())
+    }
+
+    /// Starts to move replicas of the broker at `endpoint` to its log directory `path`. The directory that a replica is
+    /// in already cancels its move. Returns the replicas that were refused.
+    ///
+    /// # Errors
+    /// If the broker does not respond. The moves may have started then.
+    pub async fn move_to_log_dir(
+        &self,
+        endpoint: &Endpoint,
+        partitions: &[TopicPartition],
+        path: &str,
+    ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
+        let topic = |one: &TopicPartition| {
+            AlterReplicaLogDirTopic::default().with_name(topic_name(&one.topic)).with_partitions(vec![one.partition])
+        };
+        let directory = AlterReplicaLogDir::default().with_path(string(path)).with_topics(partitions.iter().map(topic).collect());
+        let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![directory]);
+        let mut node = self.cluster.connect(endpoint).await?;
+        let response = node.ask(|_version| request, self.cluster.config().request_timeout).await?;
+        let refused = response.results.iter().flat_map(|topic| {
+            topic.partitions.iter().filter_map(|result| {
+                let partition = TopicPartition::new(topic.topic_name.as_str(), result.partition_index);
+                Some((partition, ClientError::from_code(result.error_code, None)?))
+            })
+        });
+        Ok(refused.collect())
+    }
+
+    /// Limits what each broker copies between its log directories, or lifts the limit.
+    ///
+    /// # Errors
+    /// `Refused` with the reason; others after the operation timeout.
+    pub async fn throttle_log_dirs(&self, bytes_per_second: Option<u64>) -> Result<(), ClientError> {
+        self.alter_settings(&Resource::Cluster, &[(RATE.to_owned(), bytes_per_second.map(|rate| rate.to_string()))].into()).await
+    }
+}
