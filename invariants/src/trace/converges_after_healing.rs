@@ -141,8 +141,10 @@ impl ConvergesAfterHealing {
             ));
         }
         // Only brokers write to internal topics, on behalf of groups and transactions.
-        let is_probed =
-            !world.is_internal(partition) && !world.has_external_clients && !world.is_of_a_program(partition);
+        let is_probed = !world.is_internal(partition)
+            && !world.has_external_clients
+            && !world.is_of_a_program(partition)
+            && !world.is_of_a_streams_group(partition);
         if is_probed && !quiet.acked.contains(&partition) {
             return Some(format!("{name} acknowledged no record"));
         }
