@@ -47,7 +47,8 @@ impl Groups {
         let group = self.groups.get(name).filter(|group| !group.consumers.is_nothing());
         let Group { consumers, .. } = group.ok_or(Refusal::GroupIdNotFound)?;
         let (epoch, target_epoch, members) = consumers.described();
-        let (state, assignor) = (consumers.state(), consumers.preferred_assignor().unwrap_or(self.default_assignor).name());
+        let (state, assignor) =
+            (consumers.state(), consumers.preferred_assignor().unwrap_or(self.default_assignor).name());
         Ok(Answer::DescribedConsumers(DescribedConsumers { state, epoch, target_epoch, assignor, members }))
     }
 }

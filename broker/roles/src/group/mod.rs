@@ -574,8 +574,14 @@ impl Groups {
     ) -> Option<T> {
         let is_hidden = name.is_empty() && self.settings.planted.has(Bug::NamelessGroupNeverEnds);
         let group = self.groups.get_mut(name).filter(|_| !is_hidden)?;
-        let mut step =
-            Step { settings: &self.settings, streams_settings: &self.streams_settings, default_assignor: self.default_assignor, moment, group: name, out };
+        let mut step = Step {
+            settings: &self.settings,
+            streams_settings: &self.streams_settings,
+            default_assignor: self.default_assignor,
+            moment,
+            group: name,
+            out,
+        };
         let done = act(group, &mut step);
         group.classic.release_unused();
         group.consumers.release_unused();

@@ -134,8 +134,14 @@ impl StreamsGroup {
         }
     }
 
-    /// Computes a new target assignment.
+    /// Logs a new target assignment.
     fn assign(&mut self, step: &mut Step<'_>, configured: &Configured) {
+        self.changed_targets(configured).into_iter().for_each(|record| self.append(step, record));
+        self.append(step, StreamsRecord::TargetEpoch(Some(self.epoch().epoch)));
+    }
+
+    /// The targets that the assignor would change.
+    pub(super) fn changed_targets(&self, configured: &Configured) -> Vec<StreamsRecord> {
         let (logged, nothing) = (&self.logged, Tasks::default());
         let mut tasks = Vec::new();
         for one in logged.topology.iter().flat_map(|topology| &topology.subtopologies) {
@@ -148,9 +154,7 @@ impl StreamsGroup {
         });
         let targets = assignor::assign(&candidates.collect::<Vec<_>>(), &tasks, self.epoch().standby_replicas);
         let changed = logged.members.keys().zip(targets).filter(|(id, target)| logged.targets.get(*id) != Some(target));
-        let records: Vec<_> = changed.map(|(id, target)| StreamsRecord::Target(id.clone(), Some(target))).collect();
-        records.into_iter().for_each(|record| self.append(step, record));
-        self.append(step, StreamsRecord::TargetEpoch(Some(self.epoch().epoch)));
+        changed.map(|(id, target)| StreamsRecord::Target(id.clone(), Some(target))).collect()
     }
 
     /// Takes the next step of the member's reconciliation. True if its assignment has changed.

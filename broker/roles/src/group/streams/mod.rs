@@ -202,8 +202,27 @@ impl StreamsGroup {
             let revokes_by = is_revoking.then(|| step.now() + self.logged.members[&id].rebalance_timeout);
             self.sessions.insert(id, Session { expires_at: step.now() + timeout, revokes_by });
         }
+        if self.has_lost_targets(step.moment.cluster) {
+            self.append(step, StreamsRecord::Epoch(Some(StreamsEpoch { epoch: self.next_epoch(), ..self.epoch() })));
+        }
         // Members have an epoch of the previous coordinator, which must not pass for one of these.
         self.endpoints_epoch = (step.moment.chance as u32 >> 2) as i32;
+    }
+
+    /// True if the targets are not those of their epoch, as after damage to the log. Some task may then have no owner.
+    fn has_lost_targets(&self, cluster: &Image) -> bool {
+        let Logged { topology, targets, current, .. } = &self.logged;
+        let Some(topology) = topology.as_ref().filter(|_| self.target_epoch() == self.epoch().epoch) else {
+            return false;
+        };
+        let contradicts = |(id, current): (&Name, &CurrentTasks)| {
+            (current.epoch, current.progress) == (self.target_epoch(), Progress::Stable)
+                && targets.get(id) != Some(&current.assigned)
+        };
+        current.iter().any(contradicts)
+            || topics::hash(topology, cluster) == self.epoch().topics_hash
+                && topics::configure(topology, cluster)
+                    .is_ok_and(|configured| !self.changed_targets(&configured).is_empty())
     }
 
     /// Every member that has a record.

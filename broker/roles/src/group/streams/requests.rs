@@ -78,6 +78,7 @@ impl Groups {
     pub(in crate::group) fn refusal_by_streams_group(&self, ask: &Ask) -> Option<Refusal> {
         let streams = || self.groups.get(ask.group()?)?.streams();
         match ask {
+            Ask::Join(join) if !self.settings.session_timeout.contains(&join.session_timeout) => None,
             Ask::Join(_) => streams().filter(|streams| !streams.is_empty()).map(|_| Refusal::InconsistentGroupProtocol),
             Ask::Guide(_) => streams().map(|_| Refusal::GroupIdNotFound),
             _ => None,
