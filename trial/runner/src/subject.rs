@@ -95,6 +95,7 @@ fn plan(has_users: bool) -> (Plan, Endpoint) {
     let groups = &mut plan.config.groups;
     (groups.partitions, groups.replication_factor) = (simulated.partitions, simulated.replication_factor);
     groups.initial_rebalance_delay = Duration::ZERO;
+    plan.config.topic_defaults.added.streams = Default::default();
     plan.config.shares = server::ShareConfig { partitions: 2, ..Default::default() };
     if has_users {
         let security = &mut plan.config.security;

@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     time: Option<Duration>,
     /// Only programs about these: records, idempotence, transactions, offsets, classic-groups, consumer-groups,
-    /// migration, topics, configs, cluster, share-groups
+    /// migration, topics, configs, cluster, share-groups, streams-groups
     #[arg(long, value_name = "THEME", value_delimiter = ',')]
     theme: Vec<Theme>,
     /// Report only differences in the responses of these APIs, such as Fetch,ListOffsets

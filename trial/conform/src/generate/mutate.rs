@@ -124,10 +124,10 @@ fn other_element(draft: &mut Draft, field: &Field, value: &Value) -> Value {
         Kind::Integer { .. } if field.entity == Some(Entity::BrokerId) => {
             draft.pick(&[json!(-1), json!(-2), json!(1_000_000), json!("@broker")])
         }
-        Kind::Integer { bytes, .. } => {
+        Kind::Integer { bytes, is_signed } => {
             let (max, near) = (i64::MAX >> (64 - 8 * bytes), value.as_i64().unwrap_or(0));
             let choices = [-1, 0, 1, 2, -2, max, -max - 1, near.saturating_add(1), near.saturating_sub(1)];
-            json!(draft.pick(&choices).clamp(-max - 1, max))
+            json!(draft.pick(&choices).clamp(if is_signed { -max - 1 } else { 0 }, max))
         }
         Kind::Uuid => json!(draft.pick(&[ZERO_UUID, UNKNOWN_UUID])),
         Kind::String => other_string(draft, field, value),
