@@ -67,7 +67,7 @@ pub fn entry<D: Disk>(disk: &D, data_directory: &str, name: &str) -> Entry {
     }
     let is_of_move = moved_logs::parse_future(name).is_some()
         || moved_logs::parse_moved(name).is_some()
-        || moved_logs::is_marked(disk, &format!("{data_directory}/{name}"));
+        || moved_logs::is_marked(disk, &format!("{data_directory}/{name}")).unwrap_or(false);
     if is_of_move || partition_directories::is_pending_deletion(name) || name == set_aside::DIRECTORY {
         return Entry::Retired;
     }

@@ -172,7 +172,8 @@ impl<D: Disk> Log<D> {
         let durable: Vec<u64> = self.segments.iter().map(|segment| self.durable_length(segment)).collect();
         self.directory.clone_from(&copy.directory);
         for (segment, durable_length) in self.segments.iter_mut().zip(durable) {
-            segment.file = copy.opened.remove(&segment.base).expect("a complete copy has every segment open");
+            let Some(file) = copy.opened.remove(&segment.base) else { panic!("{} is not in the copy", segment.path) };
+            segment.file = file;
             segment.path = segment_path(&self.directory, segment.base);
             (segment.synced_length, segment.has_surplus) = (durable_length, false);
             segment.index.relocate(&self.disk, &self.directory, segment.base);
@@ -298,8 +299,8 @@ impl<D: Disk> LogCopy<D> {
         let has_snapshot = |offset| self.segments.get(&offset).is_some_and(|segment| segment.has_snapshot);
         let mut stale = files::list(&self.disk, &self.directory).map_err(failed(&self.directory))?;
         stale.retain(|name| {
-            !(name.ends_with(".log") || name.ends_with(".index"))
-                && !producer_snapshot::offset_of(name).is_some_and(has_snapshot)
+            let is_of_segment = name.ends_with(".log") || name.ends_with(".index");
+            !is_of_segment && !producer_snapshot::offset_of(name).is_some_and(has_snapshot)
         });
         let missing: Vec<Offset> = state.snapshots.into_iter().filter(|offset| !has_snapshot(*offset)).collect();
         for name in stale {

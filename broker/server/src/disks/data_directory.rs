@@ -15,7 +15,7 @@ use host::{Disk, Host};
 use model::{BrokerEpoch, BrokerId, Bug, ClusterId, DirectoryId};
 use thiserror::Error;
 
-use super::{journal_replay, meta_backup, moved_logs, partition_directories};
+use super::{directory_epochs, journal_replay, meta_backup, moved_logs, partition_directories};
 
 const FILE: &str = "meta.properties";
 
@@ -90,6 +90,8 @@ pub(crate) struct DataDirectory {
     pub(crate) id: Option<DirectoryId>,
     /// This start found nothing there.
     pub(crate) is_new: bool,
+    /// The registration under which it was last used, if there is one and it can be read.
+    pub(crate) last_used: Option<BrokerEpoch>,
     /// Why it cannot be used.
     pub(crate) failure: Option<String>,
 }
@@ -181,7 +183,9 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
             if is_new {
                 tracing::info!(directory = path, "the data directory is empty; initializing it");
             }
-            DataDirectory { path: path.clone(), id: ids.get(path.as_str()).copied(), is_new, failure }
+            let last_used = (1 < config.log_directories.len()).then(|| directory_epochs::read_one(host.disk(), path));
+            let last_used = last_used.flatten().filter(|epoch| 0 <= epoch.0);
+            DataDirectory { path: path.clone(), id: ids.get(path.as_str()).copied(), is_new, last_used, failure }
         })
         .collect();
     if logs.iter().all(|directory| directory.failure.is_some()) {
@@ -269,7 +273,8 @@ async fn lock_and_read<H: Host>(
 }
 
 /// Checks that no partition is in two directories. Two topics that had the same name may each have one: the metadata
-/// decides which of them was deleted. The copy that a move has made does not count.
+/// decides which of them was deleted. The copy that a move has made does not count, and nor does a
+/// directory that has missed a run of the broker: the replica may have been fetched again meanwhile (`replication/strays`).
 fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
     if logs.len() < 2 {
         return Ok(());
@@ -280,7 +285,7 @@ fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), 
         // One that cannot be listed will be missed as soon as anything is opened there.
         for name in partition_directories::partitions(disk, other).unwrap_or_default() {
             let Some(one) = seen.insert(name.clone(), other) else { continue };
-            let is_copy = |path| moved_logs::is_marked(disk, &format!("{path}/{name}"));
+            let is_copy = |path| moved_logs::is_marked(disk, &format!("{path}/{name}")).unwrap_or(false);
             if is_copy(other.as_str()) {
                 seen.insert(name, one);
                 continue;
@@ -288,7 +293,10 @@ fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), 
                 continue;
             }
             let owner = |path| partition_directories::owner(disk, &format!("{path}/{name}")).ok().flatten();
+            let last_used = |path: &str| logs.iter().find(|directory| directory.path == path)?.last_used;
+            let has_missed_a_run = last_used(one).zip(last_used(other)).is_some_and(|(one, other)| one != other);
             match (owner(one), owner(other)) {
+                (Some(topic), Some(another)) if topic == another && has_missed_a_run => {}
                 (Some(topic), Some(another)) if topic != another => {
                     model::reached!("a start found two topics of one name in two directories");
                 }

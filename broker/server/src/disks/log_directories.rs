@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{BrokerId, DirectoryId, PartitionId};
+use model::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
 use parking_lot::RwLock;
 use roles::controller;
 use tokio::sync::watch;
@@ -90,6 +90,11 @@ impl LogDirectories {
     /// True if the directory was empty at this start.
     pub(crate) fn is_new(&self, directory: usize) -> bool {
         self.all[directory].is_new
+    }
+
+    /// The registration under which the directory was used before this start.
+    pub(crate) fn last_used(&self, directory: usize) -> Option<BrokerEpoch> {
+        self.all[directory].last_used
     }
 
     pub(crate) fn offline_count(&self) -> usize {

@@ -53,8 +53,12 @@ pub(crate) fn parse_moved(name: &str) -> Option<(PartitionId, DirectoryId)> {
 }
 
 /// True if `directory` has a partition's name, but is only a copy of its log.
-pub(crate) fn is_marked<D: Disk>(disk: &D, directory: &str) -> bool {
-    disk.list(directory).is_ok_and(|names| names.iter().any(|name| name == MARKER))
+pub(crate) fn is_marked<D: Disk>(disk: &D, directory: &str) -> io::Result<bool> {
+    disk.list(directory).map(|names| has_marker(&names))
+}
+
+pub(crate) fn has_marker(names: &[String]) -> bool {
+    names.iter().any(|name| name == MARKER)
 }
 
 /// The caller makes it durable.

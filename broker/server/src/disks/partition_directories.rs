@@ -155,7 +155,8 @@ pub(crate) async fn remove_in_steps<H: Host, E>(host: &H, mut step: impl FnMut()
 pub(crate) async fn remove<H: Host>(host: &H, renamed: &str) -> io::Result<()> {
     let disk = host.disk();
     let is_own = |name: &String| {
-        storage::is_log_file(name) || [METADATA_FILE, incomplete::FILE, moved_logs::MARKER].contains(&name.trim_end_matches(".tmp"))
+        storage::is_log_file(name)
+            || [METADATA_FILE, incomplete::FILE, moved_logs::MARKER].contains(&name.trim_end_matches(".tmp"))
     };
     let (own, foreign): (Vec<_>, Vec<_>) = disk.list(renamed)?.into_iter().partition(is_own);
     let mut names = own.into_iter();

@@ -10,7 +10,9 @@ use host::Host;
 use model::{QuotaKey, Time};
 use parking_lot::Mutex;
 use protocol::Listeners;
-use roles::controller::{BrokerSetting, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits};
+use roles::controller::{
+    BrokerSetting, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits,
+};
 
 use crate::api::{ListenerScope, Services};
 use crate::cluster::Cluster;

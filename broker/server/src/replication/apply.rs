@@ -22,6 +22,7 @@ impl<H: Host> ReplicaManager<H> {
         let is_first = before.end == Offset::ZERO;
         if is_first {
             self.find_moves(image).await;
+            self.set_duplicates_aside(image).await;
             for directory in self.directories.online() {
                 self.clear_strays(directory, image).await;
                 self.find_incomplete_logs(directory, image).await;

@@ -35,7 +35,8 @@ impl<H: Host> ReplicaManager<H> {
                 // The copy of a move counts only where the replica is known to be.
                 let has_none = |(number, parent): (usize, _)| {
                     let is_known = number == directory || *destination == Some(Some(number));
-                    incomplete::is_gone(&disk, &path(parent)) || !is_known && moved_logs::is_marked(&disk, &path(parent))
+                    incomplete::is_gone(&disk, &path(parent))
+                        || !is_known && moved_logs::is_marked(&disk, &path(parent)).unwrap_or(false)
                 };
                 let is_gone = || all.iter().map(String::as_str).enumerate().all(has_none);
                 let had_log = committed.contains_key(id) || destination.is_some();

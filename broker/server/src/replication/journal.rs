@@ -75,7 +75,8 @@ async fn sync_segments<H: Host>(
                 missing: "The journal overwrites a log's entries without advancing its sync marker.",
                 had: "Trial's broker", breaks: "later damage to an idle log is cut as a torn write")
             {
-                let partitions = manager.partitions().into_iter().filter(|partition| partition.directory() == directory);
+                let partitions =
+                    manager.partitions().into_iter().filter(|partition| partition.directory() == directory);
                 partitions.for_each(|partition| partition.mark_journaled());
             }
             Ok(())

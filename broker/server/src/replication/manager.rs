@@ -172,7 +172,11 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// Like [`ReplicaManager::collect_partitions`], for one partition.
-    pub(crate) fn find_in_partition<T>(&self, id: PartitionId, find: impl FnOnce(&Partition<H>) -> Option<T>) -> Option<T> {
+    pub(crate) fn find_in_partition<T>(
+        &self,
+        id: PartitionId,
+        find: impl FnOnce(&Partition<H>) -> Option<T>,
+    ) -> Option<T> {
         self.partitions.read().get(&id).and_then(|partition| find(partition))
     }
 

@@ -262,10 +262,10 @@ impl<H: Host> ReplicaManager<H> {
         for directory in online {
             let path = partition_directories::directory_of(self.directories.path(directory), topic, id.index);
             let owner = || partition_directories::owner(self.host.disk(), &path).ok().flatten();
-            match self.host.disk().list(&path).map(|_| owner()) {
+            match self.host.disk().list(&path).map(|names| (owner(), moved_logs::has_marker(&names))) {
                 // What a topic of this name left there that is gone has nothing to do with this one.
-                Ok(Some(other)) if other != id.topic => {}
-                Ok(_) if moved_logs::is_marked(self.host.disk(), &path) => {}
+                Ok((Some(other), _)) if other != id.topic => {}
+                Ok((_, true)) => {}
                 Ok(_) => return Some(directory),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => self.handle_storage_error(directory, id, &StorageError::of(&path, &error)),
@@ -297,9 +297,10 @@ impl<H: Host> ReplicaManager<H> {
     ) -> Result<Partition<H>, StorageError> {
         let directory = partition_directories::directory_of(self.directories.path(directory_number), topic, id.index);
         self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
-        if moved_logs::is_marked(self.host.disk(), &directory) {
+        let failed = |error| StorageError::of(&directory, &error);
+        if moved_logs::is_marked(self.host.disk(), &directory).map_err(failed)? {
             model::reached!("a start completed a move between log directories");
-            moved_logs::unmark(self.host.disk(), &directory).await.map_err(|error| StorageError::of(&directory, &error))?;
+            moved_logs::unmark(self.host.disk(), &directory).await.map_err(failed)?;
         }
         let planted = self.host.planted();
         // A size that the simulator makes tiny stays so until a setting changes.

@@ -34,7 +34,8 @@ pub(crate) async fn watch_free_space<H: Host>(replicas: Arc<ReplicaManager<H>>) 
             was_full[directory] = space.is_full();
             if was_full[directory] {
                 let now = replicas.host.wall_clock();
-                let partitions = replicas.partitions().into_iter().filter(|partition| partition.directory() == directory);
+                let partitions =
+                    replicas.partitions().into_iter().filter(|partition| partition.directory() == directory);
                 partitions.for_each(|partition| partition.retain(now));
             }
         }

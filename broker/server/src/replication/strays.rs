@@ -1,6 +1,6 @@
 //! Partition directories that the metadata does not assign to this broker. They are deleted only with proof that the
 //! topic was deleted or moved, which is the [mark](crate::cluster::metadata::CommitMark) of their log directory.
-//! Without proof they are set aside.
+//! Without proof they are set aside, and so is a second log of one replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,11 +13,49 @@ use roles::controller::Image;
 use super::ReplicaManager;
 use super::removing::Leftover;
 use crate::cluster::metadata::CommitMark;
-use crate::disks::{partition_directories, set_aside};
+use crate::disks::{moved_logs, partition_directories, set_aside};
 
 const NO_PROOF: &str = "the cluster's metadata does not assign these partitions to this broker, and nothing proves that they were deleted or moved";
 
+const DUPLICATE: &str = "the replica was fetched again while this disk was away, and is now in another log directory";
+
 impl<H: Host> ReplicaManager<H> {
+    /// Leaves one log of each replica that a start finds in several directories: the one that the metadata names, or else
+    /// the one that was used last.
+    pub(super) async fn set_duplicates_aside(&self, image: &Image) {
+        let (disk, online) = (self.host.disk(), self.directories.online());
+        let epochs: BTreeSet<_> =
+            online.iter().filter_map(|&directory| self.directories.last_used(directory)).collect();
+        if epochs.len() < 2 {
+            return;
+        }
+        let mut found: BTreeMap<(String, TopicId), Vec<usize>> = BTreeMap::new();
+        for directory in online {
+            let path = self.directories.path(directory);
+            let owned = partition_directories::owned(disk, path)
+                .inspect_err(|error| self.fail_directory(directory, &error.to_string()));
+            let is_log =
+                |(name, _): &(String, _)| !moved_logs::is_marked(disk, &format!("{path}/{name}")).unwrap_or(false);
+            owned.into_iter().flatten().filter(is_log).for_each(|log| found.entry(log).or_default().push(directory));
+        }
+        for ((name, topic), mut directories) in found.into_iter().filter(|(_, directories)| 1 < directories.len()) {
+            let id = partition_directories::index_of(&name).map(|index| PartitionId { topic, index });
+            let Some((id, state)) = id.and_then(|id| Some((id, image.partition(id)?))) else { continue };
+            let named = self.unreported_destination(id, state).or(state.directories.get(&self.config.node_id).copied());
+            directories.sort_by_key(|&one| (self.directories.id(one) == named, self.directories.last_used(one)));
+            directories.pop();
+            for directory in directories {
+                model::reached!("a disk returned with a replica that is now on another");
+                match set_aside::move_in(disk, self.directories.path(directory), &[&name], DUPLICATE).await {
+                    Ok(entry) => {
+                        tracing::warn!(directory = entry, "set {name} aside: {DUPLICATE}; see `broker set-aside`")
+                    }
+                    Err(error) => self.fail_directory(directory, &format!("cannot set a second {name} aside: {error}")),
+                }
+            }
+        }
+    }
+
     /// Cleans up a log directory after a start: finishes deletions, and deals with partitions that are not this broker's.
     pub(super) async fn clear_strays(&self, directory: usize, image: &Image) {
         let log_directory = self.directories.path(directory);

@@ -28,7 +28,9 @@ impl Handler for AlterReplicaLogDirsRequest {
         let topics = topics.into_iter().map(|(topic, partitions)| {
             let codes = results.by_ref().map(|result| result.map_or_else(|error| error.code(), |()| NO_ERROR));
             let partitions = partitions.into_keys().zip(codes).map(|(index, code)| partition(index, code));
-            AlterReplicaLogDirTopicResult::default().with_topic_name(topic.clone()).with_partitions(partitions.collect())
+            AlterReplicaLogDirTopicResult::default()
+                .with_topic_name(topic.clone())
+                .with_partitions(partitions.collect())
         });
         AlterReplicaLogDirsResponse::default().with_results(topics.collect())
     }

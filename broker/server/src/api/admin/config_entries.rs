@@ -118,13 +118,14 @@ impl Describer<'_> {
     /// Every key of this node.
     pub(super) fn broker(&self) -> Vec<Entry> {
         let of_file = keys().map(|key| self.key(&key));
-        let dynamic_only = BrokerSetting::all().filter(|setting| Key::named(setting.name).is_none()).filter_map(|setting| {
-            // Kafka describes a throttle only while it is set, and as read-only although it is not.
-            let is_throttle = BROKER_SETTINGS.iter().any(|throttle| throttle.name == setting.name);
-            let synonyms = self.with_dynamic(setting.name, None, (!is_throttle).then(|| setting.default.into()));
-            let entry = Entry::new(setting.name, type_of(setting.kind), setting.means, synonyms);
-            entry.value.is_some().then_some(Entry { is_read_only: is_throttle, ..entry })
-        });
+        let dynamic_only =
+            BrokerSetting::all().filter(|setting| Key::named(setting.name).is_none()).filter_map(|setting| {
+                // Kafka describes a throttle only while it is set, and as read-only although it is not.
+                let is_throttle = BROKER_SETTINGS.iter().any(|throttle| throttle.name == setting.name);
+                let synonyms = self.with_dynamic(setting.name, None, (!is_throttle).then(|| setting.default.into()));
+                let entry = Entry::new(setting.name, type_of(setting.kind), setting.means, synonyms);
+                entry.value.is_some().then_some(Entry { is_read_only: is_throttle, ..entry })
+            });
         let derived = derived_keys(self.config).zip(derived_keys(&VOID)).map(|((name, value), (_, default))| {
             let kind = match value.as_deref() {
                 Some("true" | "false") => types::BOOLEAN,

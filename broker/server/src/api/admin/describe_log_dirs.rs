@@ -22,9 +22,12 @@ impl Handler for DescribeLogDirsRequest {
         let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
             let result = DescribeLogDirsResult::default().with_log_dir(string(path));
             match services.host.disk().space(path) {
-                Ok(space) if failure.is_none() => {
-                    with_space(result, space).with_topics(topics(services, &replicas, directory, request.topics.as_deref()))
-                }
+                Ok(space) if failure.is_none() => with_space(result, space).with_topics(topics(
+                    services,
+                    &replicas,
+                    directory,
+                    request.topics.as_deref(),
+                )),
                 Ok(_) | Err(_) => result.with_error_code(ErrorCode::KafkaStorageError.code()),
             }
         });

@@ -88,7 +88,10 @@ fn follows_from(version: MetadataVersion, update: &FeatureUpdateKey) -> bool {
 fn parse_update(update: &FeatureUpdateKey) -> Result<(MetadataVersion, LevelChange), ApiError> {
     let refused = |message| ApiError { code: ErrorCode::InvalidUpdateVersion.code(), message };
     if update.feature.as_str() != MetadataVersion::FEATURE {
-        return Err(refused(format!("feature {} cannot be updated by itself; its level follows from metadata.version", &*update.feature)));
+        return Err(refused(format!(
+            "feature {} cannot be updated by itself; its level follows from metadata.version",
+            &*update.feature
+        )));
     }
     let level = u16::try_from(update.max_version_level).ok().filter(|level| 0 < *level);
     let level = level.ok_or_else(|| refused("metadata.version must be at least 1".into()))?;

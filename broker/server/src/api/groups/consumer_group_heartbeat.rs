@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, topic_id, uuid};
 use roles::controller::{CONSUMER_HEARTBEAT_INTERVAL, GROUP_SETTINGS};
-use protocol::ErrorCode;
-use roles::group::{Assignor, Answer, Ask, ConsumerHeartbeat, ExtendedAsk, Groups, Name, Partitions, Refusal};
+use roles::group::{Answer, Ask, Assignor, ConsumerHeartbeat, ExtendedAsk, Groups, Name, Partitions, Refusal};
 
 use super::join_group::duration;
 use super::{name, name_or_none, wire};
@@ -114,7 +114,9 @@ fn check(version: i16, request: &ConsumerGroupHeartbeatRequest, assignors: &[Ass
         }
     }
     match &request.server_assignor {
-        Some(name) if assignors.iter().all(|assignor| assignor.name() != name.as_str()) => Err(Refusal::UnsupportedAssignor),
+        Some(name) if assignors.iter().all(|assignor| assignor.name() != name.as_str()) => {
+            Err(Refusal::UnsupportedAssignor)
+        }
         _ => Ok(()),
     }
 }

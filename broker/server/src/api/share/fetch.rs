@@ -116,8 +116,9 @@ impl<'a, H: Host> ShareFetch<'a, H> {
         deadline: Time,
     ) -> Self {
         let (context, bytes) = (session.context, |limit| usize::try_from(limit).unwrap_or(0));
-        let bytes_max =
-            bytes(request.max_bytes).min(context.fetch_bytes_max.unwrap_or(usize::MAX)).min(context.services.config.added().fetch_bytes_max);
+        let bytes_max = bytes(request.max_bytes)
+            .min(context.fetch_bytes_max.unwrap_or(usize::MAX))
+            .min(context.services.config.added().fetch_bytes_max);
         ShareFetch {
             session,
             view,

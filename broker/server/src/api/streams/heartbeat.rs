@@ -18,7 +18,10 @@ use crate::coordinator::{CoordinatorError, is_internal};
 impl Handler for StreamsGroupHeartbeatRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> StreamsGroupHeartbeatResponse {
         if !context.services.config.added().has_streams_protocol {
-            return failed(ErrorCode::UnsupportedVersion, "group.coordinator.rebalance.protocols does not have streams");
+            return failed(
+                ErrorCode::UnsupportedVersion,
+                "group.coordinator.rebalance.protocols does not have streams",
+            );
         }
         if let Err((code, why)) = check(&request) {
             return failed(code, &why);

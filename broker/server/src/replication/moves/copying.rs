@@ -105,11 +105,18 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// True if the copy has caught up.
-    async fn copy_some(&self, partition: &Partition<H>, moving: &mut Move<H::Disk>, bytes_max: u64) -> Result<bool, CopyError> {
+    async fn copy_some(
+        &self,
+        partition: &Partition<H>,
+        moving: &mut Move<H::Disk>,
+        bytes_max: u64,
+    ) -> Result<bool, CopyError> {
         let Some(copy) = &mut moving.copy else { return Ok(false) };
         let (step, path) = (partition.plan_copy(copy, bytes_max), self.directories.path(moving.to));
         // A full disk would stop the other replicas on it.
-        if self.free_space[moving.to].is_full() || self.host.disk().space(path).map_err(failed(path))?.free < step.bytes_left {
+        if self.free_space[moving.to].is_full()
+            || self.host.disk().space(path).map_err(failed(path))?.free < step.bytes_left
+        {
             return Err(CopyError::Destination(StorageError::Full { file: path.into() }));
         }
         let (is_last, written) = (step.is_last, copy.write(step)?);

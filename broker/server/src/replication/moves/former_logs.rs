@@ -40,11 +40,19 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     pub(super) fn has_former_log(&self, id: PartitionId) -> bool {
-        self.moves.former_logs.lock().iter().any(|former| former.id == id && self.directories.is_online(former.directory))
+        self.moves
+            .former_logs
+            .lock()
+            .iter()
+            .any(|former| former.id == id && self.directories.is_online(former.directory))
     }
 
     /// Where the replica has moved, if `state` still has it in the directory that it has left.
-    pub(in crate::replication) fn unreported_destination(&self, id: PartitionId, state: &controller::Partition) -> Option<DirectoryId> {
+    pub(in crate::replication) fn unreported_destination(
+        &self,
+        id: PartitionId,
+        state: &controller::Partition,
+    ) -> Option<DirectoryId> {
         let reported = *state.directories.get(&self.config.node_id)?;
         let is_left = |former: &&FormerLog| former.id == id && self.directories.id(former.directory) == Some(reported);
         self.moves.former_logs.lock().iter().find(is_left).map(|former| former.to)
@@ -53,7 +61,8 @@ impl<H: Host> ReplicaManager<H> {
     /// The replicas that have left `directory`, although the metadata still has them there.
     pub(in crate::replication) fn unreported_moves_from(&self, directory: usize) -> Vec<PartitionId> {
         let image = self.cluster.image();
-        let is_unreported = |former: &&FormerLog| former.directory == directory && self.is_reported_in(&image, former.id, directory);
+        let is_unreported =
+            |former: &&FormerLog| former.directory == directory && self.is_reported_in(&image, former.id, directory);
         self.moves.former_logs.lock().iter().filter(is_unreported).map(|former| former.id).collect()
     }
 

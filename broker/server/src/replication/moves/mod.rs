@@ -137,7 +137,9 @@ impl<H: Host> ReplicaManager<H> {
         let (disk, mut running) = (self.host.disk(), self.moves.running.lock().await);
         for directory in self.directories.online() {
             let path = self.directories.path(directory);
-            for name in disk.list(path).unwrap_or_default() {
+            // Without the names of its former logs, a replica could be taken for a new one.
+            let names = disk.list(path).inspect_err(|error| self.fail_directory(directory, &error.to_string()));
+            for name in names.unwrap_or_default() {
                 if let Some((id, to)) = moved_logs::parse_moved(&name) {
                     self.found_former_log(FormerLog { id, directory, name, to, is_from_this_run: false });
                     continue;
@@ -161,7 +163,8 @@ impl<H: Host> ReplicaManager<H> {
     fn marked_copy(&self, log_directory: &str, name: &str) -> Option<PartitionId> {
         let (disk, path) = (self.host.disk(), format!("{log_directory}/{name}"));
         let index = partition_directories::index_of(name).filter(|_| 1 < self.config.log_directories.len())?;
-        let topic = moved_logs::is_marked(disk, &path).then(|| partition_directories::owner(disk, &path))?.ok()??;
+        let topic =
+            moved_logs::is_marked(disk, &path).ok()?.then(|| partition_directories::owner(disk, &path))?.ok()??;
         Some(PartitionId { topic, index })
     }
 
@@ -188,7 +191,8 @@ impl<H: Host> ReplicaManager<H> {
             return;
         }
         self.delete_unused(of.to, of.future_name(), of.id).await;
-        if self.marked_copy(self.directories.path(of.to), &of.name()) == Some(of.id) {
+        let is_elsewhere = self.partition(of.id).is_none_or(|partition| partition.directory() != of.to);
+        if is_elsewhere && self.marked_copy(self.directories.path(of.to), &of.name()) == Some(of.id) {
             self.delete_unused(of.to, of.name(), of.id).await;
         }
     }

@@ -22,7 +22,8 @@ impl<H: Host> ReplicaManager<H> {
         let mut running = self.moves.running.lock().await;
         let mut results = Vec::new();
         for &(topic, index, path) in moves {
-            let found = self.directories.each().find(|(_, known, _)| known.trim_end_matches('/') == path.trim_end_matches('/'));
+            let found =
+                self.directories.each().find(|(_, known, _)| known.trim_end_matches('/') == path.trim_end_matches('/'));
             results.push(match found.map(|(to, ..)| to) {
                 Some(to) => self.begin_move(&mut running, topic, index, to).await.map(|()| to),
                 None => Err(ErrorCode::LogDirNotFound),
@@ -34,7 +35,10 @@ impl<H: Host> ReplicaManager<H> {
             let syncing = async move { disk.sync_directory(&path).await };
             if let Err(error) = on_disk(&self.host, self.directories.path(to), syncing).await {
                 self.fail_directory(to, &error.to_string());
-                results.iter_mut().filter(|result| **result == Ok(to)).for_each(|result| *result = Err(ErrorCode::KafkaStorageError));
+                results
+                    .iter_mut()
+                    .filter(|result| **result == Ok(to))
+                    .for_each(|result| *result = Err(ErrorCode::KafkaStorageError));
             }
         }
         results.into_iter().map(|result| result.map(drop)).collect()
@@ -44,7 +48,10 @@ impl<H: Host> ReplicaManager<H> {
     pub(super) async fn begin_deferred_moves(&self) {
         let image = self.cluster.image();
         let exists = |(topic, index): &(String, i32)| {
-            image.topic_ids.get(topic).is_some_and(|&topic| self.partition(PartitionId { topic, index: *index }).is_some())
+            image
+                .topic_ids
+                .get(topic)
+                .is_some_and(|&topic| self.partition(PartitionId { topic, index: *index }).is_some())
         };
         let mut running = self.moves.running.lock().await;
         let due: Vec<_> = self.moves.deferred.lock().extract_if(.., |key, _| exists(key)).collect();
@@ -55,7 +62,13 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    async fn begin_move(&self, running: &mut Running<H::Disk>, topic: &str, index: i32, to: usize) -> Result<(), ErrorCode> {
+    async fn begin_move(
+        &self,
+        running: &mut Running<H::Disk>,
+        topic: &str,
+        index: i32,
+        to: usize,
+    ) -> Result<(), ErrorCode> {
         if !self.directories.is_online(to) {
             return Err(ErrorCode::KafkaStorageError);
         }

@@ -22,7 +22,11 @@ use crate::replication::ReplicaManager;
 use crate::replication::partition::{Partition, Pause};
 
 impl<H: Host> ReplicaManager<H> {
-    pub(super) async fn switch(&self, partition: &Arc<Partition<H>>, moving: &mut Move<H::Disk>) -> Result<Outcome, CopyError> {
+    pub(super) async fn switch(
+        &self,
+        partition: &Arc<Partition<H>>,
+        moving: &mut Move<H::Disk>,
+    ) -> Result<Outcome, CopyError> {
         let (disk, from, to) = (self.host.disk(), partition.directory(), moving.to);
         let (name, destination) = (moving.name(), self.directories.path(to));
         let (future, target) = (format!("{destination}/{}", moving.future_name()), format!("{destination}/{name}"));
@@ -46,7 +50,8 @@ impl<H: Host> ReplicaManager<H> {
             self.host.sleep(LATE).await;
         }
         let moved = moved_logs::moved_name(&moving.topic, moving.id, destination_id);
-        let former = FormerLog { id: moving.id, directory: from, name: moved, to: destination_id, is_from_this_run: true };
+        let former =
+            FormerLog { id: moving.id, directory: from, name: moved, to: destination_id, is_from_this_run: true };
         let committed = copy.open_segments().and_then(|()| self.commit(&pause, copy, &name, former, to));
         let Ok(Some(_former_files)) = &committed else {
             model::reached!("a complete copy could not replace its log");
@@ -74,7 +79,13 @@ impl<H: Host> ReplicaManager<H> {
         Ok(Outcome::Switched)
     }
 
-    async fn rename_copy(&self, copy: &mut LogCopy<H::Disk>, from: &str, to: &str, parent: &str) -> Result<(), CopyError> {
+    async fn rename_copy(
+        &self,
+        copy: &mut LogCopy<H::Disk>,
+        from: &str,
+        to: &str,
+        parent: &str,
+    ) -> Result<(), CopyError> {
         self.host.disk().rename(from, to).map_err(failed(from))?;
         copy.renamed(to);
         self.host.disk().sync_directory(parent).await.map_err(failed(parent))

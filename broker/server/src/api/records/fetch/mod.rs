@@ -30,7 +30,6 @@ use crate::memory::Charge;
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Backlog, Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
-
 /// First version in which a consumer sends its rack and can be redirected to a follower there (KIP-392).
 const FOLLOWERS_SERVE_SINCE: i16 = 11;
 
