@@ -43,7 +43,7 @@ pub(crate) const KEYS: &[Key] = keys! {
 
         /// Addresses with another limit than `max.connections.per.ip`. Host names are not supported.
         "max.connections.per.ip.overrides", text(
-            "A comma-separated list of `IP address:count`",
+            "A comma-separated list of IP addresses and counts, such as `10.0.0.7:200`",
             |config| Some(config.added().connections_per_ip_overrides.clone()),
             set_overrides
         );

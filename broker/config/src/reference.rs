@@ -96,6 +96,12 @@ fn table(settings: impl Iterator<Item = &'static BrokerSetting>) -> String {
     text
 }
 
+/// In quotes if it continues another key, because TOML does not allow both `a.b` and `a.b.c` without them.
+fn toml_name(key: &Key) -> String {
+    let continues = |other: Key| key.name.strip_prefix(other.name).is_some_and(|rest| rest.starts_with('.'));
+    if keys().any(continues) { format!("{:?}", key.name) } else { key.name.into() }
+}
+
 /// A TOML file with every key at its default. A key without a plain default is commented out.
 pub fn example() -> String {
     let mut text = String::from(
@@ -112,7 +118,7 @@ pub fn example() -> String {
                 let _ = writeln!(text, "# Default: {}.\n# {} = {}", absent.replace('`', "\""), key.name, sample(key));
             }
             None => {
-                let _ = writeln!(text, "{} = {}", key.name, sample(key));
+                let _ = writeln!(text, "{} = {}", toml_name(key), sample(key));
             }
         }
     }
@@ -124,7 +130,7 @@ pub fn example() -> String {
 pub fn render(config: &Config) -> String {
     let plain = Config::default();
     let differs = |key: &Key| key.absent.is_some() || write(key, config) != write(key, &plain);
-    let line = |key: Key| write(&key, config).map(|value| format!("{} = {value}\n", key.name));
+    let line = |key: Key| write(&key, config).map(|value| format!("{} = {value}\n", toml_name(&key)));
     let setting = |(key, value): (&str, Option<&str>)| match value {
         Some(value) => format!("{key} = {}\n", toml::Value::from(value)),
         None => format!("# {key} = {}\n", model::Secret::HIDDEN),

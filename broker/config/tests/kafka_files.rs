@@ -56,7 +56,8 @@ fn usual_tuning_is_accepted_with_warnings() {
                 security.inter.broker.protocol=plaintext\nauthorizer.class.name=\nmetric.reporters=a.B\n\
                 remote.log.storage.system.enable=false\nlistener.name.internal.max.connections=5\n\
                 log.cleaner.io.max.bytes.per.second=1.7976931348623157E308\n";
-    let words = ["can be removed: ", "num.io.threads", "log.cleaner.threads", "background.threads", "`metrics.listener`"];
+    let words =
+        ["can be removed: ", "num.io.threads", "log.cleaner.threads", "background.threads", "`metrics.listener`"];
     assert_eq!(warned(properties(text), &words), Config::default());
     warned(properties("log.roll.jitter.ms=1000"), &["can be removed: log.roll.jitter.ms"]);
     assert_eq!(properties("max.connections=2147483647").read().unwrap().config.connections_max, 2_147_483_647);
