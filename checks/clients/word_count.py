@@ -23,6 +23,11 @@ PARTITIONS = 3
 OUTAGE = 4.0
 """Seconds for which a broker is dead."""
 PATIENCE = 60.0
+STREAMS_SETTINGS = """
+"group.streams.session.timeout.ms" = 6000
+"group.streams.heartbeat.interval.ms" = 500
+"group.streams.initial.rebalance.delay.ms" = 500
+"""
 VOCABULARY = [f"word{number}" for number in range(300)]
 
 
@@ -97,23 +102,28 @@ class Story:
         print(f"word count: {total} words, each counted once; killed a broker, and the application after {at_death} words", flush=True)
 
 
+def prepare(cluster: Cluster, home: pathlib.Path, protocol: str) -> Story:
+    cluster.start_all()
+    make_the_topic_of_groups(cluster.bootstrap)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 2})
+    for made in admin.create_topics([NewTopic(name, PARTITIONS, 3) for name in ("lines", "counts")]).values():
+        made.result(timeout=PATIENCE)
+    times = ["-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
+    command = [*java(home), *times, "WordCount", cluster.bootstrap, f"{cluster.directory}/state", protocol]
+    return Story(cluster, command, cluster.directory / "streams.txt")
+
+
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("--broker", required=True, help="path of the broker binary")
     arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which checks/clients/run built the clients")
     arguments.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/word-count"), help="for broker data and logs")
     given = arguments.parse_args()
-    began = time.monotonic()
-    directory = given.directory.resolve()
-    with Cluster(given.broker, directory, extra=SETTINGS) as cluster:
-        cluster.start_all()
-        make_the_topic_of_groups(cluster.bootstrap)
-        admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 2})
-        for made in admin.create_topics([NewTopic(name, PARTITIONS, 3) for name in ("lines", "counts")]).values():
-            made.result(timeout=PATIENCE)
-        times = ["-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
-        Story(cluster, [*java(given.home), *times, "WordCount", cluster.bootstrap, f"{directory}/state"], directory / "streams.txt").tell()
-    print(f"word count: {time.monotonic() - began:.0f} s", flush=True)
+    for protocol in ("classic", "streams"):
+        began = time.monotonic()
+        with Cluster(given.broker, given.directory.resolve() / protocol, extra=SETTINGS + STREAMS_SETTINGS) as cluster:
+            prepare(cluster, given.home, protocol).tell()
+        print(f"word count, {protocol} protocol: {time.monotonic() - began:.0f} s", flush=True)
 
 
 if __name__ == "__main__":

@@ -10,8 +10,8 @@ use crate::ground_truth::{lists, outage, shrinks_during};
 use crate::trace_builder::shared::holding;
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
 use evidence::{
-    Action, Claims, Effect, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
-    Recorder, Table, Value, What,
+    Action, Annotation, Claims, Effect, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets,
+    OperatorStep, Recorder, Table, Value, What,
 };
 use invariants::{Expectations, Outcome, Verdict, Watch, check};
 use model::{
@@ -255,6 +255,7 @@ const PAIRS: &[Pair] = &[
         || TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1),
     ),
     ("the cluster converges after healing", || quiet(77), || quiet(78)),
+    ("an active task has one owner", || two_threads_run("0_0"), || two_threads_run("0_1")),
 ];
 
 /// Broker 1 leads the quorum, and everything below `to` is committed.
@@ -337,6 +338,16 @@ fn damaged_by_one() -> TraceBuilder {
 fn with_damaged_file() -> TraceBuilder {
     let damaged = TraceBuilder::replicated().loses_power(1).hurts(1, Harm::Rotted, "orders-0");
     damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() }))
+}
+
+/// One member of a streams group runs task 0_0, and another one `task`.
+fn two_threads_run(task: &str) -> TraceBuilder {
+    let heartbeat = |builder: TraceBuilder, (node, task): (i32, &str)| {
+        let (group, process, active) = ("totals".into(), format!("process {node}"), vec![task.into()]);
+        let sent = Annotation::StreamsHeartbeat { group, process, epoch: 2, active, standby: Vec::new() };
+        builder.what(node, sent.into()).what(node, Annotation::StreamsHeartbeatAccepted.into())
+    };
+    [(1, "0_0"), (2, task), (1, "0_0")].into_iter().fold(TraceBuilder::begin(), heartbeat)
 }
 
 fn committed_by_one() -> TraceBuilder {

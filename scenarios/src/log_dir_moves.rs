@@ -38,7 +38,11 @@ pub(crate) fn check(scenario: &ExtendedScenario) -> Checked {
         let count = scenario.cluster.log_dirs;
         if count < 2 || !(1..=count).contains(to) {
             let help = "brokers need at least two: set their number with `log_dirs` under [cluster]";
-            return wrong(path!["log_dir_moves", place, "to"], format!("cannot move to log directory {to} of {count}"), help);
+            return wrong(
+                path!["log_dir_moves", place, "to"],
+                format!("cannot move to log directory {to} of {count}"),
+                help,
+            );
         }
     }
     Ok(())

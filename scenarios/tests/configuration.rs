@@ -80,8 +80,8 @@ fn every_key_that_a_scenario_may_set_changes_the_configuration() {
             None => [ConfigValue::Bool(true), ConfigValue::Bool(false)],
         };
         let [one, other] = values.map(|value| parse(&format!("{:?} = {value}", key.name)));
-        // The smallest maximum is below the default minimum.
-        if key.name != "group.max.session.timeout.ms" {
+        // The smallest maximum is below the default minimum, and 0 connections need an override.
+        if !["group.max.session.timeout.ms", "max.connections.per.ip"].contains(&key.name) {
             assert_ne!(one.unwrap().cluster.node_config(), other.unwrap().cluster.node_config(), "{}", key.name);
         }
     }

@@ -182,7 +182,7 @@ fn a_mistake_says_its_line_and_column() {
 fn a_misspelled_newer_table_gets_a_suggestion() {
     let error = ExtendedScenario::parse("tale.toml", &GOOD.replace("[expect]", "[trafic]")).unwrap_err();
     let help = miette::Diagnostic::help(&error).unwrap().to_string();
-    assert!(help.starts_with("did you mean `traffic`?") && help.ends_with("applications, traffic)"), "{help}");
+    assert!(help.starts_with("did you mean `traffic`?") && help.ends_with("log_dir_moves, traffic)"), "{help}");
 }
 
 #[test]

@@ -83,10 +83,10 @@ async fn older_clients_get_no_feature_range_that_starts_at_zero() {
     let (_home, _node, mut channel) = connect_to_new_broker().await;
     let request =
         ApiVersionsRequest::default().with_client_software_name(string("a")).with_client_software_version(string("1"));
-    for (version, from_zero) in [(3, 0), (4, 3)] {
+    for (version, from_zero) in [(3, 0), (4, 6)] {
         let response = channel.call(version, &request, TIMEOUT).await.unwrap();
         assert_eq!(response.supported_features.iter().filter(|feature| feature.min_version == 0).count(), from_zero);
-        assert_eq!(response.finalized_features.len(), 4);
+        assert_eq!(response.finalized_features.len(), 7);
     }
 }
 

@@ -17,8 +17,8 @@ use protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest
 use protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use protocol::messages::{
-    DescribeTopicPartitionsRequest, ListConfigResourcesRequest, OffsetDeleteRequest, OffsetForLeaderEpochRequest,
-    RequestMessage, group_id, topic_name,
+    AnyRequest, DescribeTopicPartitionsRequest, ListConfigResourcesRequest, OffsetDeleteRequest,
+    OffsetForLeaderEpochRequest, group_id, topic_name,
 };
 use tempfile::TempDir;
 
@@ -56,7 +56,7 @@ impl Broker {
         printed(run_with(&["produce", "orders", "--bootstrap", &self.address], lines));
     }
 
-    async fn ask<R: RequestMessage + Sync>(&self, version: i16, request: R) -> R::Response {
+    async fn ask<R: AnyRequest + Sync>(&self, version: i16, request: R) -> R::Response {
         let mut channel = Channel::connect(&self.host, &self.address.parse().unwrap(), "test", TIMEOUT).await.unwrap();
         channel.call(version, &request, TIMEOUT).await.unwrap()
     }

@@ -41,9 +41,14 @@ impl<H: Host> Admin<H> {
         ClientError::from_code(response.error_code, None).map_or(Ok(()), Err)?;
         let directories = response.results.into_iter().map(|directory| {
             let mut logs = BTreeMap::new();
-            for (topic, log) in directory.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |log| (topic, log))) {
+            for (topic, log) in
+                directory.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |log| (topic, log)))
+            {
                 let (bytes, is_future) = (u64::try_from(log.partition_size).unwrap_or(0), log.is_future_key);
-                logs.insert(TopicPartition::new(topic.name.as_str(), log.partition_index), LogInDir { bytes, is_future });
+                logs.insert(
+                    TopicPartition::new(topic.name.as_str(), log.partition_index),
+                    LogInDir { bytes, is_future },
+                );
             }
             LogDir { path: directory.log_dir.to_string(), is_online: directory.error_code == NO_ERROR, logs }
         });
@@ -64,7 +69,8 @@ impl<H: Host> Admin<H> {
         let topic = |one: &TopicPartition| {
             AlterReplicaLogDirTopic::default().with_name(topic_name(&one.topic)).with_partitions(vec![one.partition])
         };
-        let directory = AlterReplicaLogDir::default().with_path(string(path)).with_topics(partitions.iter().map(topic).collect());
+        let directory =
+            AlterReplicaLogDir::default().with_path(string(path)).with_topics(partitions.iter().map(topic).collect());
         let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![directory]);
         let mut node = self.cluster.connect(endpoint).await?;
         let response = node.ask(|_version| request, self.cluster.config().request_timeout).await?;
@@ -82,6 +88,10 @@ impl<H: Host> Admin<H> {
     /// # Errors
     /// `Refused` with the reason; others after the operation timeout.
     pub async fn throttle_log_dirs(&self, bytes_per_second: Option<u64>) -> Result<(), ClientError> {
-        self.alter_settings(&Resource::Cluster, &[(RATE.to_owned(), bytes_per_second.map(|rate| rate.to_string()))].into()).await
+        self.alter_settings(
+            &Resource::Cluster,
+            &[(RATE.to_owned(), bytes_per_second.map(|rate| rate.to_string()))].into(),
+        )
+        .await
     }
 }

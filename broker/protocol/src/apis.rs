@@ -221,18 +221,12 @@ impl ExtendedApi {
 mod tests {
     use super::*;
 
-    macro_rules! decodable {
-        ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
-            const DECODABLE: &[proto_kafka::protocol::VersionRange] =
-                &[$(<$request as proto_kafka::protocol::Message>::VERSIONS),+];
-        };
-    }
-
-    for_each_extended_api!(decodable);
-
     #[test]
-    fn ranges_lie_within_what_can_be_decoded() {
-        for (api, valid) in APIS.iter().zip(DECODABLE) {
+    fn keys_rise_and_ranges_lie_within_what_can_be_decoded() {
+        assert!(crate::SUPPORTED.windows(2).all(|pair| (pair[0].key as i16) < pair[1].key as i16));
+        for api in APIS {
+            // The library does not know the APIs whose messages are our own.
+            let Ok(valid) = ApiKey::try_from(api.key as i16).map(|key| key.valid_versions()) else { continue };
             let max = crate::newer_versions::response_layout(api.key as i16, api.max);
             assert!(valid.min <= api.min && api.min <= api.max && max <= valid.max, "{:?}", api.key);
         }

@@ -17,8 +17,11 @@ use crate::fault::{ExtendedFault, ExtendedKind, FaultKind, NodeFault, Trigger, W
 use crate::log_dir_moves::LogDirMove;
 use crate::words::{Range, Selector, Throughput};
 
-const POINTS: &[&str] =
-    &["a copy was about to replace its log", "a replica switched to its copy", "a replica moved to another log directory"];
+const POINTS: &[&str] = &[
+    "a copy was about to replace its log",
+    "a replica switched to its copy",
+    "a replica moved to another log directory",
+];
 
 pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
     let chance = if 1 < scenario.cluster.log_dirs { 0.6 } else { 0.1 };
@@ -32,8 +35,12 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     moving.cluster.log_dirs = scenario.cluster.log_dirs.max(2);
     let topics: Vec<String> = scenario.topics.iter().map(|topic| topic.name.clone()).collect();
     let (at, rate) = (0..scenario.length().as_millis().max(1) as u64, option::weighted(0.3, 2_000..100_000_u64));
-    let one = (at, select(topics), 1..=moving.cluster.log_dirs, rate)
-        .prop_map(|(at, topic, to, rate)| LogDirMove { at: millis(at), topic, to, throttle: rate.map(Throughput) });
+    let one = (at, select(topics), 1..=moving.cluster.log_dirs, rate).prop_map(|(at, topic, to, rate)| LogDirMove {
+        at: millis(at),
+        topic,
+        to,
+        throttle: rate.map(Throughput),
+    });
     moving.log_dir_moves = sample(seed, b"moves   ", vec(one, 1..=5));
     let mut crashing = moving.clone();
     crashing.set_faults(scenario.all_faults().into_iter().chain(sample(seed, b"switch  ", option::of(crash()))));

@@ -31,6 +31,8 @@
 //!   failed_syncs      syncs of one broker fail, and then its power
 //!   fewer_replicas    a reassignment lowers the replication factor
 //!   coordinators      missed markers, early aborts, expiring offsets, lost share state, abandoned groups
+//!   streams           some groups become streams groups
+//!   log_dir_moves     replicas move between log directories
 //!   traffic           fewer records between faults
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
@@ -57,6 +59,7 @@ mod fewer_replicas;
 mod groups;
 mod handover;
 mod jobs;
+mod log_dir_moves;
 mod memory;
 mod old;
 mod operator;
@@ -79,7 +82,6 @@ mod slow_transaction;
 mod steady;
 mod stops;
 mod streams;
-mod log_dir_moves;
 mod topic_recreation;
 mod traffic;
 mod unclean_election;

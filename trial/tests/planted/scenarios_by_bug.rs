@@ -320,5 +320,7 @@ cases! {
     streams_task_before_revocation: case(named("streams-task-before-revocation"), "streams-tasks-move-between-threads", 5, &[TASK_OWNER]),
     streams_task_twice_in_process: case(named("streams-task-twice-in-process"), "streams-tasks-move-between-threads", 10, &[TASK_OWNER]),
     streams_tasks_not_repeated: case(named("streams-tasks-not-repeated"), "streams-response-is-lost", 5, &["a group settles, and every partition has an owner"]),
+    moved_log_not_synced: case(named("moved-log-not-synced"), "power-fails-after-a-replica-moved", 5, &[RECOVERY, SURVIVE]),
+    move_destination_forgotten: case(named("move-destination-forgotten"), "broker-crashes-while-a-replica-moves", 5, &[RECOVERY, SURVIVE]),
     share_late_write_wins: case(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::{CallError, Channel};
 use protocol::messages::*;
-use protocol::{NO_ERROR, SUPPORTED};
+use protocol::{APIS, NO_ERROR};
 
 use super::values::{Generate, Values};
 use super::{Broker, RealHost, TIMEOUT};
@@ -23,6 +23,9 @@ group.initial.rebalance.delay.ms = 0
 group.min.session.timeout.ms = 1
 group.consumer.session.timeout.ms = 100
 group.consumer.heartbeat.interval.ms = 10
+group.streams.session.timeout.ms = 100
+group.streams.heartbeat.interval.ms = 10
+group.streams.initial.rebalance.delay.ms = 0
 ";
 
 fn start(home: tempfile::TempDir) -> Broker {
@@ -33,11 +36,11 @@ fn start(home: tempfile::TempDir) -> Broker {
     Broker { process, address, host: RealHost::new(home.path().join("client")).unwrap(), home }
 }
 
-async fn send<R: RequestMessage + Generate + Sync + std::fmt::Debug>(
+async fn send<R: AnyRequest + Generate + Sync + std::fmt::Debug>(
     broker: &Broker,
     values: &mut Values,
 ) -> Option<R::Response> {
-    let api = SUPPORTED.iter().find(|api| api.key as i16 == R::KEY).unwrap();
+    let api = APIS.iter().find(|api| api.key as i16 == R::KEY).unwrap();
     values.version = values.pick(&(api.min..=api.max).collect::<Vec<_>>());
     let (request, client) = (R::generate(values, ""), values.text("client_id"));
     let mut channel = Channel::connect(&broker.host, &broker.address.parse().unwrap(), &client, TIMEOUT).await.unwrap();
@@ -45,7 +48,7 @@ async fn send<R: RequestMessage + Generate + Sync + std::fmt::Debug>(
         Ok(response) => Some(response),
         Err(CallError::Timeout | CallError::Request(_)) => None,
         // A failed Produce with acks=0 has no other way to say so.
-        Err(_) if api.key == ApiKey::Produce && format!("{request:?}").contains("acks: 0") => None,
+        Err(_) if R::KEY == ApiKey::Produce as i16 && format!("{request:?}").contains("acks: 0") => None,
         Err(error) => panic!("{error}: version {} of {:.2000}", values.version, format!("{request:?}")),
     }
 }
@@ -70,6 +73,16 @@ async fn group_requests(broker: &Broker, values: &mut Values) -> bool {
     joined.is_some_and(|joined| joined.error_code == NO_ERROR)
 }
 
+/// True if a member joined.
+async fn streams_requests(broker: &Broker, values: &mut Values) -> bool {
+    let response = send::<StreamsGroupHeartbeatRequest>(broker, values).await.filter(|one| one.error_code == NO_ERROR);
+    if let Some(response) = &response {
+        values.generation = response.member_epoch;
+    }
+    send!(broker, values; StreamsGroupHeartbeatRequest, StreamsGroupDescribeRequest);
+    response.is_some()
+}
+
 /// True if a producer got an id.
 async fn transaction_requests(broker: &Broker, values: &mut Values) -> bool {
     let begun = send::<InitProducerIdRequest>(broker, values).await.filter(|begun| begun.error_code == NO_ERROR);
@@ -92,7 +105,7 @@ async fn other_requests(broker: &Broker, values: &mut Values) {
         DeleteGroupsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest, AlterPartitionReassignmentsRequest,
         ListPartitionReassignmentsRequest, OffsetDeleteRequest, DescribeQuorumRequest, UpdateFeaturesRequest,
         DescribeClusterRequest, DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest,
-        ListConfigResourcesRequest, DescribeTopicPartitionsRequest
+        ListConfigResourcesRequest, DescribeTopicPartitionsRequest, AlterReplicaLogDirsRequest
     }
 }
 
@@ -100,7 +113,7 @@ async fn other_requests(broker: &Broker, values: &mut Values) {
 async fn no_request_ends_the_broker() {
     let mut values = Values::new(std::env::var("EXTREMES_SEED").map_or(1, |seed| seed.parse().unwrap()));
     let broker = start(tempfile::tempdir().unwrap());
-    let (mut members, mut producers) = (0, 0);
+    let (mut members, mut threads, mut producers) = (0, 0, 0);
     for round in 0..ROUNDS {
         if round % 10 == 0 {
             send!(&broker, &mut values; DeleteTopicsRequest, CreateTopicsRequest);
@@ -111,10 +124,11 @@ async fn no_request_ends_the_broker() {
         other_requests(&broker, &mut values).await;
         for _ in 0..3 {
             members += usize::from(group_requests(&broker, &mut values).await);
+            threads += usize::from(streams_requests(&broker, &mut values).await);
             producers += usize::from(transaction_requests(&broker, &mut values).await);
         }
     }
-    assert!(0 < members && 0 < producers, "the requests reached no coordinator");
+    assert!(0 < members && 0 < threads && 0 < producers, "the requests reached no coordinator");
 
     // What they left in the logs must not end the next process.
     broker.process.stop();

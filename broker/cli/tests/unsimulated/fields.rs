@@ -1,5 +1,8 @@
 //! The fields of every request that a client may send, so that each can be generated.
 
+use std::sync::Arc;
+
+use model::streams::{CopartitionGroup, InternalTopic, KeyValue, Subtopology, TaskSet, Topology, UserEndpoint};
 use protocol::messages::*;
 
 use super::values::{Generate, Values};
@@ -113,6 +116,10 @@ structures! {
     AlterConfigsRequest { resources, validate_only }
     alter_configs_request::AlterConfigsResource { resource_type, resource_name, configs }
     alter_configs_request::AlterableConfig { name, value }
+    AlterReplicaLogDirsRequest { dirs }
+    alter_replica_log_dirs_request::AlterReplicaLogDir { path, topics }
+    alter_replica_log_dirs_request::AlterReplicaLogDirTopic { name, partitions }
+    StreamsGroupDescribeRequest { group_ids, include_authorized_operations }
     DescribeLogDirsRequest { topics }
     describe_log_dirs_request::DescribableLogDirTopic { topic, partitions }
     CreatePartitionsRequest { topics, timeout_ms, validate_only }
@@ -152,4 +159,57 @@ structures! {
     DescribeTopicPartitionsRequest { topics, response_partition_limit, cursor }
     describe_topic_partitions_request::Cursor { topic_name, partition_index }
     describe_topic_partitions_request::TopicRequest { name }
+}
+
+/// Its fields must fit together to pass the first checks, so only their values are generated.
+impl Generate for StreamsGroupHeartbeatRequest {
+    fn generate(values: &mut Values, _: &str) -> Self {
+        let name = |values: &mut Values, usual: &str| match Arc::generate(values, "") {
+            text if *text == *"orders" => Arc::<str>::from(usual),
+            extreme => extreme,
+        };
+        let internal = |values: &mut Values, usual| InternalTopic {
+            name: name(values, usual),
+            partitions: if usual == "changelog" { 0 } else { Generate::generate(values, "") },
+            replication_factor: Generate::generate(values, ""),
+            configs: vec![KeyValue { key: name(values, "segment.bytes"), value: name(values, "4096") }],
+        };
+        let writer = Subtopology {
+            id: name(values, "0"),
+            source_topics: vec![name(values, "orders")],
+            repartition_sinks: vec![name(values, "repartition")],
+            ..Subtopology::default()
+        };
+        let reader = Subtopology {
+            id: "1".into(),
+            repartition_sources: vec![internal(values, "repartition")],
+            changelog_topics: vec![internal(values, "changelog")],
+            copartition_groups: vec![CopartitionGroup {
+                repartition_sources: vec![i16::generate(values, "") / 4],
+                ..CopartitionGroup::default()
+            }],
+            ..Subtopology::default()
+        };
+        let member_epoch = Generate::generate(values, "member_epoch");
+        let mut active = TaskSet::default();
+        if member_epoch != 0 {
+            active.insert((&name(values, "0"), Generate::generate(values, "")));
+        }
+        let topology = Topology { epoch: Generate::generate(values, ""), subtopologies: vec![writer, reader] };
+        StreamsGroupHeartbeatRequest {
+            group_id: name(values, "streams"),
+            member_id: name(values, "thread"),
+            member_epoch,
+            endpoint_information_epoch: Generate::generate(values, ""),
+            rebalance_timeout_ms: Generate::generate(values, "session_timeout_ms"),
+            topology: (member_epoch == 0).then_some(topology),
+            active_tasks: Some(active),
+            standby_tasks: Some(TaskSet::default()),
+            warmup_tasks: Some(TaskSet::default()),
+            process_id: Generate::generate(values, ""),
+            user_endpoint: Some(UserEndpoint { host: name(values, "host"), port: u16::MAX }),
+            shutdown_application: Generate::generate(values, ""),
+            ..Self::default()
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! Each kind of coordinator state has a limit, and state that is stored beyond it stays usable.
 
+use model::streams::{InternalTopic, KeyValue, Subtopology, TaskSet, Topology};
 use protocol::ErrorCode;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::*;
@@ -84,4 +85,31 @@ async fn new_state_is_refused_at_its_limit_and_stored_state_is_not() {
     }
     let offsets = [(TopicPartition::new("orders", 0), GroupOffset::new(Offset(7)))].into();
     broker.admin().set_group_offsets("new", &offsets).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_topologies_of_streams_groups_count_towards_the_limit() {
+    let broker = start(tempfile::tempdir().unwrap(), 2 << 20).await;
+    let join = async |name: &str| {
+        let configs = vec![KeyValue { key: "key".into(), value: name.into() }];
+        let changelog_topics = vec![InternalTopic { name: "changelog".into(), configs, ..InternalTopic::default() }];
+        let subtopology = Subtopology {
+            id: "0".into(),
+            source_topics: vec!["orders".into()],
+            changelog_topics,
+            ..Subtopology::default()
+        };
+        let request = StreamsGroupHeartbeatRequest {
+            group_id: name[name.len() - 9..].into(),
+            member_id: "thread".into(),
+            rebalance_timeout_ms: 1_000,
+            topology: Some(Topology { epoch: 0, subtopologies: vec![subtopology] }),
+            active_tasks: Some(TaskSet::default()),
+            standby_tasks: Some(TaskSet::default()),
+            warmup_tasks: Some(TaskSet::default()),
+            ..StreamsGroupHeartbeatRequest::default()
+        };
+        broker.ask(0, request).await.error_code
+    };
+    assert!(10 < fill("value", join).await);
 }

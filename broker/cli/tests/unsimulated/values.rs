@@ -1,5 +1,7 @@
 //! Values for the fields of requests: mostly ones that the broker accepts, so that the few extreme ones get past its first checks.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use protocol::consumer_protocol::{Subscription, encode_assignment};
 use protocol::messages::{BrokerId, GroupId, StrBytes, TopicName, TransactionalId, Uuid, WireProducerId, string};
@@ -130,6 +132,12 @@ impl Generate for bool {
 impl Generate for StrBytes {
     fn generate(values: &mut Values, field: &str) -> StrBytes {
         string(&values.text(field))
+    }
+}
+
+impl Generate for Arc<str> {
+    fn generate(values: &mut Values, field: &str) -> Arc<str> {
+        values.text(field).into()
     }
 }
 

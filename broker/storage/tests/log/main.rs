@@ -6,6 +6,7 @@ mod clean_shutdown;
 mod compacted_transactions;
 mod compaction;
 mod consistency;
+mod copy;
 mod disk;
 mod full_disk;
 mod histories;

@@ -20,9 +20,11 @@ public class WordCount {
         // Each count is written, not only the last one of a transaction.
         "statestore.cache.max.bytes", 0,
         "num.stream.threads", 2,
-        // How long the partitions of a process that was killed are nobody's.
-        "session.timeout.ms", 6000,
-        "heartbeat.interval.ms", 500));
+        "group.protocol", arguments[2]));
+    // How long the partitions of a killed process have no owner. With the streams protocol the broker decides that.
+    if (arguments[2].equals("classic")) {
+      settings.putAll(Map.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 500));
+    }
     StreamsBuilder builder = new StreamsBuilder();
     KStream<String, String> lines = builder.stream("lines");
     lines.flatMapValues(line -> List.of(line.split(" ")))

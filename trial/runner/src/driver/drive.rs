@@ -14,13 +14,13 @@ use crate::faults::operator::Operator;
 use crate::nodes::{Nodes, disk_use};
 use crate::results::WORKLOAD_BEGINS;
 use crate::view::ClusterView;
-use crate::workload::{WorkloadContext, log_dir_moves};
 use crate::workload::admin_log::{self, AdminLog};
 use crate::workload::changes::Changes;
 use crate::workload::clients::{Readers, Running, Starter};
 use crate::workload::phases::Windows;
 use crate::workload::streams::StreamsGroups;
 use crate::workload::written::Written;
+use crate::workload::{WorkloadContext, log_dir_moves};
 
 /// A cluster under its workload and its faults.
 pub struct Workload {

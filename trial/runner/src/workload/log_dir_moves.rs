@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use client::{Admin, ClientError, TopicPartition};
 use evidence::What;
@@ -58,8 +57,8 @@ pub(crate) fn start(world: &World, scenario: &ExtendedScenario, zero: Time, boot
 impl Mover {
     async fn run(&self, host: &SimHost, admin: &Admin<SimHost>, last_error: &LastError) {
         let mut rate = None;
-        while self.superseded_at.is_none_or(|at| host.now() < at) {
-            let is_over = self.workload_end <= host.now();
+        while self.superseded_at.is_none_or(|at| host.world_time() < at) {
+            let is_over = self.workload_end <= host.world_time();
             let wanted = self.planned.throttle.map(|throttle| throttle.0).filter(|_| !is_over);
             let attempt = async {
                 // Another move may have left its throttle.
@@ -103,12 +102,14 @@ impl Mover {
             let Some(logs) = directories.iter().find(|one| one.path == path).map(|one| &one.logs) else { continue };
             // This also cancels a move that leads away from it.
             let refused = admin.move_to_log_dir(endpoint, &partitions, &path).await?;
-            let is_unusable = |error: &ClientError| matches!(error, ClientError::Refused { code: ErrorCode::KafkaStorageError, .. });
+            let is_unusable =
+                |error: &ClientError| matches!(error, ClientError::Refused { code: ErrorCode::KafkaStorageError, .. });
             partitions.retain(|partition| {
                 let is_damaged = refused.iter().any(|(one, error)| one == partition && is_unusable(error));
                 logs.get(partition).is_none_or(|log| log.is_future) && !(is_over && is_damaged)
             });
-            waiting_for = partitions.first().map(|one| format!("{one} has not arrived on broker {broker}")).or(waiting_for);
+            waiting_for =
+                partitions.first().map(|one| format!("{one} has not arrived on broker {broker}")).or(waiting_for);
         }
         Ok(waiting_for)
     }

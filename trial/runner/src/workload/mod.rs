@@ -5,11 +5,11 @@
 pub(crate) mod admin_log;
 pub mod application;
 pub mod changes;
-pub(crate) mod log_dir_moves;
 pub(crate) mod clients;
 pub mod consumer;
 pub(crate) mod extremes;
 pub(crate) mod job;
+pub(crate) mod log_dir_moves;
 mod member;
 pub(crate) mod old_producer;
 pub(crate) mod phases;

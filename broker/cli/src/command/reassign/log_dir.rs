@@ -63,7 +63,9 @@ impl fmt::Display for Move {
 
 impl MoveToLogDir {
     pub(super) fn run(self) -> Result<(), Failure> {
-        self.cluster.clone().run(async move |host: RealHost, config| self.start(&host, &Admin::new(host.clone(), config)).await)
+        self.cluster
+            .clone()
+            .run(async move |host: RealHost, config| self.start(&host, &Admin::new(host.clone(), config)).await)
     }
 
     async fn start(&self, host: &RealHost, admin: &Admin<RealHost>) -> Result<(), Failure> {
@@ -71,7 +73,10 @@ impl MoveToLogDir {
         let brokers = live_brokers(admin).await?;
         let Some(endpoint) = brokers.get(&broker) else {
             let live: Vec<BrokerId> = brokers.into_keys().collect();
-            return Err(Failure::bad_input(format!("broker {broker} is not live: the live brokers are {}", joined(&live))));
+            return Err(Failure::bad_input(format!(
+                "broker {broker} is not live: the live brokers are {}",
+                joined(&live)
+            )));
         };
         let partitions = self.replicas(admin).await?;
         let to = self.destination(&admin.log_dirs(endpoint).await.map_err(refused)?)?;
@@ -95,7 +100,9 @@ impl MoveToLogDir {
             directories.iter().any(|one| one.path == to && one.logs.get(partition).is_some_and(|log| !log.is_future))
         };
         match partitions.iter().find(|partition| !is_there(partition)) {
-            Some(partition) => Err(Failure::failed(format!("{partition} was not moved; the log of broker {broker} says why"))),
+            Some(partition) => {
+                Err(Failure::failed(format!("{partition} was not moved; the log of broker {broker} says why")))
+            }
             None => print("all moves are complete\n"),
         }
     }
@@ -119,7 +126,9 @@ impl MoveToLogDir {
         let (broker, to) = (self.broker, &self.to);
         match directories.iter().find(|one| one.path.trim_end_matches('/') == to.trim_end_matches('/')) {
             Some(found) if found.is_online => Ok(found.path.clone()),
-            Some(_) => Err(Failure::failed(format!("{to} is offline on broker {broker}: repair its disk and restart it"))),
+            Some(_) => {
+                Err(Failure::failed(format!("{to} is offline on broker {broker}: repair its disk and restart it")))
+            }
             None => {
                 let known = directories.iter().map(|one| one.path.as_str()).collect::<Vec<_>>().join(", ");
                 Err(Failure::bad_input(format!("{to} is not a log directory of broker {broker}, which has {known}")))
@@ -132,11 +141,18 @@ async fn live_brokers(admin: &Admin<RealHost>) -> Result<BTreeMap<BrokerId, Endp
     Ok(admin.describe_cluster().await.map_err(refused)?.brokers)
 }
 
-async fn request(admin: &Admin<RealHost>, endpoint: &Endpoint, partitions: &[TopicPartition], to: &str) -> Result<(), Failure> {
+async fn request(
+    admin: &Admin<RealHost>,
+    endpoint: &Endpoint,
+    partitions: &[TopicPartition],
+    to: &str,
+) -> Result<(), Failure> {
     match admin.move_to_log_dir(endpoint, partitions, to).await.map_err(refused)?.into_iter().next() {
-        Some((partition, ClientError::Refused { code: ErrorCode::KafkaStorageError, .. })) => Err(Failure::failed(format!(
-            "{partition} cannot be moved: its log is damaged, or a disk is full or offline; run `broker doctor`"
-        ))),
+        Some((partition, ClientError::Refused { code: ErrorCode::KafkaStorageError, .. })) => {
+            Err(Failure::failed(format!(
+                "{partition} cannot be moved: its log is damaged, or a disk is full or offline; run `broker doctor`"
+            )))
+        }
         Some((_, error)) => Err(refused(error)),
         None => Ok(()),
     }
@@ -161,7 +177,11 @@ pub(super) async fn moves(admin: &Admin<RealHost>) -> Result<Vec<Move>, Failure>
 }
 
 /// Prints the progress of the chosen moves whenever it changes, until none is left.
-pub(super) async fn wait(host: &RealHost, admin: &Admin<RealHost>, is_chosen: impl Fn(&Move) -> bool) -> Result<(), Failure> {
+pub(super) async fn wait(
+    host: &RealHost,
+    admin: &Admin<RealHost>,
+    is_chosen: impl Fn(&Move) -> bool,
+) -> Result<(), Failure> {
     let mut printed = String::new();
     loop {
         let percents: Vec<u64> = moves(admin).await?.into_iter().filter(&is_chosen).map(|one| one.percent).collect();

@@ -48,6 +48,8 @@ public class Totals {
         properties.put(StreamsConfig.APPLICATION_ID_CONFIG, "totals");
         properties.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
         properties.put(StreamsConfig.STATE_DIR_CONFIG, System.getenv("STATE_DIR"));
+        // With "streams", the broker assigns the tasks and creates the internal topics.
+        properties.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, System.getenv().getOrDefault("GROUP_PROTOCOL", "classic"));
         // Mistake: the default, at_least_once, writes the changelog before it commits the offsets. After a crash in
         // between, the restored totals already include the orders that are read again, so those count twice.
         if (!MISTAKE) {
