@@ -194,6 +194,11 @@ impl PipelineTask {
             };
             if !may_go_on {
                 if self.plan.shares_id {
+                    // The sticky assignor gives a newcomer nothing while this member has the tasks, and this member
+                    // fences the newcomer when it returns. So neither would ever work.
+                    if self.context.streams.has(&self.plan.name) {
+                        std::mem::replace(&mut member.consumer, self.join(&host)).close().await;
+                    }
                     host.sleep(AFTER_FENCING).await;
                 }
                 // As a process that is started again: what is open is settled first, and then it asks from where to go on.

@@ -19,6 +19,10 @@ impl StreamsGroups {
         StreamsGroups(scenario.streams_groups.iter().map(|group| (group.clone(), Mutex::default())).collect())
     }
 
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|(group, _)| group.name == name)
+    }
+
     /// Joins any group: a streams group if the scenario says so, and otherwise as `config` says.
     pub(super) fn join<H: ClientHost>(
         &self,
