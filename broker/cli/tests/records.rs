@@ -5,6 +5,7 @@ mod fetch;
 mod leader_change;
 mod offsets;
 mod produce;
+mod tiered;
 
 use std::time::Duration;
 

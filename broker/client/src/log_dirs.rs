@@ -12,6 +12,10 @@ use crate::{Admin, ClientError, Resource, TopicPartition};
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
+/// The tagged field of a DescribeLogDirs response with the problems of tiered storage, one on each line.
+#[doc(hidden)]
+pub const REMOTE_PROBLEMS_TAG: i32 = 10_000;
+
 /// One of a broker's `log.dirs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -53,6 +57,19 @@ impl<H: Host> Admin<H> {
             LogDir { path: directory.log_dir.to_string(), is_online: directory.error_code == NO_ERROR, logs }
         });
         Ok(directories.collect())
+    }
+
+    /// What is wrong with tiered storage on the broker at `endpoint`. Apache Kafka reports nothing.
+    ///
+    /// # Errors
+    /// If it does not respond, or refuses the request.
+    pub async fn remote_storage_problems(&self, endpoint: &Endpoint) -> Result<Vec<String>, ClientError> {
+        let mut node = self.cluster.connect(endpoint).await?;
+        let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
+        let response = node.ask(|_version| request, self.cluster.config().request_timeout).await?;
+        ClientError::from_code(response.error_code, None).map_or(Ok(()), Err)?;
+        let text = response.unknown_tagged_fields.get(&REMOTE_PROBLEMS_TAG).cloned().unwrap_or_default();
+        Ok(String::from_utf8_lossy(&text).lines().map(str::to_owned).collect())
     }
 
     /// Starts to move replicas of the broker at `endpoint` to its log directory `path`. The directory that a replica is

@@ -158,6 +158,7 @@ pub(crate) fn check(entries: &Entries) -> Vec<Problem> {
     let has_overrides = entries.get(OVERRIDES).is_some_and(|entry| items(entry.value.text()).any(is_address_limit));
     let lockout = entries.get(PER_IP).filter(|entry| entry.value.integer() == Some(0) && !has_overrides);
     let problems = [
+        crate::tiering::check(entries),
         skipped(OVERRIDES, is_address_limit, "write an IP address and a number, such as 10.0.0.7:200"),
         skipped(ASSIGNORS, |name| assignor(name).is_some(), "Java classes cannot be loaded: use uniform or range"),
         lockout.map(|entry| {

@@ -74,7 +74,6 @@ const KEYS: &[(&str, Meaning)] = &[
     ("client.quota.callback.class", Refused(NO_PLUGINS)),
     ("controlled.shutdown.enable", Only("true", ALWAYS_ON)),
     ("log.cleaner.enable", Only("true", ALWAYS_ON)),
-    ("remote.log.storage.system.enable", Only("false", "there is no tiered storage: remove the key")),
     (
         "zookeeper.connect",
         Refused("there is no ZooKeeper: remove the key, and name the controllers in `controller.quorum.voters`"),
@@ -82,13 +81,7 @@ const KEYS: &[(&str, Meaning)] = &[
 ];
 
 /// Keys of the table that are only checked, and reported by DescribeConfigs.
-const STORED_ONLY: [&str; 5] = [
-    "log.cleaner.threads",
-    "log.local.retention.bytes",
-    "log.local.retention.ms",
-    "log.preallocate",
-    "log.roll.jitter.ms",
-];
+const STORED_ONLY: [&str; 3] = ["log.cleaner.threads", "log.preallocate", "log.roll.jitter.ms"];
 
 fn without_effect() -> impl Iterator<Item = &'static str> {
     [node::NO_EFFECT, groups::NO_EFFECT, transactions::NO_EFFECT].into_iter().flatten().copied()

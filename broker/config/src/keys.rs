@@ -7,7 +7,7 @@ pub use roles::controller::{Kind, Unit};
 use roles::controller::{TOPIC_SETTINGS, TopicSetting};
 
 use crate::listeners::ListenerKeys;
-use crate::{Config, added, groups, node, security, shares, transactions};
+use crate::{Config, added, groups, node, security, shares, tiering, transactions};
 
 /// A configuration whose keys are being read, before the rules between them are applied.
 pub struct Draft {
@@ -73,8 +73,16 @@ pub fn keys() -> impl Iterator<Item = Key> {
 
 /// The key at this position of [`keys`], for use in constants.
 pub const fn nth(mut index: usize) -> Option<Key> {
-    let mut tables: &[&[Key]] =
-        &[node::KEYS, added::KEYS, groups::KEYS, shares::KEYS, added::STREAMS, transactions::KEYS, security::KEYS];
+    let mut tables: &[&[Key]] = &[
+        node::KEYS,
+        added::KEYS,
+        groups::KEYS,
+        shares::KEYS,
+        added::STREAMS,
+        transactions::KEYS,
+        tiering::KEYS,
+        security::KEYS,
+    ];
     while let [table, rest @ ..] = tables {
         if index < table.len() {
             return Some(table[index]);

@@ -30,6 +30,7 @@ pub mod security;
 pub mod shares;
 mod sources;
 mod text;
+mod tiering;
 pub mod transactions;
 mod values;
 

@@ -87,5 +87,5 @@ fn a_key_that_asks_for_a_missing_protection_is_refused() {
         refused(properties(lines), &[words]);
     }
     refused(properties("create.topic.policy.class.name=a.B"), &["Java classes cannot be loaded"]);
-    refused(properties("remote.log.storage.system.enable=true"), &["there is no tiered storage"]);
+    refused(properties("remote.log.storage.system.enable=true"), &["tiered storage needs an object store"]);
 }

@@ -20,6 +20,7 @@ mod disk;
 mod file_range;
 mod network;
 pub mod real;
+mod store;
 mod task;
 mod tls;
 mod usage;
@@ -30,8 +31,10 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::remote::{RemoteEvent, StoreSettings};
 use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp, TlsSettings};
 pub use network::{Connection, Listener, Reader, Writer};
+pub use store::{ObjectStore, StoreRequest};
 pub use task::{Elapsed, Task, on_disk, spawn, timeout, yield_now};
 pub use tls::{EMPTY_TRUST_STORE, Handshake, Tls, TlsStream};
 pub use usage::Usage;
@@ -39,6 +42,7 @@ pub use usage::Usage;
 #[doc(hidden)]
 pub use model::reached;
 
+const NO_STORE: &str = "this host has no object store: unset remote.log.storage.system.enable";
 const NO_TLS: &str = "this host has no TLS: use PLAINTEXT or SASL_PLAINTEXT";
 
 /// True if the caller should take a legal but rare path: by default one time in four in a trial, and never in
@@ -93,6 +97,14 @@ pub trait Host: Clone + Send + Sync + 'static {
         Err(std::io::ErrorKind::Unsupported.into())
     }
 
+    /// The store of tiered storage. It is not contacted yet.
+    ///
+    /// # Errors
+    /// One sentence with the setting that is wrong.
+    fn open_store(&self, _settings: &StoreSettings) -> Result<Arc<dyn ObjectStore>, String> {
+        Err(NO_STORE.into())
+    }
+
     /// Monotonic time.
     fn now(&self) -> Time;
 
@@ -118,6 +130,9 @@ pub trait Host: Clone + Send + Sync + 'static {
 
     /// Emits a trace event: to metrics and `tracing` in production, and to the invariant checks in a trial.
     fn witness(&self, event: Event);
+
+    /// Emits a trace event of tiered storage, for the invariant checks in a trial.
+    fn witness_remote(&self, _event: RemoteEvent) {}
 
     /// Whether to take the legal but rare path at `site`. Never on a real host; in a trial with probability `chance`,
     /// if the run enables this site. Call it through [`buggify!`].

@@ -31,6 +31,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use model::remote::StoreSettings;
 use model::{Endpoint, Event, Planted, Time, Timestamp, TlsSettings};
 use tokio::runtime::Handle;
 
@@ -40,12 +41,13 @@ pub use network::{RealConnection, RealListener, RealReader, RealWriter};
 pub(crate) use self::disk_threads::DiskThreads;
 use self::witness::TopicNames;
 pub use crate::file_range::FileRange;
-use crate::{Host, NO_TLS, Tls, Usage};
+use crate::{Host, NO_STORE, NO_TLS, ObjectStore, Tls, Usage};
 
 /// Far more than a trust store with every public authority.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
 type Hook = Arc<dyn Fn(&Event) + Send + Sync>;
+type OpenStore = fn(&StoreSettings) -> Result<Arc<dyn ObjectStore>, String>;
 type LoadTls = fn(&TlsSettings) -> Result<Arc<dyn Tls>, String>;
 
 /// This machine, with its files below one root directory.
@@ -59,6 +61,7 @@ pub struct RealHost {
     hook: Option<Hook>,
     log_filter: fn(&str),
     load_tls: LoadTls,
+    open_store: OpenStore,
 }
 
 impl RealHost {
@@ -90,6 +93,7 @@ impl RealHost {
             hook: None,
             log_filter: |_| {},
             load_tls: |_| Err(NO_TLS.into()),
+            open_store: |_| Err(NO_STORE.into()),
         })
     }
 
@@ -109,6 +113,12 @@ impl RealHost {
     #[must_use]
     pub fn with_tls(self, load_tls: LoadTls) -> RealHost {
         RealHost { load_tls, ..self }
+    }
+
+    /// Gives it tiered storage. Pass `bucket::open`.
+    #[must_use]
+    pub fn with_store(self, open_store: OpenStore) -> RealHost {
+        RealHost { open_store, ..self }
     }
 }
 
@@ -150,6 +160,10 @@ impl Host for RealHost {
 
     fn read_file(&self, path: &str) -> io::Result<Vec<u8>> {
         read_file(path)
+    }
+
+    fn open_store(&self, settings: &StoreSettings) -> Result<Arc<dyn ObjectStore>, String> {
+        (self.open_store)(settings)
     }
 
     fn set_log_filter(&self, directives: &str) {

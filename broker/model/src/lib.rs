@@ -18,6 +18,7 @@ mod marker;
 mod metadata_version;
 mod producers;
 mod quota;
+pub mod remote;
 mod security_change;
 mod share;
 mod state;

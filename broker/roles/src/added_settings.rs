@@ -1,5 +1,9 @@
 //! The values of the broker's keys that its released configuration types have no field for.
 
+use std::time::Duration;
+
+use model::remote::StoreSettings;
+
 use crate::group::Assignor;
 use crate::group::streams::StreamsSettings;
 
@@ -19,6 +23,16 @@ pub struct AddedSettings {
     /// Never empty. The first is the default.
     pub consumer_assignors: Vec<Assignor>,
     pub streams: StreamsSettings,
+    pub tiering: TieringSettings,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TieringSettings {
+    pub is_enabled: bool,
+    pub store: StoreSettings,
+    pub task_interval: Duration,
+    pub timeout: Duration,
 }
 
 impl Default for AddedSettings {
@@ -34,6 +48,12 @@ impl Default for AddedSettings {
             has_streams_protocol: true,
             consumer_assignors: Assignor::ALL.into(),
             streams: StreamsSettings::default(),
+            tiering: TieringSettings {
+                is_enabled: false,
+                store: StoreSettings::default(),
+                task_interval: Duration::from_secs(30),
+                timeout: Duration::from_secs(60),
+            },
         }
     }
 }

@@ -14,4 +14,4 @@ pub mod replica;
 pub mod share;
 pub mod transaction;
 
-pub use added_settings::AddedSettings;
+pub use added_settings::{AddedSettings, TieringSettings};

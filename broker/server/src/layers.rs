@@ -17,6 +17,7 @@ const LAYERS: &[&str] = &[
     "memory",
     "disks",
     "cluster",
+    "remote",
     "replication",
     "coordinator",
     "share",

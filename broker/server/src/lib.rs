@@ -8,6 +8,7 @@
 //!  share         share sessions, and the records that share groups hold
 //!  coordinator   groups, transactions and share state
 //!  replication   partitions, followers' fetches, retention and compaction
+//!  remote        the object store of tiered storage
 //!  cluster       the metadata quorum, connections to other nodes
 //!  disks         log directories and free space
 //!  authentication, audit, quotas   certificates and SASL settings, the audit log, clients' usage
@@ -34,6 +35,7 @@ mod network;
 mod node;
 pub mod offline;
 mod quotas;
+mod remote;
 mod replication;
 mod share;
 mod topic_settings;

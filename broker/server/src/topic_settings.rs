@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::Offset;
 use protocol::records::{Compression, Level, Recompression};
 use roles::controller::{Image, Topic, TopicDefaults, TopicSetting};
-use storage::{CleanupPolicy, LogConfig};
+use storage::{CleanupPolicy, LogConfig, Retention};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct TopicSettings {
@@ -26,6 +26,15 @@ pub(crate) struct TopicSettings {
     unsynced_records_max: i64,
     /// How each partition's log is kept, with nothing planted.
     pub(crate) log: LogConfig,
+    /// None unless `remote.storage.enable` is true.
+    pub(crate) tiering: Option<Tiering>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Tiering {
+    pub(crate) is_copying: bool,
+    pub(crate) retention: Retention,
+    pub(crate) local_retention: Retention,
 }
 
 impl TopicSettings {
@@ -38,7 +47,23 @@ impl TopicSettings {
         // Without a policy nothing is deleted, which is `delete` without limits.
         let retention = |name| limit(name).filter(|_| !policy.is_empty());
         let has_flush_interval = said("flush.ms").number::<i64>() < i64::MAX;
+        let tiering = (said("remote.storage.enable").value() == "true").then(|| {
+            let local = |name, total| if said(name).number::<i64>() == -2 { retention(total) } else { limit(name) };
+            Tiering {
+                // The cluster's default policy can change under a tiered topic.
+                is_copying: said("remote.log.copy.disable").value() != "true" && !policy.contains("compact"),
+                retention: Retention {
+                    age: retention("retention.ms").filter(|_| policy.contains("delete")).map(Duration::from_millis),
+                    bytes: retention("retention.bytes").filter(|_| policy.contains("delete")),
+                },
+                local_retention: Retention {
+                    age: local("local.retention.ms", "retention.ms").map(Duration::from_millis),
+                    bytes: local("local.retention.bytes", "retention.bytes"),
+                },
+            }
+        });
         TopicSettings {
+            tiering,
             unsynced_records_max: if has_flush_interval { 1 } else { said("flush.messages").number() },
             batch_bytes_max: said("max.message.bytes").number(),
             in_sync_min: said("min.insync.replicas").number(),

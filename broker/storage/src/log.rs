@@ -439,11 +439,12 @@ impl<D: Disk> Log<D> {
             return self.offset_for_time(latest_with(first.index.latest()));
         }
         // The latest time of the batch that holds the start may be that of a record below it.
-        let found = self.offset_for_time(latest_with(first.latest_from(self.start)?))?;
-        match (found, first.locate(self.start)?) {
-            (None, Some((_, spanning))) => self.offset_for_time(latest_with(first.latest_from(spanning.end_offset())?)),
-            (found, _) => Ok(found),
-        }
+        let Some((position, spanning)) = first.locate(self.start)? else {
+            return self.offset_for_time(latest_with(Timestamp(i64::MIN)));
+        };
+        let within = timestamps::latest_from(&spanning, &first.read_exactly(position, spanning.size)?, self.start);
+        let after = first.latest_from(spanning.end_offset())?;
+        self.offset_for_time(latest_with(within.map_or(after, |within| within.max(after))))
     }
 
     /// Verifies each batch's checksum, and its offset and epoch, which the checksum does not cover.

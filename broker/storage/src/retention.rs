@@ -4,11 +4,66 @@
 //! microseconds), the file's modification time is used. If every segment is due, including the active one, the log
 //! rolls a new segment and becomes empty, as in Kafka.
 
+use std::time::Duration;
+
 use host::{Disk, File};
 use model::{Bug, LogStartReason, Offset, Timestamp};
 
 use crate::Log;
 use crate::segment::Segment;
+
+/// How much of a log is kept at least. None means all of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retention {
+    pub age: Option<Duration>,
+    pub bytes: Option<u64>,
+}
+
+/// A segment as retention sees it, on a disk or in the object store.
+#[derive(Clone, Copy, Debug)]
+pub struct Extent {
+    pub end: Offset,
+    pub bytes: u64,
+    /// From when its age counts.
+    pub latest: Option<Timestamp>,
+}
+
+impl Retention {
+    /// The new start offset that it calls for, if any, and the reason. `oldest` are the first of a log's extents, and
+    /// `bytes` is the size of all. `now` is wall-clock time.
+    pub fn due(
+        &self,
+        oldest: impl Iterator<Item = Extent> + Clone,
+        bytes: u64,
+        now: Timestamp,
+    ) -> Option<(Offset, LogStartReason)> {
+        match (self.due_by_age(oldest.clone(), now), self.due_by_size(oldest, bytes)) {
+            (Some(age), Some(size)) => Some(if age.0 < size.0 { size } else { age }),
+            (age, size) => age.or(size),
+        }
+    }
+
+    fn due_by_age(&self, oldest: impl Iterator<Item = Extent>, now: Timestamp) -> Option<(Offset, LogStartReason)> {
+        let retention_ms = i64::try_from(self.age?.as_millis()).unwrap_or(i64::MAX);
+        let is_old = |latest: &Timestamp| retention_ms < now.0.saturating_sub(latest.0);
+        let old = oldest.map_while(|extent| Some((extent.end, extent.latest.filter(is_old)?)));
+        let (to, latest) = old.reduce(|(_, before), (end, latest)| (end, latest.max(before)))?;
+        Some((to, LogStartReason::Age { latest, now, retention_ms }))
+    }
+
+    fn due_by_size(
+        &self,
+        oldest: impl Iterator<Item = Extent>,
+        mut kept_bytes: u64,
+    ) -> Option<(Offset, LogStartReason)> {
+        let retention_bytes = self.bytes?;
+        let due = oldest.map_while(|extent| {
+            kept_bytes = kept_bytes.checked_sub(extent.bytes).filter(|rest| retention_bytes <= *rest)?;
+            Some((extent.end, LogStartReason::Size { kept_bytes, retention_bytes }))
+        });
+        due.last()
+    }
+}
 
 impl<D: Disk> Log<D> {
     /// The new log start offset that retention calls for, if any, and the reason. `now` is wall-clock time.
@@ -16,28 +71,41 @@ impl<D: Disk> Log<D> {
         if !self.config.cleanup_policy.deletes() {
             return None;
         }
-        let is_awake = |bug| !self.config.planted.has(bug);
-        let by_age = self.due_by_age(now, high_watermark).filter(|_| is_awake(Bug::RetentionByAgeAsleep));
-        let by_size = self.due_by_size(high_watermark).filter(|_| is_awake(Bug::RetentionBySizeAsleep));
-        match (by_age, by_size) {
-            (Some(age), Some(size)) => Some(if age.0 < size.0 { size } else { age }),
-            (age, size) => age.or(size),
-        }
+        let has = |bug| self.config.planted.has(bug);
+        let retention = Retention {
+            age: self.config.retention_age.filter(|_| !has(Bug::RetentionByAgeAsleep)),
+            bytes: self.config.retention_bytes.filter(|_| !has(Bug::RetentionBySizeAsleep)),
+        };
+        let below = if has(Bug::RetentionPastHighWatermark) { self.end() } else { high_watermark };
+        self.due_by(retention, now, below)
     }
 
-    fn due_by_age(&self, now: Timestamp, high_watermark: Offset) -> Option<(Offset, LogStartReason)> {
-        let age_ms = i64::try_from(self.config.retention_age?.as_millis()).unwrap_or(i64::MAX);
-        let mut due = None;
-        for segment in self.segments.iter().filter(|segment| 0 < segment.length) {
-            let latest = self.latest_time(segment, now);
-            let is_old = latest.is_some_and(|latest| age_ms < now.0.saturating_sub(latest.0));
-            if !is_old || !self.may_go(segment.end, high_watermark) {
-                break;
+    /// As [`Log::retention_due`], by another `retention` than the log's own, and for segments that end up to `below`.
+    pub fn due_by(&self, retention: Retention, now: Timestamp, below: Offset) -> Option<(Offset, LogStartReason)> {
+        let oldest = self.segments.iter().filter(|segment| 0 < segment.length).take_while(|one| one.end <= below);
+        retention.due(oldest.map(|segment| self.retention_extent(segment, now)), self.bytes(), now)
+    }
+
+    /// The segments that have records from `from` on. The first does not count its bytes below that, if they can be told.
+    pub fn extents_from(&self, from: Offset, now: Timestamp) -> Vec<Extent> {
+        let later = self.segments[self.segment_of(from)..].iter().filter(|one| 0 < one.length && from < one.end);
+        let extent = |segment: &Segment<D::File>| {
+            let first = (segment.base < from).then(|| segment.locate(from).ok()?).flatten();
+            Extent {
+                bytes: segment.length - first.map_or(0, |(position, _)| position),
+                ..self.retention_extent(segment, now)
             }
-            due = Some((segment.end, latest.max(due.and_then(|(_, latest)| latest))));
-        }
-        let (to, latest) = due?;
-        Some((to, LogStartReason::Age { latest: latest?, now, retention_ms: age_ms }))
+        };
+        later.map(extent).collect()
+    }
+
+    /// The base offset of the segment that is appended to.
+    pub fn active_base(&self) -> Offset {
+        self.active().base
+    }
+
+    fn retention_extent(&self, segment: &Segment<D::File>, now: Timestamp) -> Extent {
+        Extent { end: segment.end, bytes: segment.length, latest: self.latest_time(segment, now) }
     }
 
     /// The segment's largest timestamp if it is plausible, or else the file's modification time.
@@ -56,24 +124,5 @@ impl<D: Disk> Log<D> {
         let active = self.segments.len() - 1;
         let first_time = self.segments[active].first_time.filter(|time| self.may_be_true(*time, now));
         self.segments[active].first_time = first_time;
-    }
-
-    fn due_by_size(&self, high_watermark: Offset) -> Option<(Offset, LogStartReason)> {
-        let retention_bytes = self.config.retention_bytes?;
-        let mut kept_bytes = self.bytes();
-        let mut to = None;
-        for segment in &self.segments {
-            let is_due = 0 < segment.length && retention_bytes + segment.length <= kept_bytes;
-            if !is_due || !self.may_go(segment.end, high_watermark) {
-                break;
-            }
-            kept_bytes -= segment.length;
-            to = Some((segment.end, LogStartReason::Size { kept_bytes, retention_bytes }));
-        }
-        to
-    }
-
-    fn may_go(&self, end: Offset, high_watermark: Offset) -> bool {
-        end <= high_watermark || self.config.planted.has(Bug::RetentionPastHighWatermark)
     }
 }

@@ -1,4 +1,4 @@
-//! Which record of a batch is the first at or after a time.
+//! Lookups by time within one batch.
 
 use model::{BatchHeader, Offset, Timestamp};
 
@@ -30,4 +30,21 @@ pub(crate) fn first_record_from(
         }
     }
     None
+}
+
+/// The largest timestamp of the records of `batch` from the offset `from` on. `None` if there are none.
+pub(crate) fn latest_from(header: &BatchHeader, batch: &[u8], from: Offset) -> Option<Timestamp> {
+    let of_all = (0 < header.record_count).then_some(header.max_timestamp);
+    if from <= header.base_offset || header.has_log_append_time() {
+        return of_all;
+    }
+    let Ok(plain) = plain_records(header, batch) else { return of_all };
+    let mut latest = None;
+    for record in records(&plain) {
+        let Some(record) = record else { return of_all };
+        if from.0 <= header.base_offset.0.wrapping_add(record.offset_delta) {
+            latest = latest.max(Some(Timestamp(header.base_timestamp.0.wrapping_add(record.timestamp_delta))));
+        }
+    }
+    latest
 }

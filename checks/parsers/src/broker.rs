@@ -66,6 +66,27 @@ pub(crate) fn metadata(data: &[u8]) {
     }
 }
 
+/// An object of tiered storage after a line with its name: as it is, and once more with the checksum of its index made right.
+pub(crate) fn objects(data: &[u8]) {
+    use model::remote::{RemoteLog, RemoteObject};
+    use storage::remote::{Chunk, SegmentIndex};
+
+    let (line, object) = data.split_at(data.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1));
+    let line = String::from_utf8_lossy(line);
+    let _state = RemoteLog::parse(line.trim_end());
+    let Some(RemoteObject::Segment(segment)) = RemoteObject::parse(line.trim_end()) else { return };
+    let Some((length, rest)) = object.split_first_chunk() else { return };
+    let (index, chunks) = rest.split_at((u32::from_be_bytes(*length) as usize).min(rest.len()));
+    for bytes in [object, &[length, &seal(index.get(4..).unwrap_or_default())[..], chunks].concat()] {
+        let partition = model::PartitionId { topic: model::TopicId(7), index: 0 };
+        for place in SegmentIndex::decode(bytes, partition, &segment).iter().flat_map(|index| &index.chunks) {
+            let part = bytes.get(place.bytes.start as usize..place.bytes.end as usize).unwrap_or_default();
+            let Some(chunk) = Chunk::decode(part.to_vec().into(), place) else { continue };
+            let _read = (chunk.read(place.offsets.clone(), 100), chunk.max_timestamp(place.offsets.clone()));
+        }
+    }
+}
+
 /// The quorum's state: epoch, vote, leader; as it is, and once more with its checksum made right.
 pub(crate) fn state(data: &[u8]) {
     for bytes in [data, &seal(data)] {

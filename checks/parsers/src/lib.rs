@@ -34,6 +34,7 @@ pub const PARSERS: &[Parser] = &[
     parser("records", "checks/parsers/seeds/records", wire::records),
     parser("logs", "checks/parsers/seeds/logs", broker::logs),
     parser("journals", "checks/parsers/seeds/journals", broker::journals),
+    parser("objects", "checks/parsers/seeds/objects", broker::objects),
     parser("metadata", "checks/parsers/seeds/metadata", broker::metadata),
     parser("state", "checks/parsers/seeds/state", broker::state),
     parser("config", "checks/parsers/seeds/config", broker::config),

@@ -75,7 +75,8 @@ impl Serve {
             let host = RealHost::with_directories(&directories)
                 .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?
                 .with_log_filter(logging::set_filter)
-                .with_tls(tls::load);
+                .with_tls(tls::load)
+                .with_store(bucket::open);
             let open_files_max = host.disk().open_files().limit;
             tracing::info!(workers, open_files_max, "resource limits");
             let stop = stop_requested(stop_with_stdin)?;

@@ -36,6 +36,16 @@ async fn a_lookup_by_time_finds_the_record_within_a_compressed_batch_but_not_bel
 }
 
 #[tokio::test]
+async fn the_highest_timestamp_may_be_in_the_batch_of_the_log_start_whose_own_highest_is_deleted() {
+    let (_home, _node, mut client) = start(&[("retention.ms", "-1")]).await;
+    for timestamps in [&[90, 30, 40][..], &[20]] {
+        client.produce(0, batch_at(timestamps, Compression::None, ProducerFields::default())).await;
+    }
+    client.delete_records(1, 60_000).await;
+    assert_eq!(client.list_offset(11, -3).await, (NO_ERROR, 2, 40, 0));
+}
+
+#[tokio::test]
 async fn a_lookup_by_time_does_not_take_the_base_timestamp_for_that_of_the_first_record() {
     let (_home, _node, mut client) = start(&[("retention.ms", "-1")]).await;
     let mut bytes = batch_at(&[10], Compression::None, ProducerFields::default()).to_vec();

@@ -11,7 +11,7 @@ use super::setting_values::{Kind, items};
 use super::topic_settings::{self, TopicSetting};
 use super::{
     AlterConfigs, ConfigChanges, ConfigOperation, ConfigResource, Controller, Decision, Image, Record, Refusal, Reply,
-    broker_settings, check_topic_name, dynamic_kind, is_tls_setting,
+    broker_settings, check_topic_name, dynamic_kind, is_tls_setting, remote_logs, tiering_rules,
 };
 
 /// Settings by name.
@@ -45,6 +45,7 @@ impl Controller {
         }
         match resource {
             ConfigResource::Topic(name) => self.alter_topic(image, name, changes),
+            ConfigResource::Broker(remote_logs::OWNER) => remote_logs::commit(image, changes),
             ConfigResource::Broker(broker) => self.alter_broker(image, *broker, changes),
             ConfigResource::Group(name) => alter_named(&GROUP_SETTINGS, image, name, changes, |own| {
                 self.settings.consumer_timers.check(own)?;
@@ -74,6 +75,7 @@ impl Controller {
         check_topic_name(name)?;
         let after = parsed(&before, requested, |name, value| topic_settings::known(name)?.kind.parse(name, value))?;
         topic_settings::check_together(&after, image, defaults)?;
+        tiering_rules::check_change(&before, &after)?;
         // Kafka reports an invalid value first.
         let topic = topic.ok_or(Refusal::UnknownTopicOrPartition)?.id;
         let record = |(name, value)| Record::TopicConfig(TopicConfig { topic, name, value });

@@ -48,6 +48,13 @@ pub static DIRECTORY_THROTTLE: BrokerSetting = BrokerSetting {
     means: "The most that a broker copies per second for replicas that move between its log directories.",
 };
 
+pub static COPY_THROTTLE: BrokerSetting = BrokerSetting {
+    name: "remote.log.manager.copy.max.bytes.per.second",
+    kind: bytes(1, i64::MAX),
+    default: NO_LIMIT,
+    means: "The most that a broker uploads per second to the object store of tiered storage, on average.",
+};
+
 /// The replication throttles.
 pub static BROKER_SETTINGS: [&BrokerSetting; 3] = [&FOLLOWER_THROTTLE, &LEADER_THROTTLE, &DIRECTORY_THROTTLE];
 
@@ -85,11 +92,11 @@ const fn unused(name: &'static str, kind: Kind, default: &'static str, means: &'
 
 const NO_POOL: &str = "Accepted for compatibility, without effect: there is no such thread pool.";
 const NO_BUFFER: &str = "Accepted for compatibility, without effect: the cleaner has no such buffer.";
-const NO_REMOTE: &str = "Accepted for compatibility, without effect: there is no remote storage.";
+const NO_REMOTE: &str = "Accepted for compatibility, without effect: tiered storage has no such limit.";
 const POSITIVE: Kind = count(1, INT_MAX);
 
 /// Kafka's dynamic settings for parts that this broker does not have.
-static UNUSED: [BrokerSetting; 16] = [
+static UNUSED: [BrokerSetting; 15] = [
     unused("background.threads", POSITIVE, "10", NO_POOL),
     unused("log.cleaner.io.buffer.load.factor", Kind::Ratio, "0.9", NO_BUFFER),
     unused("log.cleaner.io.buffer.size", bytes(0, INT_MAX), "524288", NO_BUFFER),
@@ -101,7 +108,6 @@ static UNUSED: [BrokerSetting; 16] = [
     unused("remote.list.offsets.request.timeout.ms", milliseconds(1, i64::MAX), "30000", NO_REMOTE),
     unused("remote.log.index.file.cache.total.size.bytes", bytes(1, i64::MAX), "1073741824", NO_REMOTE),
     unused("remote.log.manager.copier.thread.pool.size", POSITIVE, "10", NO_REMOTE),
-    unused("remote.log.manager.copy.max.bytes.per.second", bytes(1, i64::MAX), NO_LIMIT, NO_REMOTE),
     unused("remote.log.manager.expiration.thread.pool.size", POSITIVE, "10", NO_REMOTE),
     unused("remote.log.manager.fetch.max.bytes.per.second", bytes(1, i64::MAX), NO_LIMIT, NO_REMOTE),
     unused("remote.log.manager.follower.thread.pool.size", POSITIVE, "2", NO_REMOTE),
@@ -176,7 +182,8 @@ pub(super) fn check_together(image: &Image, broker: Option<BrokerId>) -> Result<
 impl BrokerSetting {
     /// The settings of running brokers, other than [`DYNAMIC_KEYS`] and the defaults for topics.
     pub fn all() -> impl Iterator<Item = &'static BrokerSetting> {
-        let others = [&CONNECTION_RATE, &CONNECTIONS_PER_IP, &CONNECTIONS_PER_IP_OVERRIDES, &VERIFICATION];
+        let others =
+            [&CONNECTION_RATE, &CONNECTIONS_PER_IP, &CONNECTIONS_PER_IP_OVERRIDES, &VERIFICATION, &COPY_THROTTLE];
         BROKER_SETTINGS.into_iter().chain(others).chain(&UNUSED)
     }
 

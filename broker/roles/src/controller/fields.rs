@@ -13,6 +13,7 @@ impl Image {
             topic_ids: _,
             broker_configs,
             eligible,
+            remote_logs,
             voters,
             next_producer_id,
             security,
@@ -33,6 +34,9 @@ impl Image {
         }
         for (id, replicas) in eligible.iter() {
             add(format!("eligible replicas of {id}"), format!("{replicas:?}"));
+        }
+        for (id, log) in remote_logs.iter() {
+            add(format!("remote log of {id}"), log.to_string());
         }
         for topic in topics.values() {
             add(format!("id of {}", topic.name), topic.id.0.to_string());

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use model::remote::RemoteLog;
 use model::{
     BrokerEpoch, BrokerId, DirectoryId, Endpoint, LeaderEpoch, MetadataVersion, MetadataVersions, Offset,
     PartitionEpoch, PartitionId, ProducerId, TopicId,
@@ -16,7 +17,7 @@ use super::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, Record, RegisterBroker,
     RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
 };
-use super::{Security, eligible};
+use super::{Security, eligible, remote_logs};
 use crate::quorum::VoterSet;
 
 /// The cluster as the metadata log describes it. Cheap to clone: topics are shared.
@@ -31,6 +32,7 @@ pub struct Image {
     pub(super) broker_configs: Arc<BTreeMap<(Option<BrokerId>, String), String>>,
     /// Only partitions that have some. A change of a partition removes its entry.
     pub(super) eligible: Arc<BTreeMap<PartitionId, Vec<BrokerId>>>,
+    pub(super) remote_logs: Arc<BTreeMap<PartitionId, Arc<RemoteLog>>>,
     /// The quorum's voters; None while the configured set has never been changed.
     pub voters: Option<Arc<VoterSet>>,
     /// The first producer id that no broker has.
@@ -126,6 +128,7 @@ impl Image {
             Record::PartitionChange(change) => self.change_partition(change),
             Record::TopicConfig(config) => self.set_config(config),
             Record::BrokerConfig(config) if config.broker == eligible::OWNER => self.set_eligible(config),
+            Record::BrokerConfig(config) if config.broker == remote_logs::OWNER => self.set_remote_log(config),
             Record::BrokerConfig(config) => self.set_broker_config(config),
             Record::RemoveTopic(remove) => self.remove_topic(*remove),
             Record::UnregisterBroker(broker) => self.unregister_broker(*broker),
@@ -402,11 +405,11 @@ impl Image {
         }
     }
 
-    fn enters(&mut self, content: &impl Hash) {
+    pub(super) fn enters(&mut self, content: &impl Hash) {
         self.replaces(0, Fold::of(content));
     }
 
-    fn leaves(&mut self, content: &impl Hash) {
+    pub(super) fn leaves(&mut self, content: &impl Hash) {
         self.replaces(Fold::of(content), 0);
     }
 

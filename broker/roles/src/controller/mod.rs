@@ -40,6 +40,7 @@ mod producer_ids;
 mod reassign;
 mod record;
 mod refusal;
+mod remote_logs;
 mod repeated;
 mod rollback;
 mod security;
@@ -49,6 +50,7 @@ mod take_over;
 #[cfg(test)]
 mod tests;
 mod throttled;
+mod tiering_rules;
 mod topic_settings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,7 +60,7 @@ use model::{BrokerId, MetadataVersion, Planted, Time};
 
 pub use self::broker_settings::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES,
-    DIRECTORY_THROTTLE, DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind, is_tls_setting,
+    COPY_THROTTLE, DIRECTORY_THROTTLE, DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind, is_tls_setting,
 };
 pub use self::command::{
     AlterConfigs, AlterPartition, AssignDirectories, Command, ConfigChanges, ConfigOperation, ConfigResource,
@@ -81,6 +83,7 @@ pub use self::record::{
     RecordError, RegisterBroker, RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
 };
 pub use self::refusal::Refusal;
+pub use self::remote_logs::commit_remote_log;
 pub use self::repeated::repeated;
 pub use self::rollback::{DirectoryEpochs, ROLLED_BACK};
 pub use self::security::{
@@ -88,7 +91,7 @@ pub use self::security::{
     Verdict,
 };
 pub use self::setting_values::{Kind, Syntax, Unit, address_limits};
-pub use self::take_over::TakeOver;
+pub use self::take_over::{RESTORE_EPOCH_STEP, TakeOver};
 pub use self::throttled::is_throttled;
 pub use self::topic_settings::{Source, TOPIC_SETTINGS, TopicDefaults, TopicSetting};
 use crate::quorum::VoterSet;

@@ -20,6 +20,7 @@ impl Image {
             topic_ids: _,
             broker_configs,
             eligible,
+            remote_logs,
             voters,
             next_producer_id,
             security,
@@ -35,6 +36,7 @@ impl Image {
             tell_topic(topic, &mut records);
         }
         records.extend(eligible.iter().map(|(id, replicas)| super::eligible::record(*id, replicas)));
+        records.extend(remote_logs.iter().map(|(id, log)| super::remote_logs::record(*id, Some(log))));
         for ((broker, name), value) in broker_configs.iter() {
             let (name, value) = (name.clone(), Some(value.clone()));
             records.push(Record::BrokerConfig(BrokerConfig { broker: *broker, name, value }));

@@ -13,7 +13,7 @@ const HISTORY_OWNER: BrokerId = BrokerId(-1);
 const HISTORY_KEY: &str = "metadata.history.id";
 
 /// A restore raises every leader epoch by at least this: far more than the elections of one partition between two backups.
-const RESTORE_EPOCH_STEP: i32 = 10_000;
+pub const RESTORE_EPOCH_STEP: i32 = 10_000;
 
 /// What a node knows when it becomes the active controller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

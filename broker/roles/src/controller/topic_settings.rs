@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use model::BrokerId;
 
 use super::setting_values::{self, INT_MAX, Kind, bytes, count};
-use super::{Image, Refusal, Topic};
+use super::{Image, Refusal, Topic, tiering_rules};
 
 /// One row of the table.
 #[derive(Debug)]
@@ -135,14 +135,14 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.local.retention.bytes"),
         kind: bytes(-2, i64::MAX),
         default: "-2",
-        means: "Accepted for compatibility, without effect: there is no remote storage, so all data is local.",
+        means: "With tiered storage, uploaded segments are deleted from the brokers while a replica is larger than this. -2: as `retention.bytes`. -1: no limit.",
     },
     TopicSetting {
         name: "local.retention.ms",
         broker_key: Some("log.local.retention.ms"),
         kind: milliseconds(-2),
         default: "-2",
-        means: "Accepted for compatibility, without effect: there is no remote storage, so all data is local.",
+        means: "With tiered storage, uploaded segments are deleted from the brokers when their newest record is older than this. -2: as `retention.ms`. -1: never.",
     },
     TopicSetting {
         name: "max.compaction.lag.ms",
@@ -212,21 +212,21 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: None,
         kind: Kind::Boolean,
         default: "false",
-        means: "Accepted for compatibility, without effect: there is no remote storage.",
+        means: "Stops the uploads of a tiered topic. Its remote records remain readable until retention deletes them.",
     },
     TopicSetting {
         name: "remote.log.delete.on.disable",
         broker_key: None,
         kind: Kind::Boolean,
         default: "false",
-        means: "Accepted for compatibility, without effect: there is no remote storage.",
+        means: "Allows `remote.storage.enable` to be turned off, which deletes the records that are only in the object store.",
     },
     TopicSetting {
         name: "remote.storage.enable",
         broker_key: None,
-        kind: Kind::OneOf(&["false"]),
+        kind: Kind::Boolean,
         default: "false",
-        means: "Accepted for compatibility, but only as `false`: there is no remote storage.",
+        means: "Whether closed segments are copied to the object store of tiered storage.",
     },
     TopicSetting {
         name: "retention.bytes",
@@ -358,10 +358,11 @@ pub(super) fn check_together(
     image: &Image,
     defaults: &TopicDefaults,
 ) -> Result<(), Refusal> {
-    let number = |name: &str| -> Option<i64> {
-        let inherited = TopicSetting::of_topic(name)?.sources(image, None, defaults).first()?.1;
-        own.get(name).map_or(inherited, String::as_str).parse().ok()
+    let value = |name: &str| {
+        let inherited = || Some(TopicSetting::of_topic(name)?.sources(image, None, defaults).first()?.1);
+        own.get(name).map(String::as_str).or_else(inherited).unwrap_or_default()
     };
+    let number = |name: &str| value(name).parse::<i64>().ok();
     if let (Some(min), Some(max)) = (number("min.compaction.lag.ms"), number("max.compaction.lag.ms"))
         && max < min
     {
@@ -371,7 +372,7 @@ pub(super) fn check_together(
     if own.get("compression.gzip.level").is_some_and(|level| level == "0") {
         return Err(Refusal::InvalidConfig("compression.gzip.level cannot be 0: use 1 to 9, or -1".into()));
     }
-    Ok(())
+    tiering_rules::check(value, defaults.added.tiering.is_enabled)
 }
 
 /// # Errors
@@ -411,7 +412,7 @@ mod tests {
             ("cleanup.policy", Some("hoard")),
             ("min.cleanable.dirty.ratio", Some("NaN")),
             ("leader.replication.throttled.replicas", Some("0-1")),
-            ("remote.storage.enable", Some("true")),
+            ("remote.storage.enable", Some("yes")),
             ("colour", Some("blue")),
         ] {
             assert!(matches!(one(name, value), Err(Refusal::InvalidConfig(_))), "{name} = {value:?}");

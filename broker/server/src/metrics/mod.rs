@@ -8,6 +8,7 @@ mod endpoint;
 mod lag;
 mod request;
 mod scrape;
+mod tiering;
 
 use std::sync::Arc;
 

@@ -44,9 +44,9 @@ impl<H: Host> fmt::Debug for Scrape<H> {
 }
 
 /// The labels of one partition.
-struct PartitionLabels {
-    topic: String,
-    partition: String,
+pub(super) struct PartitionLabels {
+    pub(super) topic: String,
+    pub(super) partition: String,
 }
 
 impl PartitionLabels {
@@ -67,6 +67,7 @@ impl<H: Host> Collector for Scrape<H> {
         logs(&mut page, services, &image)?;
         if services.config.is_broker {
             replicas(&mut page, services, &image)?;
+            super::tiering::encode(&mut page, &services.replicas, &image)?;
             groups(&mut page, &self.offsets)?;
             share_groups(&mut page, &self.offsets, &image)?;
         }
@@ -183,7 +184,7 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
         .filter_map(|partition| {
             let labels =
                 PartitionLabels { topic: name_of(partition.id.topic)?, partition: partition.id.index.to_string() };
-            let status = partition.log_status();
+            let status = LogStatus { start: partition.log_start(), ..partition.log_status() };
             Some((labels, partition, status))
         })
         .collect();
@@ -422,19 +423,19 @@ fn cluster<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) 
 }
 
 /// The page on its way.
-struct Page<'a>(DescriptorEncoder<'a>);
+pub(super) struct Page<'a>(DescriptorEncoder<'a>);
 
 impl Page<'_> {
-    fn gauge(&mut self, name: &str, help: &str, value: impl TryInto<i64>) -> fmt::Result {
+    pub(super) fn gauge(&mut self, name: &str, help: &str, value: impl TryInto<i64>) -> fmt::Result {
         let mut metric = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
         metric.encode_gauge(&value.try_into().unwrap_or(i64::MAX))
     }
 
-    fn counter(&mut self, name: &str, help: &str, count: &Count) -> fmt::Result {
+    pub(super) fn counter(&mut self, name: &str, help: &str, count: &Count) -> fmt::Result {
         encode_count(&mut self.0.encode_descriptor(name, help, None, MetricType::Counter)?, count.get())
     }
 
-    fn gauges<'p>(
+    pub(super) fn gauges<'p>(
         &mut self,
         name: &str,
         help: &str,

@@ -32,7 +32,7 @@ use crate::network::listener;
 use crate::replication::producer_expiry::ProducerExpiry;
 use crate::replication::{
     ReplicaManager, background, checkpoints, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks,
-    journal, moves, retention,
+    journal, moves, retention, tiering,
 };
 use crate::{LATE, metrics};
 
@@ -94,6 +94,9 @@ pub async fn run<H: Host>(
     config.topic_defaults.set_broker(config.node_id);
     let authentication = Arc::new(Box::pin(Authentication::load(&config, &host)).await.map_err(StartError::Refused)?);
     authentication.warn_of_open_listeners(&config);
+    let tiering = &config.added().tiering;
+    let objects = (tiering.is_enabled && config.is_broker).then(|| host.open_store(&tiering.store));
+    let objects = objects.transpose().map_err(StartError::Refused)?;
     let dialer = Dialer::new(host.clone(), config.node_id, &authentication);
     let Opened { directories, listeners, metrics_listener, metadata } = tokio::select! {
         biased;
@@ -109,8 +112,14 @@ pub async fn run<H: Host>(
     let cluster = Arc::new(Cluster::new(config.clone(), host.clone(), &directories, metadata, dialer));
     let (to_background, background_tasks) = mpsc::unbounded_channel();
     let internal_topics = coordinator::KINDS.iter().map(|kind| kind.topic).collect();
-    let replicas =
-        Arc::new(ReplicaManager::new(cluster.clone(), &directories, counters.clone(), internal_topics, to_background));
+    let replicas = Arc::new(ReplicaManager::new(
+        cluster.clone(),
+        &directories,
+        counters.clone(),
+        internal_topics,
+        to_background,
+        objects,
+    ));
     let coordinators = Arc::new(Coordinators::new(replicas.clone()));
     let services = Arc::new(Services::new(
         replicas.clone(),
@@ -163,6 +172,7 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, background::tick(replicas.clone(), memory)));
         tasks.push(spawn(&host, producer_expiry.clone().run()));
         tasks.push(spawn(&host, retention::run(replicas.clone())));
+        tasks.push(spawn(&host, tiering::run(replicas.clone())));
         tasks.push(spawn(&host, cleaner::run(replicas.clone())));
         tasks.push(spawn(&host, high_watermarks::run(replicas.clone())));
         tasks.push(spawn(&host, fetcher::run(replicas.clone())));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use host::Host;
 use model::{Bug, Event, Offset, PartitionId, TopicId};
-use roles::controller::{DIRECTORY_THROTTLE, FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
+use roles::controller::{COPY_THROTTLE, DIRECTORY_THROTTLE, FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
 use roles::replica::Assignment;
 
 use super::ReplicaManager;
@@ -39,6 +39,7 @@ impl<H: Host> ReplicaManager<H> {
                 (&self.throttles.leader, &LEADER_THROTTLE),
                 (&self.throttles.follower, &FOLLOWER_THROTTLE),
                 (&self.throttles.directories, &DIRECTORY_THROTTLE),
+                (&self.throttles.uploads, &COPY_THROTTLE),
             ] {
                 let rate = setting.number(image, self.config.node_id);
                 let is_lifted = rate.is_none_or(|rate| i64::MAX as u64 <= rate);
@@ -62,6 +63,7 @@ impl<H: Host> ReplicaManager<H> {
         let is_elsewhere = |state: &roles::controller::Partition| !state.replicas.contains(&self.config.node_id);
         self.remove_all(changed.iter().flat_map(|(topic, _)| replicas(topic, is_elsewhere))).await;
         let opened = self.open_new(before, image, &changed, is_first).await;
+        self.apply_remote_logs(before, image);
         for (topic, settings) in changed {
             let known = before.topics.get(&topic.id);
             for (index, state) in (0..).zip(&topic.partitions) {
@@ -92,6 +94,16 @@ impl<H: Host> ReplicaManager<H> {
         self.repair_last_copies(image).await;
     }
 
+    fn apply_remote_logs(&self, before: &Image, image: &Image) {
+        let (before, now) = (before.remote_logs(), image.remote_logs());
+        if Arc::ptr_eq(before, now) {
+            return;
+        }
+        for (&id, remote) in now.iter().filter(|(id, now)| before.get(id).is_none_or(|old| !Arc::ptr_eq(old, now))) {
+            self.partition(id).inspect(|partition| partition.set_remote(remote));
+        }
+    }
+
     /// Counts what changed since the `previous` image, for a partition that this broker leads.
     fn count_change(&self, id: PartitionId, previous: &Image, now: &roles::controller::Partition) {
         let own = self.config.node_id;
@@ -119,6 +131,7 @@ impl<H: Host> ReplicaManager<H> {
         let in_sync_min = settings.in_sync_min.clamp(1, (state.replicas.len() - state.adding.len()).max(1));
         let before = partition.settings();
         partition.configure(settings);
+        image.remote_logs().get(&partition.id).inspect(|remote| partition.set_remote(remote));
         if is_newly_placed || before.in_sync_min != settings.in_sync_min {
             self.host.witness(Event::ReplicaPlaced {
                 partition: partition.id,

@@ -13,6 +13,7 @@ pub(crate) fn error_code(error: &PartitionError) -> i16 {
         PartitionError::Refused(refusal) => refusal_code(*refusal),
         PartitionError::Batch(_) => ErrorCode::CorruptMessage.code(),
         PartitionError::Storage(error) => storage_code(error),
+        PartitionError::Remote(_) => ErrorCode::KafkaStorageError.code(),
         PartitionError::NoTransaction | PartitionError::InTransaction => ErrorCode::InvalidTxnState.code(),
         // All clients retry after this error.
         PartitionError::VerificationOutdated => ErrorCode::NotEnoughReplicas.code(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use config::{Config, FlushPolicy};
-use host::Host;
+use host::{Host, ObjectStore};
 use model::{BrokerId, Bug, Event, PartitionId, Time};
 use parking_lot::{Mutex, RwLock};
 use protocol::ErrorCode;
@@ -20,11 +20,13 @@ use super::moves::Moves;
 use super::partition::{BackgroundTask, Partition, Place};
 use super::removing::Leftover;
 use super::throttle::Throttles;
+use super::tiering;
 use crate::cluster::Cluster;
 use crate::counters::Counters;
 use crate::disks::data_directory::DataDirectories;
 use crate::disks::free_space::FreeSpace;
 use crate::disks::log_directories::LogDirectories;
+use crate::remote::RemoteStore;
 
 /// The cache of recent appends, for all partitions together: tens of milliseconds of a busy disk.
 const RECENT_BYTES_MAX: usize = 4 << 20;
@@ -56,6 +58,9 @@ pub(crate) struct ReplicaManager<H: Host> {
     /// By the number of the log directory.
     pub(super) due_checkpoints: Vec<Arc<DueCheckpoints>>,
     pub(crate) throttles: Throttles,
+    /// None without tiered storage.
+    pub(crate) store: Option<Arc<RemoteStore<H>>>,
+    pub(crate) remote_sizes: Mutex<BTreeMap<PartitionId, tiering::Size>>,
     pub(super) high_watermarks: HighWatermarks,
     pub(super) recent: Arc<RecentBatches>,
     /// Shared while a log is being opened, exclusive during a clean shutdown.
@@ -75,6 +80,7 @@ impl<H: Host> ReplicaManager<H> {
         counters: Arc<Counters>,
         internal_topics: Vec<&'static str>,
         background: mpsc::UnboundedSender<BackgroundTask>,
+        objects: Option<Arc<dyn ObjectStore>>,
     ) -> ReplicaManager<H> {
         let Cluster { config, host, metadata, .. } = &*cluster;
         let logs = directories.logs.iter().map(|directory| &directory.path);
@@ -112,6 +118,8 @@ impl<H: Host> ReplicaManager<H> {
             directories: LogDirectories::new(directories.logs.clone()),
             failed: FailedReplicas::default(),
             throttles: Throttles::default(),
+            store: objects.map(|objects| Arc::new(RemoteStore::new(host.clone(), objects, cluster.id.clone(), config))),
+            remote_sizes: Mutex::default(),
             high_watermarks: HighWatermarks::default(),
             recent: Arc::new(RecentBatches::new(RECENT_BYTES_MAX.min(config.memory_bytes_max / 8))),
             opening: Arc::default(),

@@ -25,6 +25,7 @@ mod removing;
 pub(crate) mod retention;
 mod strays;
 pub(crate) mod throttle;
+pub(crate) mod tiering;
 mod write_times;
 
 pub(crate) use self::manager::ReplicaManager;

@@ -340,6 +340,7 @@ impl<H: Host> ReplicaManager<H> {
             background: self.background.clone(),
             counters: self.counters.clone(),
             internal_topic: self.internal_topics.iter().copied().find(|internal| *internal == topic),
+            store: self.store.clone(),
         };
         Ok(Partition::new(id, self.place(directory_number), shared, settings, replica, log))
     }

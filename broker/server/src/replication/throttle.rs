@@ -25,6 +25,8 @@ pub(crate) struct Throttles {
     pub(crate) follower: Throttle,
     /// `replica.alter.log.dirs.io.max.bytes.per.second`
     pub(crate) directories: Throttle,
+    /// What leaders upload to the object store.
+    pub(crate) uploads: Throttle,
 }
 
 /// One limit.

@@ -49,7 +49,8 @@ pub(super) async fn run<H: Host>(shares: Arc<Shares<H>>, leader: Arc<ShareLeader
 async fn load<H: Host>(shares: &Shares<H>, leader: &Arc<ShareLeader<H>>) -> Result<(), ErrorCode> {
     let (start, StoredState { state_epoch, progress, .. }) = loop {
         match shares.coordinators.read_share_state(&leader.key, leader.epoch).await {
-            Ok(state) => match state.progress.start.or_else(|| initial_offset(shares, leader)) {
+            Ok(state @ StoredState { progress: ShareProgress { start: Some(start), .. }, .. }) => break (start, state),
+            Ok(state) => match initial_offset(shares, leader).await {
                 Some(start) => break (start, state),
                 None => back_off(leader, ErrorCode::OffsetNotAvailable).await?,
             },
@@ -70,7 +71,7 @@ async fn load<H: Host>(shares: &Shares<H>, leader: &Arc<ShareLeader<H>>) -> Resu
 }
 
 /// Applies `share.auto.offset.reset`. `None` while a new leader does not know its high watermark.
-fn initial_offset<H: Host>(shares: &Shares<H>, leader: &ShareLeader<H>) -> Option<Offset> {
+async fn initial_offset<H: Host>(shares: &Shares<H>, leader: &ShareLeader<H>) -> Option<Offset> {
     let image = shares.replicas.cluster.image();
     let own = GROUP_SETTINGS.get(&image, &leader.key.group, SHARE_OFFSET_RESET);
     // Earlier releases stored durations without checking them.
@@ -82,13 +83,13 @@ fn initial_offset<H: Host>(shares: &Shares<H>, leader: &ShareLeader<H>) -> Optio
             Lookup::Time(Timestamp(leader.host.wall_clock().0.saturating_sub(age_ms).max(0)))
         }
     };
-    let look_up = |lookup| {
+    let look_up = |lookup| async move {
         let found = leader.partition.look_up(lookup, Requester::Consumer(Isolation::ReadUncommitted), leader.epoch);
-        found.inspect_err(|error| shares.replicas.handle_error(leader.key.partition, error)).ok()
+        found.await.inspect_err(|error| shares.replicas.handle_error(leader.key.partition, error)).ok()
     };
     // Looked up first, so that a record which arrives in between is not skipped.
-    let end = look_up(Lookup::Latest)?;
-    look_up(lookup)?.or(end).map(|(offset, _, _)| offset)
+    let end = look_up(Lookup::Latest).await?;
+    look_up(lookup).await?.or(end).map(|(offset, _, _)| offset)
 }
 
 async fn store_changes<H: Host>(shares: &Shares<H>, leader: &Arc<ShareLeader<H>>) -> Result<(), ErrorCode> {

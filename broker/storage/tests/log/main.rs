@@ -16,6 +16,7 @@ mod journal;
 mod keyed;
 mod producers;
 mod recovery;
+mod remote;
 mod sending;
 mod sentences;
 mod start;

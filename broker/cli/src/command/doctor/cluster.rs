@@ -30,6 +30,8 @@ pub(super) struct Facts {
     throttled_rates: Vec<String>,
     /// Where each hanging transaction begins, and whose it is.
     hanging: Vec<(TopicPartition, Offset, ProducerId)>,
+    /// What brokers report about tiered storage.
+    remote_problems: Vec<String>,
     /// What could not be checked, and why.
     unchecked: Vec<String>,
 }
@@ -84,6 +86,12 @@ pub(super) fn check(facts: &Facts) -> Report {
     let mut findings = quorum::check(facts, view);
     findings.extend(nodes::check(facts, view));
     findings.extend(partitions::check(facts));
+    let remote = Finding::critical(
+        "tiered-storage",
+        "tiered storage is failing: older records may be unreadable, and disks fill up with segments that are not uploaded",
+        "bring the object store back, or correct the keys remote.log.storage.* of these brokers",
+    );
+    findings.extend(remote.about(facts.remote_problems.iter().cloned()));
     let incomplete = Finding::warning(
         "incomplete",
         "some checks could not run",

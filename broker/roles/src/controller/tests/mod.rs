@@ -11,6 +11,7 @@ mod in_sync;
 mod internal_topics;
 mod moves;
 mod random;
+mod remote_logs;
 mod rollback;
 mod take_over;
 mod topics;

@@ -13,6 +13,7 @@ use protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, string
 
 use crate::api::{Handler, RequestContext, Services};
 use crate::replication::partition::Partition;
+use crate::replication::tiering;
 
 impl Handler for DescribeLogDirsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeLogDirsResponse {
@@ -31,7 +32,13 @@ impl Handler for DescribeLogDirsRequest {
                 Ok(_) | Err(_) => result.with_error_code(ErrorCode::KafkaStorageError.code()),
             }
         });
-        DescribeLogDirsResponse::default().with_results(directories.collect())
+        let mut response = DescribeLogDirsResponse::default().with_results(directories.collect());
+        let problems = tiering::problems(&services.replicas).join("\n");
+        // Only flexible versions have tagged fields.
+        if !problems.is_empty() && 2 <= context.version {
+            response.unknown_tagged_fields.insert(client::REMOTE_PROBLEMS_TAG, problems.into());
+        }
+        response
     }
 }
 

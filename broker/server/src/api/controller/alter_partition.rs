@@ -1,19 +1,25 @@
-//! AlterPartition: a leader proposes in-sync sets to the active controller (KIP-497, KIP-903).
+//! AlterPartition: a leader proposes in-sync sets to the active controller (KIP-497, KIP-903), or commits the state of
+//! its remote log.
 
 use host::Host;
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
-use protocol::ErrorCode;
 use protocol::messages::alter_partition_request::PartitionData as PartitionRequest;
 use protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, topic_id, uuid};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{AlterPartition, Command, InSyncChange, PartitionState, Refusal, Reply};
 
 use crate::api::{Handler, RequestContext, wire_id, wire_ids};
 use crate::cluster::errors::{controller_code, submit_code};
+use crate::replication::tiering;
 
 impl Handler for AlterPartitionRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AlterPartitionResponse {
         let cluster = &context.services.cluster;
+        if let Some(commit) = tiering::command_of(&request) {
+            let error_code = cluster.metadata.submit(commit).await.err().map_or(NO_ERROR, |error| submit_code(&error));
+            return AlterPartitionResponse::default().with_error_code(error_code);
+        }
         let partitions = request.topics.iter().flat_map(|topic| {
             let id = topic_id(topic.topic_id);
             topic

@@ -20,6 +20,7 @@ use crate::coordinator::is_internal;
 use crate::replication::errors::refusal_code;
 use crate::replication::leadership::Leadership;
 use crate::replication::partition::Partition;
+use crate::replication::tiering::{self, TieringError};
 
 /// One partition of the request: the offset to delete up to, or an error code.
 struct Deletion<H: Host> {
@@ -106,6 +107,11 @@ async fn finish<H: Host>(
     loop {
         // Subscribe before checking, so that a change in between is not missed.
         partition.watch_start(&changed);
+        let committed = Box::pin(tiering::delete_below(&services.replicas, &partition, below));
+        if let Err(_) | Ok(Err(TieringError::NotCommitted)) = timeout(host, deadline.since(host.now()), committed).await
+        {
+            return response.with_error_code(ErrorCode::RequestTimedOut.code());
+        }
         match partition.delete_below(below) {
             Ok(Some(low_watermark)) => return response.with_low_watermark(low_watermark.0),
             Ok(None) => {}

@@ -1,6 +1,9 @@
 //! ListOffsets: the earliest and latest offsets of a partition, and the offset for a timestamp.
 
-use host::{Host, buggify};
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use host::{Host, buggify, timeout};
 use model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 use protocol::ErrorCode;
 use protocol::messages::list_offsets_request::ListOffsetsPartition;
@@ -18,15 +21,17 @@ const SPECIAL_TIMESTAMPS: [(i64, i16, Lookup); 6] = [
     (-1, 1, Lookup::Latest),
     (-2, 1, Lookup::Earliest),
     (-3, 7, Lookup::MaxTimestamp),
-    // The earliest local offset (KIP-405).
-    (-4, 8, Lookup::Earliest),
-    // The latest tiered offset (KIP-1005), and the earliest that waits for its upload (KIP-1023).
-    (-5, 9, Lookup::Tiered),
-    (-6, 11, Lookup::Tiered),
+    (-4, 8, Lookup::EarliestLocal),
+    (-5, 9, Lookup::LatestTiered),
+    (-6, 11, Lookup::EarliestPendingUpload),
 ];
 
 /// First version whose response has leader epochs.
 const LEADER_EPOCHS_SINCE: i16 = 4;
+/// How long lookups in the object store may take if the request has no timeout, as in Kafka.
+const REMOTE_WAIT: Duration = Duration::from_secs(30);
+/// Each lookup in the object store holds a chunk in memory.
+const LOOKUPS_AT_ONCE: usize = 8;
 const CONSUMER_REPLICA_ID: i32 = -1;
 const DEBUGGING_REPLICA_ID: i32 = -2;
 
@@ -42,21 +47,28 @@ impl Handler for ListOffsetsRequest {
         let topics = request.topics.into_iter();
         let topics = topics.map(|topic| (topic.name, topic.partitions.into_iter().map(entry).collect()));
         let topics = merge_repeats(topics, |entry| entry.0, |kept, _| kept.1 = Err(ErrorCode::InvalidRequest.code()));
-        let topics = topics.into_iter().map(|(name, partitions)| {
+        let wait_max =
+            u64::try_from(request.timeout_ms).ok().filter(|ms| 0 < *ms).map_or(REMOTE_WAIT, Duration::from_millis);
+        let deadline = services.host.now() + wait_max;
+        let mut responses = Vec::with_capacity(topics.len());
+        for (name, partitions) in topics {
             let id = services.cluster.applied.borrow().topic_ids.get(name.as_str()).copied();
-            let partitions = partitions.into_iter().map(|(index, request)| {
-                respond(version, index, request.and_then(|request| look_up(services, version, requester, id, &request)))
+            let partitions = stream::iter(partitions).map(|(index, request): (_, Result<_, _>)| async move {
+                let found = async { look_up(services, version, requester, id, &request?).await };
+                let found = timeout(&services.host, deadline.since(services.host.now()), found).await;
+                respond(version, index, found.unwrap_or(Err(ErrorCode::RequestTimedOut.code())))
             });
-            ListOffsetsTopicResponse::default().with_name(name).with_partitions(partitions.collect())
-        });
-        ListOffsetsResponse::default().with_topics(topics.collect())
+            let partitions = partitions.buffered(LOOKUPS_AT_ONCE).collect().await;
+            responses.push(ListOffsetsTopicResponse::default().with_name(name).with_partitions(partitions));
+        }
+        ListOffsetsResponse::default().with_topics(responses)
     }
 }
 
 /// An offset with its timestamp and leader epoch, no such offset, or an error code.
 type Found = Result<Option<(Offset, Timestamp, LeaderEpoch)>, i16>;
 
-fn look_up<H: Host>(
+async fn look_up<H: Host>(
     services: &Services<H>,
     version: i16,
     requester: Option<Requester>,
@@ -75,7 +87,7 @@ fn look_up<H: Host>(
     if buggify!(services.host, "a leader did not say yet where its partition ends") {
         return Err(ErrorCode::OffsetNotAvailable.code());
     }
-    partition.look_up(lookup, requester, LeaderEpoch(request.current_leader_epoch)).map_err(|error| {
+    partition.look_up(lookup, requester, LeaderEpoch(request.current_leader_epoch)).await.map_err(|error| {
         services.replicas.handle_error(partition.id, &error);
         error_code(&error)
     })

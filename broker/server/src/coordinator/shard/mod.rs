@@ -167,6 +167,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             PartitionError::Refused(_) => Interruption::NotLeader,
             PartitionError::Batch(_)
             | PartitionError::Storage(_)
+            | PartitionError::Remote(_)
             | PartitionError::NoTransaction
             | PartitionError::InTransaction
             | PartitionError::VerificationOutdated

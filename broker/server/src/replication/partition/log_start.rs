@@ -32,7 +32,10 @@ impl<H: Host> Partition<H> {
     pub(crate) fn retain(&self, now: Timestamp) {
         let mut state = self.state.lock();
         state.log.forget_false_age(now);
-        if let Some((to, reason)) = state.log.retention_due(now, state.replica.high_watermark()) {
+        // `tiering` applies the retention of a tiered partition.
+        if !state.is_tiered()
+            && let Some((to, reason)) = state.log.retention_due(now, state.replica.high_watermark())
+        {
             self.move_start(&mut state, to, reason);
         }
     }
@@ -56,6 +59,14 @@ impl<H: Host> Partition<H> {
         let mut low_watermark = state.replica.low_watermark(state.view(self.flush_policy))?;
         if planted.has(Bug::DeletionOnLeaderAlone) {
             low_watermark = state.log.start();
+        }
+        if state.is_tiered() {
+            // The new start must be committed first, or the local log would leave a gap after the remote one.
+            let committed = state.remote.as_ref().map_or(Offset::ZERO, |remote| remote.start);
+            if committed < below {
+                return Ok(None);
+            }
+            low_watermark = low_watermark.min(state.log_start());
         }
         state.replica.await_deletion(below);
         self.move_start(&mut state, below, LogStartReason::Asked);

@@ -2,7 +2,7 @@
 
 use host::Host;
 use model::{LeaderEpoch, Offset, Timestamp};
-use roles::replica::Refusal;
+use roles::replica::{LogView, Refusal};
 
 use super::{Isolation, Partition, PartitionError, State};
 
@@ -18,8 +18,12 @@ pub(crate) enum Lookup {
     Time(Timestamp),
     /// The record with the highest timestamp (KIP-734).
     MaxTimestamp,
-    /// An offset of tiered storage, of which there is none.
-    Tiered,
+    /// The start of the local log (KIP-405).
+    EarliestLocal,
+    /// The last offset in the object store (KIP-1005).
+    LatestTiered,
+    /// The first offset that is not in the object store yet (KIP-1023).
+    EarliestPendingUpload,
 }
 
 /// The sender of a ListOffsets request, which decides how much of the log it sees.
@@ -32,36 +36,80 @@ pub(crate) enum Requester {
     Debugger,
 }
 
+/// An offset with its timestamp and its leader epoch; `None` if the requester can see no such record.
+type Found = Option<(Offset, Timestamp, LeaderEpoch)>;
+
 impl<H: Host> Partition<H> {
-    /// The offset, its timestamp and its leader epoch; `None` if the requester can see no such record.
-    pub(crate) fn look_up(
+    /// Only a lookup by time may wait, for the object store.
+    pub(crate) async fn look_up(
         &self,
         lookup: Lookup,
         requester: Requester,
         epoch: LeaderEpoch,
-    ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> {
-        let state = self.state.lock();
-        let State { replica, log, .. } = &*state;
-        match requester {
-            Requester::Consumer(_) | Requester::Replica => replica.admit_lookup(epoch)?,
-            Requester::Debugger => replica.admit_lookup_on_any_replica(epoch)?,
+    ) -> Result<Found, PartitionError> {
+        let (local, remote, local_start) = {
+            let state = self.state.lock();
+            match requester {
+                Requester::Consumer(_) | Requester::Replica => state.replica.admit_lookup(epoch)?,
+                Requester::Debugger => state.replica.admit_lookup_on_any_replica(epoch)?,
+            }
+            (self.look_up_locally(&state, lookup, requester, epoch), state.remote_prefix().cloned(), state.log.start())
+        };
+        let Some(remote) = remote else { return local };
+        // The remote records come first, so they win if they are at least this late.
+        let earliest = match (lookup, &local) {
+            (Lookup::Time(at), _) => at,
+            (Lookup::MaxTimestamp, Ok(found)) => found.map_or(NO_TIMESTAMP, |(_, timestamp, _)| timestamp),
+            _ => return local,
+        };
+        if remote.end < local_start {
+            return Err(Refusal::OffsetNotAvailable.into());
+        } else if remote.max_timestamp < earliest {
+            return local;
         }
+        let (store, offsets) = (self.store()?, remote.start..local_start);
+        let at = match lookup {
+            Lookup::MaxTimestamp => Box::pin(store.max_timestamp(self.id, &remote, offsets.clone())).await?,
+            _ => Some(earliest),
+        };
+        let Some(at) = at.filter(|at| earliest <= *at) else { return local };
+        Box::pin(store.offset_for_time(self.id, &remote, offsets, at)).await?.map_or(local, |found| Ok(Some(found)))
+    }
+
+    fn look_up_locally(
+        &self,
+        state: &State<H>,
+        lookup: Lookup,
+        requester: Requester,
+        epoch: LeaderEpoch,
+    ) -> Result<Found, PartitionError> {
+        let State { replica, log, remote, .. } = state;
         let visible_end = match requester {
             Requester::Consumer(Isolation::ReadUncommitted) => replica.high_watermark(),
             Requester::Consumer(Isolation::ReadCommitted) => log.stable_end(replica.high_watermark()),
             Requester::Replica | Requester::Debugger => log.end(),
         };
-        let found = match lookup {
-            Lookup::Earliest => {
-                let epoch = replica.epoch_at_start(state.view(self.flush_policy));
-                return Ok(Some((log.start(), NO_TIMESTAMP, epoch)));
-            }
-            Lookup::Time(at) => log.offset_for_time(at)?,
-            Lookup::MaxTimestamp => log.offset_of_latest_time()?,
-            Lookup::Latest | Lookup::Tiered => None,
+        let starting_at = |start: Offset| {
+            let epoch_at_start = |view: LogView<'_>| replica.epoch_at_start(LogView { start, ..view });
+            Ok(Some((start, NO_TIMESTAMP, state.with_client_view(state.view(self.flush_policy), epoch_at_start))))
         };
-        if let Some(found) = found.filter(|(offset, _, _)| *offset < visible_end) {
-            return Ok(Some(found));
+        let uploaded = remote.as_ref().filter(|remote| remote.is_enabled && !remote.is_empty()).map(|one| one.end);
+        let found = match (lookup, uploaded) {
+            (Lookup::Earliest, _) => return starting_at(state.log_start()),
+            (Lookup::EarliestLocal, _) => return starting_at(state.log_start().max(log.start())),
+            (Lookup::LatestTiered, Some(end)) => return starting_at(end.plus(-1)),
+            (Lookup::EarliestPendingUpload, _) if self.settings().tiering.is_some() => {
+                return starting_at(uploaded.unwrap_or(state.log_start()));
+            }
+            (Lookup::Time(at), _) => log.offset_for_time(at)?,
+            (Lookup::MaxTimestamp, _) => log.offset_of_latest_time()?,
+            (Lookup::Latest | Lookup::LatestTiered | Lookup::EarliestPendingUpload, _) => None,
+        };
+        match found {
+            // The local log is about to follow the start of the remote log.
+            Some((offset, ..)) if offset < state.log_start() => return Err(Refusal::OffsetNotAvailable.into()),
+            Some((offset, ..)) if offset < visible_end => return Ok(found),
+            _ => {}
         }
         // Any other result depends on the high watermark, which a new leader may not know yet (KIP-207).
         if let Requester::Consumer(_) = requester {
@@ -77,6 +125,6 @@ impl<H: Host> Partition<H> {
         epoch: LeaderEpoch,
     ) -> Result<Option<(LeaderEpoch, Offset)>, Refusal> {
         let state = self.state.lock();
-        state.replica.end_of_epoch(state.view(self.flush_policy), current, epoch)
+        state.with_client_view(state.view(self.flush_policy), |view| state.replica.end_of_epoch(view, current, epoch))
     }
 }

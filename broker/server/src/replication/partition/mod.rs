@@ -12,6 +12,7 @@ mod look_up;
 mod moving;
 mod producers;
 mod reads;
+mod remote;
 mod reset;
 mod saving;
 mod sync;
@@ -27,6 +28,7 @@ use std::sync::{Arc, Weak};
 use bytes::{Bytes, BytesMut};
 use config::FlushPolicy;
 use host::{Disk, Host, buggify};
+use model::remote::RemoteLog;
 use model::{
     Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, Bug, Event, KeySent, LeaderEpoch, LogStartReason, Offset,
     PartitionEpoch, PartitionId, Planted, ProducerStamp, Timestamp, batch_checksum, batches, patch_append_time,
@@ -43,6 +45,7 @@ pub(crate) use self::log_start::{StartStep, StartStepDone};
 pub(crate) use self::look_up::{Lookup, Requester};
 pub(crate) use self::moving::{Pause, Place};
 pub(crate) use self::reads::{Backlog, Isolation, Read};
+pub(crate) use self::remote::LocalLog;
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};
 use self::saving::Saving;
@@ -52,6 +55,7 @@ use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
 use super::throttle::Throttled;
 use crate::counters::{Counters, Traffic};
+use crate::remote::{RemoteError, RemoteStore};
 use crate::topic_settings::TopicSettings;
 
 /// Why an operation on a partition failed.
@@ -63,6 +67,8 @@ pub(crate) enum PartitionError {
     Batch(#[from] BatchError),
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
     #[error("the producer has no ongoing transaction in this partition")]
     NoTransaction,
     #[error("a transaction marker was written after the batch was verified: retry")]
@@ -78,6 +84,7 @@ pub(crate) type PendingAppend = oneshot::Receiver<Result<Offset, Refusal>>;
 
 /// The offsets and size of a partition's log.
 pub(crate) struct LogStatus {
+    /// Of the local log.
     pub(crate) start: Offset,
     pub(crate) end: Offset,
     pub(crate) high_watermark: Offset,
@@ -110,6 +117,7 @@ pub(crate) struct Shared<H: Host> {
     pub(crate) background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) internal_topic: Option<&'static str>,
+    pub(crate) store: Option<Arc<RemoteStore<H>>>,
 }
 
 /// One partition that this broker holds.
@@ -123,6 +131,7 @@ pub(crate) struct Partition<H: Host> {
     counters: Arc<Counters>,
     /// The name of its topic, if a coordinator writes it.
     pub(crate) internal_topic: Option<&'static str>,
+    store: Option<Arc<RemoteStore<H>>>,
     pub(crate) traffic: Traffic,
     settings: RwLock<TopicSettings>,
     throttled: RwLock<Throttled>,
@@ -168,6 +177,9 @@ struct State<H: Host> {
     is_deleting_segments: bool,
     /// Set while the log is being reset.
     reset: Option<Reset>,
+    remote: Option<Arc<RemoteLog>>,
+    /// An election that waits until the log continues the remote log.
+    deferred: Option<Assignment>,
     saving: Saving,
     unknown_producers: UnknownProducers,
     /// Followers' fetches that wait for the log to grow, and consumers' for more to be committed.
@@ -200,7 +212,7 @@ impl<H: Host> Partition<H> {
         replica: Replica,
         mut log: Log<H::Disk>,
     ) -> Partition<H> {
-        let Shared { host, flush_policy, background, counters, internal_topic } = shared;
+        let Shared { host, flush_policy, background, counters, internal_topic, store } = shared;
         let directory = AtomicUsize::new(place.directory);
         place.use_journal(&mut log);
         let state = State {
@@ -219,6 +231,8 @@ impl<H: Host> Partition<H> {
             next_start: None,
             is_deleting_segments: false,
             reset: None,
+            remote: None,
+            deferred: None,
             saving: Saving::Idle,
             fetches: Fetches::default(),
             start_watchers: Vec::new(),
@@ -232,6 +246,7 @@ impl<H: Host> Partition<H> {
             background,
             counters,
             internal_topic,
+            store,
             traffic: Traffic::default(),
             settings: RwLock::new(settings),
             throttled: RwLock::default(),
@@ -386,7 +401,9 @@ impl<H: Host> Partition<H> {
             reset.assigned = Some(assignment);
             return Ok(());
         }
-        self.assigned(&mut state, assignment)
+        self.assigned(&mut state, assignment)?;
+        self.continue_remote_log(&mut state);
+        Ok(())
     }
 
     /// See [`Replica::is_too_far_ahead`].
@@ -395,6 +412,10 @@ impl<H: Host> Partition<H> {
     }
 
     fn assigned(&self, state: &mut MutexGuard<'_, State<H>>, assignment: Assignment) -> Result<(), PartitionError> {
+        state.deferred = None;
+        if self.must_continue_remote_log(state, &assignment) {
+            return self.defer(state, assignment);
+        }
         if let Some(log_epoch) = state.log.epochs().last().filter(|last| assignment.leader_epoch < *last) {
             tracing::warn!(
                 log = state.log.directory(),
@@ -418,6 +439,7 @@ impl<H: Host> Partition<H> {
     pub(crate) fn tick(&self) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
         self.step(&mut state, Input::Tick)?;
+        self.continue_remote_log(&mut state);
         self.sync_if_needed(&mut state);
         Ok(())
     }
@@ -435,6 +457,7 @@ impl<H: Host> Partition<H> {
     /// The registration of this process is void, so any leadership has ended. Waiting clients are sent to the new leader.
     pub(crate) fn resign(&self) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
+        state.deferred = None;
         if state.replica.is_leader() {
             self.step(&mut state, Input::Removed)?;
             state.fetches.notify(Change::Leader);
@@ -491,8 +514,9 @@ impl<H: Host> Partition<H> {
         }
     }
 
+    /// The log start offset that clients see.
     pub(crate) fn log_start(&self) -> Offset {
-        self.state.lock().log.start()
+        self.state.lock().log_start()
     }
 
     fn append(&self, state: &mut MutexGuard<'_, State<H>>, bytes: &Bytes) -> Result<(), PartitionError> {
@@ -526,10 +550,13 @@ impl<H: Host> Partition<H> {
     }
 
     /// Steps the role and performs what it decided. A fetch that the role refuses comes back.
-    fn step(&self, state: &mut MutexGuard<'_, State<H>>, input: Input) -> Result<Option<Refusal>, PartitionError> {
+    fn step(&self, state: &mut MutexGuard<'_, State<H>>, mut input: Input) -> Result<Option<Refusal>, PartitionError> {
         let state = &mut **state;
         let mut outputs = std::mem::take(&mut state.outputs);
-        state.replica.step(self.host.now(), view(&state.log, self.flush_policy), input, &mut outputs);
+        let epochs = if let Input::Fetch(fetch) = &mut input { state.epochs_for_handover(fetch) } else { None };
+        let log = view(&state.log, self.flush_policy);
+        let log = LogView { epochs: epochs.as_ref().unwrap_or(log.epochs), ..log };
+        state.replica.step(self.host.now(), log, input, &mut outputs);
         let mut refused = None;
         for output in outputs.drain(..) {
             match output {

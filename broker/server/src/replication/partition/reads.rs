@@ -2,9 +2,10 @@
 
 use host::{Disk, Host};
 use model::{BrokerId, Offset, ProducerId};
-use roles::replica::{ConsumerFetch, FollowerFetch, Input};
+use roles::replica::{ConsumerFetch, FollowerFetch, Input, LogView, Refusal};
 use storage::{Log, ReadLimits, Records, StorageError};
 
+use super::remote::RemoteRead;
 use super::watchers::{Change, Watcher, wake};
 use super::{Partition, PartitionError, State};
 
@@ -64,7 +65,8 @@ impl<H: Host> Partition<H> {
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let state = &mut *self.state.lock();
-        let below = state.replica.admit_read(state.view(self.flush_policy), &fetch)?;
+        let view = state.view(self.flush_policy);
+        let below = state.with_client_view(view, |view| state.replica.admit_read(view, &fetch))?;
         self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
     }
 
@@ -78,14 +80,19 @@ impl<H: Host> Partition<H> {
     ) -> Result<Read, PartitionError> {
         let state = &mut *self.state.lock();
         let view = state.view(self.flush_policy);
-        let below = state.replica.admit_read_near(view, &fetch, state.leader_high_watermark)?;
+        let admit = |view: LogView<'_>| state.replica.admit_read_near(view, &fetch, state.leader_high_watermark);
+        let below = state.with_client_view(view, admit)?;
+        // A follower's metadata may not have the latest uploads.
+        if fetch.offset < state.log.start() && !state.replica.is_leader() {
+            return Err(Refusal::NotLeaderOrFollower.into());
+        }
         self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
     }
 
     fn read_committed(
         &self,
         state: &mut State<H>,
-        offset: Offset,
+        mut offset: Offset,
         below: Offset,
         isolation: Isolation,
         limits: ReadLimits,
@@ -95,6 +102,16 @@ impl<H: Host> Partition<H> {
             Isolation::ReadUncommitted => below,
             Isolation::ReadCommitted => self.last_stable_offset(&state.log, below),
         };
+        if offset < state.log.start() && 0 < limits.bytes_max {
+            // A new leader's high watermark may lag, but everything below its local log is committed.
+            match self.read_remote(state, offset..below.max(state.log.start()), isolation, limits, watcher)? {
+                RemoteRead::Records(records, aborted) => {
+                    let backlog = if records.is_empty() { Backlog::None } else { Backlog::InNextSegment };
+                    return Ok(Read { aborted, backlog, ..found(state, records) });
+                }
+                RemoteRead::Skipped => offset = state.log.start(),
+            }
+        }
         let is_there = offset < below && 0 < limits.bytes_max;
         let (records, aborted) = match isolation {
             _ if !is_there => Default::default(),
@@ -104,7 +121,8 @@ impl<H: Host> Partition<H> {
         let backlog = if is_there { backlog(&state.log, &records, offset, below)? } else { Backlog::None };
         let read = Read { aborted, backlog, ..found(state, records) };
         // More is there for it once more is committed.
-        let is_settled = state.fetches.watch_if_too_little(watcher, Change::Commit, &read) && below <= offset;
+        let is_watched = state.fetches.watch_if_too_little(watcher, Change::Commit, &read);
+        let is_settled = is_watched && below.max(state.log.start()) <= offset;
         Ok(Read { is_settled, ..read })
     }
 
@@ -159,7 +177,7 @@ impl<H: Host> Partition<H> {
 
 /// What a read found, as the partition is now.
 fn found<H: Host>(state: &State<H>, records: Records) -> Read {
-    let (high_watermark, log_start) = (state.replica.high_watermark(), state.log.start());
+    let (high_watermark, log_start) = (state.replica.high_watermark(), state.log_start());
     let stable_end = state.log.stable_end(high_watermark);
     Read {
         records,
@@ -194,7 +212,7 @@ fn read_to_end<H: Host>(
     let end = state.log.end();
     let is_there = offset < end && 0 < limits.bytes_max;
     let records = if is_there { state.log.read_to_send_within(offset, end, limits)? } else { Records::default() };
-    let read = found(state, records);
+    let read = Read { log_start: state.log.start(), ..found(state, records) };
     // More is there for it once the log grows.
     let is_watched = state.fetches.watch_if_too_little(watcher, Change::End, &read);
     let is_settled = is_watched && end <= offset && !state.replica.is_withholding();

@@ -43,6 +43,12 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     let best = nodes.filter(|(_, node)| node.cluster == first.cluster).min_by_key(|(at, node)| rank(at, node));
     let Some((at, view)) = best.map(|(at, node)| (at.clone(), node.clone())) else { return facts };
     describe_nodes(&admin, addresses(&view), &mut facts).await;
+    let live = || view.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
+    let problems = join_all(live().map(|(_, broker)| admin.remote_storage_problems(&broker.endpoint))).await;
+    for ((id, _), problems) in live().zip(problems) {
+        // Other checks report a broker that does not respond.
+        facts.remote_problems.extend(problems.into_iter().flatten().map(|problem| format!("broker {id}: {problem}")));
+    }
     facts.view = Some(view);
 
     let admin = Admin::new(host.clone(), ClientConfig { bootstrap: vec![at], ..config });

@@ -442,7 +442,9 @@ impl<H: Host> Fetch<H> {
                 }
             }
             Err(PartitionError::Refused(Refusal::Diverging { epoch, end })) => {
-                PartitionResponse { diverging_epoch: Some((epoch, end)), ..from_read(partition.offsets()) }
+                let log_start = if self.is_consumer() { partition.log_start() } else { partition.local_start() };
+                let offsets = Read { log_start, ..partition.offsets() };
+                PartitionResponse { diverging_epoch: Some((epoch, end)), ..from_read(offsets) }
             }
             // The follower has seen a reassignment that this leader has not.
             Err(PartitionError::Refused(Refusal::UnknownReplica)) if leader_epoch != LeaderEpoch::NONE => {
@@ -457,7 +459,7 @@ impl<H: Host> Fetch<H> {
         // A follower needs the log start offset to know where to resume.
         let is_out_of_range = matches!(error, PartitionError::Refused(Refusal::OffsetOutOfRange));
         let log_start = match self.fetcher {
-            Fetcher::Follower { .. } if is_out_of_range => partition.log_start(),
+            Fetcher::Follower { .. } if is_out_of_range => partition.local_start(),
             Fetcher::Follower { .. } | Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => Offset(-1),
         };
         PartitionResponse { log_start: log_start.0, ..failed(error_code(error)) }

@@ -1,0 +1,182 @@
+//! The real host's object store, through the crate `object_store`: a directory, S3, Google Cloud Storage or Azure.
+//!
+//! Requests run on threads of their own, so that TLS and a stalled file system delay no client.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
+
+mod location;
+
+use std::collections::BTreeMap;
+use std::error::Error as _;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use host::StoreRequest;
+use model::remote::StoreSettings;
+use object_store::path::Path;
+use object_store::{Error, ObjectStore, ObjectStoreExt, PutPayload};
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::oneshot;
+
+use self::location::Location;
+
+const THREADS: usize = 2;
+
+/// A half-written file of this age belongs to no running upload.
+const STAGED_AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// See [`host::Host::open_store`].
+///
+/// # Errors
+/// If a setting is wrong.
+pub fn open(settings: &StoreSettings) -> Result<Arc<dyn host::ObjectStore>, String> {
+    let location = Location::of(settings)?;
+    let runtime = Builder::new_multi_thread().worker_threads(THREADS).thread_name("store").enable_all().build();
+    let runtime = runtime.map_err(|error| format!("cannot start threads for tiered storage: {error}"))?;
+    Ok(Arc::new(Bucket { location: Arc::new(location), runtime: Some(runtime) }))
+}
+
+struct Bucket {
+    location: Arc<Location>,
+    runtime: Option<Runtime>,
+}
+
+impl Bucket {
+    /// The request is cancelled when its result is dropped.
+    fn run<T, F>(&self, request: impl FnOnce(Arc<Location>) -> F) -> StoreRequest<'_, T>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let (request, (mut sender, receiver)) = (request(self.location.clone()), oneshot::channel());
+        if let Some(runtime) = &self.runtime {
+            runtime.spawn(async move {
+                tokio::select! {
+                    biased;
+                    () = sender.closed() => {}
+                    result = request => drop(sender.send(result)),
+                }
+            });
+        }
+        Box::pin(async move { receiver.await.map_err(io::Error::other)?.map_err(|error| io_error(&error)) })
+    }
+}
+
+impl Drop for Bucket {
+    /// An ordinary drop would block, which tokio forbids within a task.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+impl host::ObjectStore for Bucket {
+    fn put(&self, name: String, parts: Vec<Bytes>) -> StoreRequest<'_, ()> {
+        self.run(|at| async move { at.store.put(&at.path(&name), PutPayload::from_iter(parts)).await.map(drop) })
+    }
+
+    fn get(&self, name: String, range: Range<u64>) -> StoreRequest<'_, Bytes> {
+        self.run(|at| async move { at.store.get_range(&at.path(&name), range).await })
+    }
+
+    fn list(&self, directory: String, after: String, count_max: usize) -> StoreRequest<'_, Vec<(String, u64)>> {
+        self.run(move |at| async move {
+            let prefix = at.path(&directory);
+            let mut listed = match after.as_str() {
+                "" => at.store.list(Some(&prefix)),
+                after => at.store.list_with_offset(Some(&prefix), &at.path(&format!("{directory}/{after}"))),
+            };
+            if after.is_empty() && at.is_directory {
+                remove_staged_files(&prefix);
+            }
+            let mut first = BTreeMap::new();
+            while let Some(object) = listed.try_next().await? {
+                let name = object.location.as_ref().strip_prefix(prefix.as_ref()).unwrap_or_default();
+                first.insert(name.trim_start_matches('/').to_owned(), object.size);
+                // Only a directory is listed in no order.
+                if count_max == first.len() && !at.is_directory {
+                    break;
+                } else if count_max < first.len() {
+                    first.pop_last();
+                }
+            }
+            Ok(first.into_iter().collect())
+        })
+    }
+
+    fn delete(&self, names: Vec<String>) -> StoreRequest<'_, ()> {
+        self.run(|at| async move {
+            let paths: Vec<_> = names.iter().map(|name| Ok(at.path(name))).collect();
+            let mut results = at.store.delete_stream(stream::iter(paths).boxed());
+            while let Some(result) = results.next().await {
+                match result {
+                    Ok(_) | Err(Error::NotFound { .. }) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+/// A process that dies during a write leaves `NAME#1`, which `object_store` neither lists nor deletes.
+#[allow(clippy::disallowed_methods, reason = "this is the real host's store")]
+fn remove_staged_files(directory: &Path) {
+    for entry in std::fs::read_dir(format!("/{directory}")).into_iter().flatten().flatten() {
+        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+        if entry.file_name().to_string_lossy().contains(".segment#") && age().is_some_and(|age| STAGED_AGE_MAX < age) {
+            let _retried_later = std::fs::remove_file(entry.path());
+        }
+    }
+}
+
+/// One line, with the cause that the library's own message leaves out, such as a refused connection.
+fn io_error(error: &Error) -> io::Error {
+    let mut message = error.to_string();
+    let cause = std::iter::successors(error.source(), |cause| (*cause).source()).last().map(ToString::to_string);
+    if let Some(cause) = cause.filter(|cause| !message.contains(cause)) {
+        message = format!("{message}: {cause}");
+    }
+    let kind = if matches!(error, Error::NotFound { .. }) { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
+    io::Error::new(kind, message.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settings(url: &str) -> StoreSettings {
+        let mut settings = StoreSettings::default();
+        settings.url = url.into();
+        settings
+    }
+
+    #[tokio::test]
+    async fn a_directory_is_created_and_lists_its_objects_in_order() {
+        let parent = tempfile::tempdir().unwrap();
+        let store = open(&settings(&format!("{}/new dir/é", parent.path().display()))).unwrap();
+        let list = |after: &str| store.list("a/0".into(), after.into(), 2);
+        assert_eq!(list("").await.unwrap(), []);
+        for name in ["a/0/3", "a/0/1", "a/0/4", "a/0/2", "a/01/0"] {
+            store.put(name.into(), vec!["he".into(), "llo".into()]).await.unwrap();
+        }
+        assert!(parent.path().join("new dir/é/a/0/3").exists());
+        assert_eq!(list("").await.unwrap(), [("1".into(), 5), ("2".into(), 5)]);
+        assert_eq!(store.get("a/0/1".into(), 1..4).await.unwrap(), "ell");
+        store.delete(vec!["a/0/9".into(), "a/0/3".into()]).await.unwrap();
+        assert_eq!(list("2").await.unwrap(), [("4".into(), 5)]);
+        assert_eq!(store.get("a/0/3".into(), 0..1).await.unwrap_err().kind(), io::ErrorKind::NotFound);
+    }
+
+    #[test]
+    fn a_url_that_names_no_store_is_refused() {
+        for url in ["", "s3://", "ftp://bucket", "https://example.com/bucket", "file://relative"] {
+            assert!(open(&settings(url)).err().unwrap().contains("remote.log.storage.url"), "{url}");
+        }
+    }
+}

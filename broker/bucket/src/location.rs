@@ -1,0 +1,99 @@
+//! Turns the keys `remote.log.storage.*` into a client of `object_store`.
+
+use std::path::Component;
+use std::time::Duration;
+
+use model::remote::StoreSettings;
+use object_store::aws::AmazonS3Builder;
+use object_store::azure::MicrosoftAzureBuilder;
+use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{ObjectStore, RetryConfig};
+
+/// The broker retries too, and an operator should hear of the error rather than of a timeout.
+const RETRIES_MAX: usize = 2;
+
+const FORMS: &str = "write a directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX";
+
+pub(crate) struct Location {
+    pub(crate) store: Box<dyn ObjectStore>,
+    prefix: Path,
+    pub(crate) is_directory: bool,
+}
+
+/// Builds a cloud's client from the environment, and then from the options that have a value.
+macro_rules! build {
+    ($builder:expr, $options:expr) => {{
+        let retry =
+            RetryConfig { max_retries: RETRIES_MAX, retry_timeout: Duration::from_secs(10), ..Default::default() };
+        let mut builder = $builder.with_retry(retry);
+        for (key, value) in $options.into_iter().filter(|(_, value)| !value.is_empty()) {
+            builder = builder.with_config(key.parse()?, value);
+        }
+        Box::new(builder.build()?)
+    }};
+}
+
+impl Location {
+    pub(crate) fn of(settings: &StoreSettings) -> Result<Location, String> {
+        let url = settings.url.as_str();
+        let location = match url.split_once("://") {
+            None if !url.is_empty() => directory(url),
+            Some(("file", path)) if path.starts_with('/') => directory(path),
+            Some((scheme @ ("s3" | "gs" | "az"), rest)) if !rest.is_empty() && !rest.starts_with('/') => {
+                cloud(scheme, rest, settings).map_err(|error| error.to_string())
+            }
+            _ => Err(FORMS.into()),
+        };
+        location.map_err(|why| format!("cannot use remote.log.storage.url {url:?}: {why}"))
+    }
+
+    pub(crate) fn path(&self, name: &str) -> Path {
+        self.prefix.parts().chain(name.split('/').map(Into::into)).collect()
+    }
+}
+
+/// The first write creates the directory.
+fn directory(path: &str) -> Result<Location, String> {
+    let absolute = std::path::absolute(path).map_err(|error| error.to_string())?;
+    if absolute.components().any(|part| part == Component::ParentDir) {
+        return Err("write the path without `..`".into());
+    }
+    let prefix = Path::from_absolute_path(absolute).map_err(|error| error.to_string())?;
+    Ok(Location { store: Box::new(LocalFileSystem::new().with_fsync(true)), prefix, is_directory: true })
+}
+
+fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Result<Location> {
+    #[allow(deprecated, reason = "the provider with post-quantum key exchange is a large C library")]
+    let _already_installed = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let StoreSettings { endpoint, region, access_key, secret_key, .. } = settings;
+    let (endpoint, access_key, secret_key) = (endpoint.as_str(), access_key.as_str(), secret_key.expose().as_str());
+    // The broker has its own timeout.
+    let common = [("allow_http", if endpoint.starts_with("http://") { "true" } else { "" }), ("timeout", "1h")];
+    let store: Box<dyn ObjectStore> = match scheme {
+        "s3" => {
+            let own = [
+                ("endpoint", endpoint),
+                // It would take precedence if the environment had it.
+                ("aws_endpoint_url_s3", endpoint),
+                ("region", region.as_str()),
+                ("access_key_id", access_key),
+                ("secret_access_key", secret_key),
+                // Chunks have their own checksums, and SHA-256 would take most of an upload's CPU time.
+                ("unsigned_payload", "true"),
+            ];
+            build!(AmazonS3Builder::from_env().with_bucket_name(bucket), common.into_iter().chain(own))
+        }
+        "gs" => {
+            let own = [("base_url", endpoint), ("service_account_key", secret_key)];
+            build!(GoogleCloudStorageBuilder::from_env().with_bucket_name(bucket), common.into_iter().chain(own))
+        }
+        _ => {
+            let own = [("endpoint", endpoint), ("account_name", access_key), ("access_key", secret_key)];
+            build!(MicrosoftAzureBuilder::from_env().with_container_name(bucket), common.into_iter().chain(own))
+        }
+    };
+    Ok(Location { store, prefix: Path::parse(prefix)?, is_directory: false })
+}

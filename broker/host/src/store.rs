@@ -1,0 +1,26 @@
+//! The object store of tiered storage.
+
+use std::io;
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+/// One request. It may never complete, and it may take effect although it failed or was dropped.
+pub type StoreRequest<'a, T> = BoxFuture<'a, io::Result<T>>;
+
+/// Objects by name. A listing shows every completed write and deletion.
+pub trait ObjectStore: Send + Sync {
+    /// Durably writes the concatenation of `parts`. No part of it is visible before the whole.
+    fn put(&self, name: String, parts: Vec<Bytes>) -> StoreRequest<'_, ()>;
+
+    /// The bytes of `range`, which is not empty. `NotFound` if there is no such object.
+    fn get(&self, name: String, range: Range<u64>) -> StoreRequest<'_, Bytes>;
+
+    /// The first `count_max` objects in `directory` whose names sort after `after`, with their sizes. These names are
+    /// relative to the directory.
+    fn list(&self, directory: String, after: String, count_max: usize) -> StoreRequest<'_, Vec<(String, u64)>>;
+
+    /// Deletes those that exist.
+    fn delete(&self, names: Vec<String>) -> StoreRequest<'_, ()>;
+}

@@ -1,0 +1,134 @@
+//! Reads for consumers. A fetch never waits here: it takes a chunk from the cache, or starts its load and is woken
+//! later. So its other partitions are served however slow the store is.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use host::Host;
+use model::remote::{RemoteLog, RemoteSegment};
+use model::{Offset, PartitionId};
+use storage::remote::Chunk;
+
+use super::cache::{Loaded, Lookup, Waker};
+use super::{Activity, RemoteError, RemoteStore};
+
+/// How many chunks are loaded ahead of a consumer, in parallel.
+const READ_AHEAD: usize = 4;
+
+/// A failure is reported after this pause, since clients fetch again at once.
+const FAILURE_PAUSE: Duration = Duration::from_millis(250);
+
+impl<H: Host> RemoteStore<H> {
+    /// Calls `read` with the chunk that has `offset`. It returns its result and whether the consumer is done with the
+    /// chunk. None if the chunk is not loaded yet. Nothing from `below` on is loaded ahead.
+    pub(crate) fn read<T>(
+        self: &Arc<Self>,
+        (partition, log): (PartitionId, &Arc<RemoteLog>),
+        (offset, below): (Offset, Offset),
+        waker: impl FnOnce() -> Option<Waker>,
+        read: impl FnOnce(&Chunk) -> (T, bool),
+    ) -> Result<Option<T>, RemoteError> {
+        let (mut cache, now) = (self.cache.lock(), self.host.now());
+        let loaded = match cache.find(partition, log, offset, now) {
+            Lookup::Hit(loaded) => loaded,
+            Lookup::Failed(error) => return Err(error),
+            missed @ (Lookup::Loading | Lookup::Miss) => {
+                if matches!(missed, Lookup::Miss) && cache.begin_load(partition, offset, now) {
+                    self.host.spawn_detached(self.clone().load_into_cache(partition, log.clone(), offset));
+                }
+                if let Some(waker) = waker() {
+                    cache.wake_after_load(partition, offset, waker);
+                }
+                return Ok(None);
+            }
+        };
+        for &next in loaded.next.iter().filter(|next| **next < below.min(log.end)) {
+            if !cache.has(partition, next) && cache.begin_load_ahead(partition, next, now) {
+                self.host.spawn_detached(self.clone().load_into_cache(partition, log.clone(), next));
+            }
+        }
+        drop(cache);
+        let (result, is_done) = read(&loaded.chunk);
+        if is_done {
+            self.cache.lock().mark_read(partition, loaded.chunk.offsets.start);
+        }
+        Ok(Some(result))
+    }
+
+    /// Frees the chunks that no consumer has used for a while.
+    pub(crate) fn expire_cache(&self) {
+        self.cache.lock().expire(self.host.now());
+    }
+
+    pub(crate) fn cache_bytes(&self) -> usize {
+        self.cache.lock().bytes()
+    }
+
+    async fn load_into_cache(self: Arc<Self>, partition: PartitionId, log: Arc<RemoteLog>, offset: Offset) {
+        let mut result = self.load(partition, &log, offset).await;
+        if let Err(RemoteError::Missing(_)) = result {
+            // A cached listing may name a duplicate that has been deleted since.
+            self.cache.lock().forget_pages(partition);
+            result = self.load(partition, &log, offset).await;
+        }
+        match &result {
+            Ok(_) => self.health.succeeded(Activity::Read(partition, offset)),
+            Err(error) => {
+                model::reached!("a read from the object store failed");
+                let activity = match error {
+                    RemoteError::Missing(_) | RemoteError::Damaged { .. } => Activity::Read(partition, offset),
+                    RemoteError::NoStore | RemoteError::Unavailable(_) => Activity::Probe,
+                };
+                self.health.failed(activity, error, self.host.now());
+                self.host.sleep(FAILURE_PAUSE).await;
+            }
+        }
+        let wakers = self.cache.lock().end_load(partition, offset, result, self.host.now());
+        wakers.into_iter().for_each(|wake| wake());
+    }
+
+    async fn load(&self, partition: PartitionId, log: &RemoteLog, offset: Offset) -> Result<Loaded, RemoteError> {
+        let (segment, later) = self.locate(partition, log, offset).await?;
+        let cached = self.cache.lock().index(partition, &segment);
+        let (index, head) = match cached {
+            Some(index) => (index, Bytes::new()),
+            None => {
+                let (index, head) = self.index(partition, &segment).await?;
+                let index = Arc::new(index);
+                self.cache.lock().add_index(partition, segment, index.clone());
+                (index, head)
+            }
+        };
+        // The index covers the segment's offsets.
+        let places = &index.chunks[index.chunks.partition_point(|place| place.offsets.end <= offset)..];
+        let chunk = self.chunk(partition, &segment, &places[0], &head).await?;
+        let next = places.iter().map(|place| place.offsets.end).chain(later).take(READ_AHEAD).collect();
+        Ok(Loaded { segment, chunk, next })
+    }
+
+    /// A segment that has `offset`, and the ends of the next few.
+    async fn locate(
+        &self,
+        partition: PartitionId,
+        log: &RemoteLog,
+        offset: Offset,
+    ) -> Result<(RemoteSegment, Vec<Offset>), RemoteError> {
+        let find = |page: &[RemoteSegment]| {
+            let place = page.iter().rposition(|one| one.base <= offset && offset < one.end && log.has(one))?;
+            Some((page[place], page[place + 1..].iter().take(READ_AHEAD).map(|one| one.end).collect()))
+        };
+        let cached = self.cache.lock().pages(partition).find_map(|page| find(page));
+        if let Some(found) = cached {
+            return Ok(found);
+        }
+        let mut listing = self.list_after(partition, offset);
+        while let Some(page) = listing.next_segments(log).await? {
+            if let Some(found) = find(&page) {
+                self.cache.lock().add_page(partition, page.into());
+                return Ok(found);
+            }
+        }
+        Err(RemoteError::Missing(offset))
+    }
+}

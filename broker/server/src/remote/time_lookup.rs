@@ -1,0 +1,92 @@
+//! Lookups by time. The name of each object has its largest timestamp, so a listing finds the one to read.
+
+use std::ops::Range;
+
+use host::Host;
+use model::remote::{RemoteLog, RemoteSegment};
+use model::{LeaderEpoch, Offset, PartitionId, Timestamp};
+
+use super::{Listing, RemoteError, RemoteStore};
+
+/// The segments that cover a range of offsets, in order.
+struct Cover<'a, H: Host> {
+    listing: Listing<'a, H>,
+    log: &'a RemoteLog,
+    page: std::vec::IntoIter<RemoteSegment>,
+    rest: Range<Offset>,
+}
+
+impl<H: Host> Cover<'_, H> {
+    /// The next segment, and the offsets that it stands for.
+    async fn next(&mut self) -> Result<Option<(RemoteSegment, Range<Offset>)>, RemoteError> {
+        while !self.rest.is_empty() {
+            let from = self.rest.start;
+            if let Some(segment) = self.page.find(|segment| segment.base <= from && from < segment.end) {
+                self.rest.start = segment.end.min(self.rest.end);
+                return Ok(Some((segment, from..self.rest.start)));
+            }
+            self.page = self.listing.next_segments(self.log).await?.ok_or(RemoteError::Missing(from))?.into_iter();
+        }
+        Ok(None)
+    }
+}
+
+impl<H: Host> RemoteStore<H> {
+    /// The first record of `offsets` whose timestamp is at or after `at`, with its timestamp and leader epoch.
+    pub(crate) async fn offset_for_time(
+        &self,
+        partition: PartitionId,
+        log: &RemoteLog,
+        offsets: Range<Offset>,
+        at: Timestamp,
+    ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, RemoteError> {
+        let mut cover = self.cover(partition, log, offsets);
+        while let Some((segment, offsets)) = cover.next().await? {
+            if segment.max_timestamp < at {
+                continue;
+            }
+            let (index, head) = self.index(partition, &segment).await?;
+            for place in index.chunks.iter().filter(|one| at <= one.max_timestamp && overlap(&one.offsets, &offsets)) {
+                let chunk = self.chunk(partition, &segment, place, &head).await?;
+                if let Some(found) = chunk.offset_for_time(at, offsets.clone()) {
+                    model::reached!("an offset was found by its time in the object store");
+                    return Ok(Some(found));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// The largest timestamp of `offsets`.
+    pub(crate) async fn max_timestamp(
+        &self,
+        partition: PartitionId,
+        log: &RemoteLog,
+        offsets: Range<Offset>,
+    ) -> Result<Option<Timestamp>, RemoteError> {
+        let (mut cover, mut latest) = (self.cover(partition, log, offsets), None);
+        while let Some((segment, offsets)) = cover.next().await? {
+            if offsets == (segment.base..segment.end) {
+                latest = latest.max(Some(segment.max_timestamp));
+                continue;
+            }
+            let (index, head) = self.index(partition, &segment).await?;
+            for place in index.chunks.iter().filter(|place| overlap(&place.offsets, &offsets)) {
+                let is_whole = offsets.start <= place.offsets.start && place.offsets.end <= offsets.end;
+                latest = latest.max(match is_whole {
+                    true => Some(place.max_timestamp),
+                    false => self.chunk(partition, &segment, place, &head).await?.max_timestamp(offsets.clone()),
+                });
+            }
+        }
+        Ok(latest)
+    }
+
+    fn cover<'a>(&'a self, partition: PartitionId, log: &'a RemoteLog, offsets: Range<Offset>) -> Cover<'a, H> {
+        Cover { listing: self.list_after(partition, offsets.start), log, page: Vec::new().into_iter(), rest: offsets }
+    }
+}
+
+fn overlap(left: &Range<Offset>, right: &Range<Offset>) -> bool {
+    left.start < right.end && right.start < left.end
+}

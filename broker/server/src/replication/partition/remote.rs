@@ -1,0 +1,300 @@
+//! A partition whose older records are in the object store (tiered storage).
+//!
+//! Replication knows only the local log, and followers adopt its start offset like any other. Clients see the remote
+//! log and the local one as a whole. The remote log is never truncated: a replica that is elected without its end
+//! continues after it.
+
+use std::borrow::Cow;
+use std::ops::Range;
+use std::sync::Arc;
+
+use host::Host;
+use model::remote::{RemoteEvent, RemoteLog};
+use model::{BatchHeader, Ended, EpochStart, Epochs, LeaderEpoch, LogStartReason, Offset, ProducerId, Timestamp};
+use parking_lot::MutexGuard;
+use roles::replica::{Assignment, FollowerFetch, Input, LogView, Refusal};
+use storage::remote::Chunk;
+use storage::{Extent, ReadLimits, Records, Retention};
+
+use super::watchers::{Change, Watcher, wake};
+use super::{Isolation, Partition, PartitionError, State};
+use crate::remote::{RemoteError, RemoteStore};
+
+/// The part of a leader's log that concerns tiered storage.
+pub(crate) struct LocalLog {
+    pub(crate) start: Offset,
+    pub(crate) epochs: Epochs,
+    pub(crate) high_watermark: Offset,
+    /// Segments up to here are stable, and closed or due for local deletion.
+    pub(crate) upload_end: Offset,
+    /// The segments after the remote log.
+    pub(crate) pending: Vec<Extent>,
+}
+
+/// The result of a consumer's read below the local log.
+pub(super) enum RemoteRead {
+    /// No records means that they are being loaded.
+    Records(Records, Vec<(ProducerId, Offset)>),
+    /// There are only empty batches up to the local log.
+    Skipped,
+}
+
+impl<H: Host> State<H> {
+    fn enabled_remote(&self) -> Option<&Arc<RemoteLog>> {
+        self.remote.as_ref().filter(|remote| remote.is_enabled)
+    }
+
+    pub(super) fn is_tiered(&self) -> bool {
+        self.enabled_remote().is_some()
+    }
+
+    /// The log start offset that clients see.
+    pub(super) fn log_start(&self) -> Offset {
+        self.remote.as_ref().map_or(self.log.start(), |remote| remote.log_start(self.log.start()))
+    }
+
+    /// The remote log, if it has records that the local one lacks.
+    pub(super) fn remote_prefix(&self) -> Option<&Arc<RemoteLog>> {
+        self.remote.as_ref().filter(|_| self.log_start() < self.log.start())
+    }
+
+    /// Calls `decide` with the log as clients see it.
+    pub(super) fn with_client_view<T>(&self, view: LogView<'_>, decide: impl FnOnce(LogView<'_>) -> T) -> T {
+        let both = |remote: &Arc<RemoteLog>| {
+            let below = remote.epochs.entries().iter().filter(|entry| entry.start < view.start);
+            Cow::Owned(Epochs::from_entries(below.chain(view.epochs.entries()).copied()))
+        };
+        let epochs = self.remote_prefix().map_or(Cow::Borrowed(view.epochs), both);
+        decide(LogView { start: self.log_start().min(view.end), epochs: &epochs, ..view })
+    }
+
+    /// For a leader whose log continues the remote log without any record of its last epoch. It must still recognize
+    /// a follower that has more of that epoch, or a rolled-back leader would make it truncate instead of handing over.
+    /// Returns the epochs to judge `fetch` by.
+    pub(super) fn epochs_for_handover(&self, fetch: &mut FollowerFetch) -> Option<Epochs> {
+        let (start, local) = (self.log.start(), self.log.epochs().entries());
+        let remote = self.enabled_remote().filter(|remote| self.replica.is_log_distrusted() && remote.end == start)?;
+        let epoch = remote.epochs.last().filter(|last| local.first().is_none_or(|first| *last < first.epoch))?;
+        if fetch.last_epoch == epoch && start < fetch.offset {
+            // The metadata has the log start offset, so a longer local log brings no deleted record back.
+            fetch.log_start = fetch.log_start.max(start);
+        }
+        Some(Epochs::from_entries([EpochStart { epoch, start: start.plus(-1) }].iter().chain(local).copied()))
+    }
+
+    /// True if the log lacks the last record of the remote log, or has another one there.
+    fn lacks_remote_end(&self, remote: &RemoteLog) -> bool {
+        let (log, last) = (&self.log, remote.end.plus(-1));
+        if log.end() < remote.end {
+            return true;
+        }
+        let differs =
+            log.start() <= last && remote.epochs.last().is_some_and(|epoch| log.epochs().epoch_at(last) != Some(epoch));
+        // A repair guesses the epochs of the batches that it replaces.
+        let is_original = || {
+            let header = log.read(last, remote.end, 1).ok().and_then(|batch| BatchHeader::parse(&batch).ok());
+            header.is_some_and(|header| !header.is_placeholder())
+        };
+        differs && is_original()
+    }
+}
+
+impl<H: Host> Partition<H> {
+    pub(crate) fn remote(&self) -> Option<Arc<RemoteLog>> {
+        self.state.lock().remote.clone()
+    }
+
+    /// Applies the committed state of the remote log. It must come before the assignment of the same metadata.
+    pub(crate) fn set_remote(&self, remote: &Arc<RemoteLog>) {
+        let mut state = self.state.lock();
+        if state.remote.as_ref().is_some_and(|known| known.version == remote.version) {
+            return;
+        }
+        self.host.witness_remote(RemoteEvent::Applied { partition: self.id, log: RemoteLog::clone(remote) });
+        let forgets = state.remote.is_none()
+            && remote.start < state.log.start()
+            && model::planted!(self.host.planted(), "local-start-as-log-start",
+                missing: "After a restart, a tiered partition starts where its local log does.",
+                had: "Kafka 3.6 (KAFKA-15351, KAFKA-16146)", breaks: "the records in the object store are skipped, and then deleted");
+        state.remote = Some(if forgets { Arc::new(remote.starting_at(state.log.start())) } else { remote.clone() });
+        wake(&mut state.start_watchers);
+        state.fetches.notify(Change::Start);
+    }
+
+    /// True if `assignment` makes this replica the leader, and its log must first be replaced.
+    pub(super) fn must_continue_remote_log(&self, state: &State<H>, assignment: &Assignment) -> bool {
+        assignment.leader.is_some_and(|leader| state.replica.is_local(leader))
+            && state.replica.leader_epoch() < assignment.leader_epoch
+            && state.enabled_remote().is_some_and(|remote| state.lacks_remote_end(remote))
+            && !model::planted!(self.host.planted(), "remote-log-not-compared",
+                missing: "A new leader does not check that its log has the records that were uploaded.",
+                had: "Kafka before 3.6 (KAFKA-15241)", breaks: "after an unclean election, the two tiers have different records at the same offsets")
+    }
+
+    /// Restarts the log at the end of the remote log, if an election waits for that. It is retried on each tick.
+    pub(super) fn continue_remote_log(&self, state: &mut State<H>) {
+        let Some(to) = state.remote.as_ref().map(|remote| remote.end).filter(|_| state.deferred.is_some()) else {
+            return;
+        };
+        self.begin_reset(state, to);
+        let Some(reset) = &mut state.reset else { return };
+        reset.assigned = state.deferred.take();
+        model::reached!("an elected replica continued after the remote log");
+        tracing::warn!(
+            log = state.log.directory(),
+            local_end = %state.log.end(),
+            remote_end = %to,
+            "elected without the records that are in the object store; continuing with an empty log after them"
+        );
+        self.host.witness_remote(RemoteEvent::ContinuesAfterRemoteLog { partition: self.id, to });
+    }
+
+    /// Stops leading or following until [`Partition::continue_remote_log`] has applied `assignment`.
+    pub(super) fn defer(
+        &self,
+        state: &mut MutexGuard<'_, State<H>>,
+        assignment: Assignment,
+    ) -> Result<(), PartitionError> {
+        state.deferred = Some(assignment);
+        self.step(state, Input::Removed)?;
+        state.fetches.notify(Change::Leader);
+        Ok(())
+    }
+
+    /// Reads from `offsets.start`, which is below the local log. `offsets.end` is the end of what the consumer may read.
+    pub(super) fn read_remote(
+        &self,
+        state: &State<H>,
+        offsets: Range<Offset>,
+        isolation: Isolation,
+        limits: ReadLimits,
+        watcher: Option<Watcher<'_>>,
+    ) -> Result<RemoteRead, PartitionError> {
+        let (store, below) = (self.store()?, state.log.start());
+        let remote = state.remote.as_ref().ok_or(Refusal::OffsetOutOfRange)?;
+        let bytes_max = limits.bytes_max.min(limits.memory_bytes_max);
+        let waker = || {
+            let (changes, number) = watcher.map(|watcher| (Arc::downgrade(watcher.changes), watcher.number))?;
+            Some(Box::new(move || changes.upgrade().iter().for_each(|changes| changes.notify(number, true))) as _)
+        };
+        let mut from = offsets.start;
+        while from < below {
+            if remote.end <= from {
+                // The leader is about to close this gap.
+                return Err(Refusal::OffsetNotAvailable.into());
+            }
+            let read = |chunk: &Chunk| match chunk.read(from..below, bytes_max) {
+                Some((records, end)) => {
+                    let aborted = self.aborted_in_remote(state, chunk, from..end, isolation);
+                    (Ok(RemoteRead::Records(records.into(), aborted)), chunk.offsets.end.min(below) <= end)
+                }
+                // As in a local log, the last empty batch takes the consumer to the end.
+                None if offsets.end <= chunk.offsets.end.min(below) => {
+                    (Ok(RemoteRead::Records(chunk.last_batch(from..below).into(), Vec::new())), true)
+                }
+                None => (Err(chunk.offsets.end), false),
+            };
+            match store.read((self.id, remote), (from, below), waker, read)? {
+                Some(Ok(read)) => {
+                    model::reached!("a consumer read from the object store");
+                    return Ok(read);
+                }
+                Some(Err(next)) => from = next,
+                None => return Ok(RemoteRead::Records(Records::default(), Vec::new())),
+            }
+        }
+        Ok(RemoteRead::Skipped)
+    }
+
+    fn aborted_in_remote(
+        &self,
+        state: &State<H>,
+        chunk: &Chunk,
+        offsets: Range<Offset>,
+        isolation: Isolation,
+    ) -> Vec<(ProducerId, Offset)> {
+        if isolation == Isolation::ReadUncommitted {
+            return Vec::new();
+        }
+        if model::planted!(self.host.planted(), "aborted-from-local-log",
+            missing: "A read from the object store lists the aborted transactions that the local log knows.",
+            had: "Redpanda (issue 7819)", breaks: "read_committed consumers get aborted records")
+        {
+            let known = state.log.producers().transactions().aborted_in(offsets.start, offsets.end);
+            return known.map(|ended| (ended.producer, ended.first)).collect();
+        }
+        let aborted = chunk.aborted_in(offsets);
+        if !aborted.is_empty() {
+            model::reached!("a read from the object store had aborted transactions");
+        }
+        aborted
+    }
+
+    pub(super) fn store(&self) -> Result<&Arc<RemoteStore<H>>, RemoteError> {
+        self.store.as_ref().ok_or(RemoteError::NoStore)
+    }
+
+    pub(crate) fn local_start(&self) -> Offset {
+        self.state.lock().log.start()
+    }
+
+    /// `now` is wall-clock time.
+    pub(crate) fn local_log(&self, retention: Retention, now: Timestamp) -> LocalLog {
+        let mut state = self.state.lock();
+        state.log.forget_false_age(now);
+        let State { log, replica, remote, .. } = &*state;
+        let (high_watermark, uploaded) =
+            (replica.high_watermark(), remote.as_ref().map_or(Offset::ZERO, |one| one.end));
+        let (stable_end, pending) = (log.stable_end(high_watermark), log.extents_from(uploaded, now));
+        let closed =
+            pending.iter().map(|extent| extent.end).take_while(|end| *end <= stable_end.min(log.active_base()));
+        let due = log.due_by(retention, now, stable_end).map(|(to, _)| to);
+        let upload_end = closed.chain(due).fold(log.start(), Offset::max);
+        LocalLog { start: log.start(), epochs: log.epochs().clone(), high_watermark, upload_end, pending }
+    }
+
+    /// The aborted transactions that overlap `offsets`; None if the log no longer has those offsets.
+    pub(crate) fn aborted_for_upload(&self, offsets: &Range<Offset>) -> Option<Vec<Ended>> {
+        let log = &self.state.lock().log;
+        let aborted = log.producers().transactions().aborted_in(offsets.start, offsets.end);
+        (log.start() <= offsets.start).then(|| aborted.copied().collect())
+    }
+
+    /// Reads batches as they are, as leader of `epoch`. Unless `is_checked`, the caller must verify them.
+    pub(crate) fn read_for_upload(
+        &self,
+        epoch: LeaderEpoch,
+        offsets: Range<Offset>,
+        bytes_max: usize,
+        is_checked: bool,
+    ) -> Result<Records, PartitionError> {
+        let State { log, replica, .. } = &*self.state.lock();
+        replica.check_leads(epoch)?;
+        let (from, below) = (offsets.start, log.readable_below(offsets.start, offsets.end)?);
+        Ok(if is_checked {
+            log.read(from, below, bytes_max)?.into()
+        } else {
+            log.read_to_send(from, below, bytes_max)?
+        })
+    }
+
+    /// Deletes the local records that are deleted in the remote log too.
+    pub(crate) fn follow_remote_start(&self) {
+        let mut state = self.state.lock();
+        if let Some(start) = state.enabled_remote().map(|remote| remote.start).filter(|_| state.replica.is_leader()) {
+            let to = start.min(state.replica.high_watermark());
+            self.move_start(&mut state, to, LogStartReason::Leader);
+        }
+    }
+
+    /// Deletes the uploaded segments that `retention` allows, as leader of `epoch`.
+    pub(crate) fn retain_locally(&self, epoch: LeaderEpoch, retention: Retention, now: Timestamp) {
+        let mut state = self.state.lock();
+        let Some(uploaded) = state.enabled_remote().map(|remote| remote.end) else { return };
+        let due = state.log.due_by(retention, now, uploaded.min(state.replica.high_watermark()));
+        if let Some((to, reason)) = due.filter(|_| state.replica.check_leads(epoch).is_ok()) {
+            model::reached!("uploaded segments were deleted from a disk");
+            self.move_start(&mut state, to, reason);
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! One round of a leader's work on its partition: settings, survey, retention, uploads and local retention.
+
+use std::sync::Arc;
+
+use host::Host;
+use model::remote::{RemoteEvent, RemoteLog, RemoteSegment};
+use model::{LeaderEpoch, LogStartReason, Offset};
+use storage::{Extent, Retention};
+
+use super::survey::Survey;
+use super::{Schedule, Size, Tiering, TieringError, commit};
+use crate::remote::{Activity, RemoteError};
+use crate::replication::partition::{LocalLog, Partition};
+use crate::topic_settings;
+
+/// Uploads in one round, so that a partition with a backlog does not hold up the others.
+const UPLOADS_MAX: usize = 8;
+
+/// The work on one partition during one leader epoch.
+pub(super) struct Leader<H: Host> {
+    pub(super) partition: Arc<Partition<H>>,
+    pub(super) epoch: LeaderEpoch,
+    pub(super) size: Size,
+    schedule: Schedule,
+    /// None until the store is known to be the one that has this partition. No local segment is deleted before that.
+    survey: Option<Survey>,
+    /// For a planted bug: what there was to upload when the leadership began.
+    first_upload_end: Option<Offset>,
+}
+
+impl<H: Host> Leader<H> {
+    pub(super) fn new(partition: Arc<Partition<H>>, epoch: LeaderEpoch) -> Leader<H> {
+        let (size, schedule) = Default::default();
+        Leader { partition, epoch, size, schedule, survey: None, first_upload_end: None }
+    }
+
+    /// True if there is more to upload at once.
+    pub(super) async fn work(&mut self, tiering: &Tiering<H>) -> bool {
+        let (id, host, health) = (self.partition.id, &tiering.replicas.host, &tiering.store.health);
+        let settings = self.partition.settings().tiering;
+        let result = self.work_on_store(tiering, settings).await;
+        self.partition.follow_remote_start();
+        if let Some(settings) = settings.filter(|settings| settings.is_copying && self.survey.is_some()) {
+            self.partition.retain_locally(self.epoch, settings.local_retention, host.wall_clock());
+        }
+        self.measure(tiering, settings);
+        match (&result, self.survey.as_ref().and_then(|survey| survey.gaps.first())) {
+            (Err(TieringError::Partition(error)), _) => tiering.replicas.handle_error(id, error),
+            (Err(error), _) => {
+                self.schedule = Schedule::default();
+                health.failed(Activity::Maintain(id), error, host.now());
+            }
+            (Ok(_), Some(gap)) => health.failed(Activity::Maintain(id), &RemoteError::Missing(gap.start), host.now()),
+            (Ok(_), None) => health.succeeded(Activity::Maintain(id)),
+        }
+        result.unwrap_or(false)
+    }
+
+    async fn work_on_store(
+        &mut self,
+        tiering: &Tiering<H>,
+        settings: Option<topic_settings::Tiering>,
+    ) -> Result<bool, TieringError> {
+        self.enable_or_disable(tiering, settings.is_some()).await?;
+        let (host, log) = (&tiering.replicas.host, self.remote());
+        let is_outdated = self.survey.as_ref().is_none_or(|survey| !survey.is_of(&log));
+        if is_outdated || self.schedule.next <= host.now() {
+            self.survey_store(tiering).await?;
+        }
+        let Some(settings) = settings.filter(|_| log.is_enabled) else { return Ok(false) };
+        if self.remote().end < self.partition.local_start() {
+            Box::pin(self.close_gap(tiering)).await?;
+            self.survey_store(tiering).await?;
+        }
+        self.apply_retention(tiering, settings).await?;
+        for _ in 0..UPLOADS_MAX {
+            let local = self.local(tiering, settings);
+            let from = self.remote().end;
+            let is_throttled = tiering.replicas.throttles.uploads.available_bytes(host.now()) == Some(0);
+            let waits = local.upload_end == *self.first_upload_end.get_or_insert(local.upload_end)
+                && model::planted!(host.planted(), "upload-not-resumed",
+                    missing: "A new leader uploads nothing until it closes a segment itself.",
+                    had: "Redpanda (issue 8959)", breaks: "segments of an idle partition stay on the brokers' disks");
+            if !settings.is_copying || from < local.start || local.upload_end <= from || waits {
+                return Ok(false);
+            }
+            if is_throttled {
+                let until = tiering.replicas.throttles.uploads.closed_until();
+                host.sleep_until(until.min(host.now() + tiering.interval)).await;
+                break;
+            }
+            let segment = Box::pin(self.upload(tiering, from, &local)).await?;
+            match &mut self.survey {
+                Some(survey) if self.partition.remote().is_some_and(|log| log.has(&segment)) => survey.add(segment),
+                _ => self.schedule = Schedule::default(),
+            }
+        }
+        Ok(true)
+    }
+
+    async fn enable_or_disable(&self, tiering: &Tiering<H>, is_wanted: bool) -> Result<(), TieringError> {
+        let change = |log: &RemoteLog| {
+            let local_start = self.partition.local_start();
+            // The log start offset must not fall, so the local log follows it first.
+            if log.is_enabled == is_wanted || log.is_enabled && local_start < log.start {
+                return None;
+            }
+            // The first state starts at zero, so that objects which restored metadata has forgotten are found again.
+            let mut next = RemoteLog::default();
+            if 0 < log.version {
+                model::reached!("tiered storage was disabled, or enabled again");
+                (next.start, next.end) = (local_start, local_start);
+                next.first_upload = tiering.store.next_upload(self.epoch);
+            }
+            next.is_enabled = is_wanted;
+            Some(next)
+        };
+        self.commit(tiering, change).await
+    }
+
+    /// Lists the partition, deletes what is left over, and makes up for objects that are missing. Returns the oldest segments.
+    async fn survey_store(&mut self, tiering: &Tiering<H>) -> Result<Vec<RemoteSegment>, TieringError> {
+        loop {
+            let log = self.remote();
+            let (survey, oldest) = Box::pin(Survey::take(tiering, self.partition.id, self.epoch, &log)).await?;
+            let corrected = self.corrected(&log, &survey);
+            if !matches!(corrected, Ok(None)) {
+                self.survey = None;
+            }
+            let Some(corrected) = corrected? else {
+                self.survey = Some(survey);
+                self.schedule.listed(tiering.replicas.host.now(), tiering.interval);
+                return Ok(oldest);
+            };
+            self.commit(tiering, |now| (now.version == log.version).then(|| corrected.clone())).await?;
+        }
+    }
+
+    async fn apply_retention(
+        &mut self,
+        tiering: &Tiering<H>,
+        settings: topic_settings::Tiering,
+    ) -> Result<(), TieringError> {
+        let first = self.survey.as_ref().and_then(|survey| survey.first);
+        if self.expired(tiering, settings, first.as_slice()).is_none() {
+            return Ok(());
+        }
+        let oldest = if first.is_some() { self.survey_store(tiering).await? } else { Vec::new() };
+        let Some((to, reason, local_bytes)) = self.expired(tiering, settings, &oldest) else { return Ok(()) };
+        let (partition, host) = (self.partition.id, &tiering.replicas.host);
+        model::reached!("retention deleted records of a tiered partition");
+        host.witness_remote(RemoteEvent::Expiring { partition, to, reason, local_bytes });
+        if model::planted!(host.planted(), "objects-deleted-before-start",
+            missing: "Retention deletes objects before the new log start offset is committed.",
+            had: "Kafka before 3.6 (KAFKA-15352)", breaks: "consumers are sent to offsets that no tier has")
+        {
+            let names: Vec<String> = oldest.iter().filter(|one| one.end <= to).map(ToString::to_string).collect();
+            tiering.store.delete(partition, &names).await?;
+        }
+        self.commit(tiering, |log| (log.is_enabled && log.start < to).then(|| log.starting_at(to))).await
+    }
+
+    /// The new start offset, its reason, and the size of what is kept and not uploaded.
+    fn expired(
+        &self,
+        tiering: &Tiering<H>,
+        settings: topic_settings::Tiering,
+        oldest: &[RemoteSegment],
+    ) -> Option<(Offset, LogStartReason, u64)> {
+        let log = self.remote();
+        let survey =
+            self.survey.as_ref().filter(|survey| survey.is_of(&log) && settings.retention != Retention::default())?;
+        let LocalLog { pending, high_watermark, .. } = self.local(tiering, settings);
+        let remote =
+            oldest.iter().map(|one| Extent { end: one.end, bytes: one.record_bytes, latest: Some(one.written) });
+        let has_all = oldest.len() as u64 == survey.segments;
+        let extents = remote.chain(pending.iter().copied().filter(|_| has_all));
+        let local_bytes = |from| pending.iter().filter(|one| from < one.end).map(|one| one.bytes).sum::<u64>();
+        let (bytes, now) = (survey.bytes + local_bytes(log.start), tiering.replicas.host.wall_clock());
+        let (to, reason) = settings.retention.due(extents.take_while(|one| one.end <= high_watermark), bytes, now)?;
+        (log.start < to).then(|| (to, reason, local_bytes(to)))
+    }
+
+    fn measure(&mut self, tiering: &Tiering<H>, settings: Option<topic_settings::Tiering>) {
+        let lag = |LocalLog { pending, upload_end, .. }| {
+            pending.iter().filter(|extent: &&Extent| extent.end <= upload_end).map(|extent| extent.bytes).sum()
+        };
+        self.size.lag_bytes = settings.filter(|one| one.is_copying).map_or(0, |one| lag(self.local(tiering, one)));
+        if let Some(survey) = &self.survey {
+            (self.size.remote_bytes, self.size.remote_segments) = (survey.bytes, survey.segments);
+        }
+    }
+
+    fn local(&self, tiering: &Tiering<H>, settings: topic_settings::Tiering) -> LocalLog {
+        self.partition.local_log(settings.local_retention, tiering.replicas.host.wall_clock())
+    }
+
+    pub(super) fn remote(&self) -> Arc<RemoteLog> {
+        self.partition.remote().unwrap_or_default()
+    }
+
+    pub(super) async fn commit(
+        &self,
+        tiering: &Tiering<H>,
+        change: impl Fn(&RemoteLog) -> Option<RemoteLog>,
+    ) -> Result<(), TieringError> {
+        commit::update(&tiering.replicas, &self.partition, self.epoch, change).await
+    }
+}

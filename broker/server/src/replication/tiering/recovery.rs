@@ -1,0 +1,118 @@
+//! What a leader does when the store, the metadata and its own log do not fit together: after a restore from a backup,
+//! with objects that were lost, or with the wrong store.
+
+use host::Host;
+use model::remote::{RemoteLog, RemoteObject, RemoteSegment};
+use model::{LeaderEpoch, Offset};
+use storage::Retention;
+use storage::remote::{Chunk, SegmentWriter};
+
+use super::leader::Leader;
+use super::survey::Survey;
+use super::{Tiering, TieringError};
+use crate::remote::RemoteError;
+use crate::replication::partition::{Isolation, LocalLog, Lookup, Requester};
+
+impl<H: Host> Leader<H> {
+    /// The state to commit, if the gaps that `survey` found in `log` call for one.
+    ///
+    /// # Errors
+    /// The store has nothing of this partition, so it is probably the wrong one.
+    pub(super) fn corrected(&self, log: &RemoteLog, survey: &Survey) -> Result<Option<RemoteLog>, RemoteError> {
+        let (Some(first), Some(last)) = (survey.gaps.first(), survey.gaps.last()) else { return Ok(None) };
+        let (partition, local_start) = (self.partition.id, self.partition.local_start());
+        let deleted_below = survey.recorded_start.min(first.end).min(local_start);
+        if first.start == log.start && log.start < deleted_below {
+            model::reached!("the object store had a later start offset than the metadata");
+            return Ok(Some(log.starting_at(deleted_below)));
+        }
+        if survey.segments == 0 && log.start < local_start {
+            return Err(RemoteError::Missing(log.start));
+        }
+        Ok((local_start < last.end).then(|| {
+            let mut shorter = log.clone();
+            shorter.end = last.start.max(local_start);
+            tracing::warn!(%partition, from = %shorter.end, "objects are missing from the store; uploading them again");
+            shorter.epochs.truncate_to(shorter.end);
+            shorter
+        }))
+    }
+
+    /// Extends the remote log to the start of the local one, with the objects that restored metadata has forgotten.
+    /// Offsets that no object has were deleted by a replica that had not yet heard of tiering, or are lost.
+    pub(super) async fn close_gap(&self, tiering: &Tiering<H>) -> Result<(), TieringError> {
+        let id = self.partition.id;
+        let mut listed: Vec<RemoteSegment> = Vec::new();
+        loop {
+            let (log, now) = (self.remote(), tiering.replicas.host.wall_clock());
+            let local = self.partition.local_log(Retention::default(), now);
+            if local.start <= log.end || !log.is_enabled {
+                return Ok(());
+            }
+            // Only then is it known which of the objects that reach into the local log are committed.
+            self.partition.look_up(Lookup::Latest, Requester::Consumer(Isolation::ReadUncommitted), self.epoch).await?;
+            listed.retain(|segment| log.end < segment.end && fits_between(&log, segment, &local));
+            if listed.is_empty() {
+                listed = self.list_candidates(tiering, &log, &local).await?;
+            }
+            let next = match listed.iter().filter(|one| one.base <= log.end).max_by_key(|one| one.upload) {
+                Some(segment) => {
+                    model::reached!("a leader found uploads that the metadata had forgotten");
+                    log.extended_by(segment, &tiering.store.index(id, segment).await?.0.epochs)
+                }
+                None => {
+                    let to = listed.iter().map(|segment| segment.base).fold(local.start, Offset::min);
+                    if log.is_empty() { log.starting_at(to) } else { self.skip(tiering, &log, to).await? }
+                }
+            };
+            self.commit(tiering, |now| (now.version == log.version).then(|| next.clone())).await?;
+        }
+    }
+
+    async fn list_candidates(
+        &self,
+        tiering: &Tiering<H>,
+        log: &RemoteLog,
+        local: &LocalLog,
+    ) -> Result<Vec<RemoteSegment>, RemoteError> {
+        let mut listing = tiering.store.list_after(self.partition.id, log.end);
+        let fits = |(object, size): (RemoteObject, u64)| match object {
+            RemoteObject::Segment(one) if size == one.object_bytes && fits_between(log, &one, local) => Some(one),
+            _ => None,
+        };
+        while let Some(page) = listing.next_page().await? {
+            let candidates: Vec<RemoteSegment> = page.into_iter().filter_map(fits).collect();
+            if !candidates.is_empty() {
+                return Ok(candidates);
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Uploads an empty batch up to `to`. A gap without one could not be told from an object that is missing.
+    async fn skip(&self, tiering: &Tiering<H>, log: &RemoteLog, to: Offset) -> Result<RemoteLog, RemoteError> {
+        let (partition, now) = (self.partition.id, tiering.replicas.host.wall_clock());
+        tracing::warn!(%partition, from = %log.end, %to, "neither tier has these offsets; consumers will skip them");
+        let mut writer = SegmentWriter::new(partition, log.end);
+        writer.push(Chunk::placeholder(&(log.end..to), log.epochs.last().unwrap_or(LeaderEpoch(0))));
+        let written = log.max_timestamp.min(now);
+        let (segment, epochs, parts) = writer.finish(tiering.store.next_upload(self.epoch), |_| written);
+        tiering.store.put(partition, &segment.to_string(), parts).await?;
+        Ok(log.extended_by(&segment, &epochs))
+    }
+}
+
+/// Whether the leader epochs allow `segment` to come after `log` and before, or within, the local log.
+fn fits_between(log: &RemoteLog, segment: &RemoteSegment, local: &LocalLog) -> bool {
+    let agrees = match local.epochs.entries().first() {
+        _ if local.start < segment.end => {
+            segment.end <= local.high_watermark
+                && local.epochs.epoch_at(segment.end.plus(-1)) == Some(segment.last_epoch)
+        }
+        first => first.is_none_or(|first| segment.last_epoch <= first.epoch),
+    };
+    agrees
+        && log.first_upload <= segment.upload
+        && log.epochs.last() <= Some(segment.last_epoch)
+        && segment.base < local.start
+}

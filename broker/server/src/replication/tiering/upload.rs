@@ -1,0 +1,88 @@
+//! Copies the next part of a segment to one object, and commits it.
+
+use host::{Host, buggify, on_disk};
+use model::remote::{RemoteLog, RemoteSegment};
+use model::{Epochs, Offset, Timestamp};
+use roles::replica::Refusal;
+use storage::Records;
+use storage::remote::{Chunk, SegmentWriter};
+
+use super::leader::Leader;
+use super::{Tiering, TieringError};
+use crate::remote::CHUNK_BYTES;
+use crate::replication::partition::LocalLog;
+
+/// A segment is split into objects that one request can write, so no incomplete multipart upload is ever left.
+const OBJECT_BYTES_MAX: usize = 32 << 20;
+const TINY_CHUNK_BYTES: usize = 300;
+
+/// How many uploads run at once, and their size. Together they take at most an eighth of the memory budget.
+pub(super) fn limits(memory_bytes_max: usize) -> (usize, usize) {
+    let object_bytes_max = (memory_bytes_max / 16).clamp(1, OBJECT_BYTES_MAX);
+    ((memory_bytes_max / 8 / object_bytes_max).clamp(1, 16), object_bytes_max)
+}
+
+impl<H: Host> Leader<H> {
+    /// Uploads from `from`, the end of the remote log. The result is not committed if that end has moved meanwhile.
+    pub(super) async fn upload(
+        &self,
+        tiering: &Tiering<H>,
+        from: Offset,
+        local: &LocalLog,
+    ) -> Result<RemoteSegment, TieringError> {
+        let (host, id) = (&tiering.replicas.host, self.partition.id);
+        let extent = local.pending.iter().find(|extent| from < extent.end).ok_or(Refusal::OffsetOutOfRange)?;
+        // The semaphore is never closed.
+        let permit = tiering.uploads.acquire().await;
+        let are_tiny = buggify!(*host, "an object was uploaded in tiny chunks");
+        let mut writer = SegmentWriter::new(id, from);
+        while writer.end() < extent.end && !writer.is_full() {
+            let space = tiering.object_bytes_max.saturating_sub(writer.record_bytes() as usize);
+            let chunk_bytes = if are_tiny { TINY_CHUNK_BYTES } else { CHUNK_BYTES }.min(tiering.object_bytes_max);
+            if space < chunk_bytes {
+                break;
+            }
+            writer.push(self.read_chunk(tiering, writer.end()..extent.end, chunk_bytes, &local.epochs).await?);
+        }
+        // The segment's time is that of its file if its timestamps are missing or far in the future.
+        let segment_time = extent.latest.unwrap_or_else(|| host.wall_clock());
+        let written = |latest: Timestamp| if Timestamp(0) <= latest { latest.min(segment_time) } else { segment_time };
+        let (segment, epochs, parts) = writer.finish(tiering.store.next_upload(self.epoch), written);
+        tiering.replicas.throttles.uploads.record(host.now(), segment.object_bytes as usize);
+        tiering.store.put(id, &segment.to_string(), parts).await?;
+        drop(permit);
+        model::reached!("an upload was about to be committed");
+        let continues = |log: &RemoteLog| log.is_enabled && log.end == from && self.partition.local_start() <= from;
+        self.commit(tiering, |log| continues(log).then(|| log.extended_by(&segment, &epochs))).await?;
+        Ok(segment)
+    }
+
+    async fn read_chunk(
+        &self,
+        tiering: &Tiering<H>,
+        offsets: std::ops::Range<Offset>,
+        bytes_max: usize,
+        epochs: &Epochs,
+    ) -> Result<Chunk, TieringError> {
+        let (replicas, partition) = (&tiering.replicas, &self.partition);
+        // The second read is the log's own, which classifies the damage that the first has found.
+        for is_checked in [false, true] {
+            let records = partition.read_for_upload(self.epoch, offsets.clone(), bytes_max, is_checked)?;
+            let (from, epochs) = (offsets.start, epochs.clone());
+            let verified = async move {
+                let bytes = match records {
+                    Records::InMemory(bytes) => bytes,
+                    Records::InFile(range) => range.read().ok()?,
+                };
+                Chunk::verified(bytes, from, &epochs)
+            };
+            if let Some(chunk) =
+                on_disk(&replicas.host, replicas.directories.path(partition.directory()), verified).await
+            {
+                let aborted = partition.aborted_for_upload(&chunk.offsets).ok_or(Refusal::OffsetOutOfRange)?;
+                return Ok(chunk.with_aborted(aborted));
+            }
+        }
+        Err(Refusal::OffsetOutOfRange.into())
+    }
+}
