@@ -5,6 +5,7 @@
 use std::fmt;
 
 use model::Offset;
+use model::remote::RemoteEvent;
 use serde::{Deserialize, Serialize};
 
 use crate::{Excuse, NodeName, What};
@@ -36,6 +37,8 @@ pub enum Annotation {
     StreamsHeartbeat { group: String, process: String, epoch: i32, active: Vec<String>, standby: Vec<String> },
     /// Its last heartbeat has succeeded.
     StreamsHeartbeatAccepted,
+    /// An event of tiered storage.
+    Remote(RemoteEvent),
 }
 
 /// What a fault does to one node.
@@ -68,6 +71,15 @@ impl What {
         let What::Note { text } = self else { return None };
         serde_json::from_str(text.strip_prefix(PREFIX)?).ok()
     }
+
+    /// The event of tiered storage that this note carries. Other notes are not parsed.
+    pub fn remote_event(&self) -> Option<RemoteEvent> {
+        let is_remote = matches!(self, What::Note { text } if text.starts_with(r#"@{"remote":"#));
+        match is_remote.then(|| self.annotation())?? {
+            Annotation::Remote(event) => Some(event),
+            _ => None,
+        }
+    }
 }
 
 impl fmt::Display for Annotation {
@@ -90,6 +102,7 @@ impl fmt::Display for Annotation {
                 write!(f, "heartbeat in streams group {group}: epoch {epoch}, active [{active}], standby [{standby}]")
             }
             Annotation::StreamsHeartbeatAccepted => f.write_str("its heartbeat is accepted"),
+            Annotation::Remote(event) => event.fmt(f),
             Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

@@ -184,6 +184,8 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<share::WritesAreBounded>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::<groups::TasksHaveOneOwner>::default(),
+        Box::<storage::TieredStorageKeepsItsRecords>::default(),
+        Box::<storage::TieredStorageSettles>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];
     // With acks=0 there are no acknowledgements.

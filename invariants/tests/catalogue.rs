@@ -14,6 +14,7 @@ use evidence::{
     OperatorStep, Recorder, Table, Value, What,
 };
 use invariants::{Expectations, Outcome, Verdict, Watch, check};
+use model::remote::{RemoteEvent, RemoteLog};
 use model::{
     BrokerEpoch, BrokerId, Event, LeaderEpoch, LogStartReason, MetadataVersion, MetadataVersions, Offset, PartitionId,
     ProducerId, Time,
@@ -256,6 +257,12 @@ const PAIRS: &[Pair] = &[
     ),
     ("the cluster converges after healing", || quiet(77), || quiet(78)),
     ("an active task has one owner", || two_threads_run("0_0"), || two_threads_run("0_1")),
+    (
+        "tiered storage keeps its records",
+        || uploaded(1).what(1, object(0, false)),
+        || uploaded(2).what(1, object(0, false)),
+    ),
+    ("tiered storage settles", || settled(uploaded(2)), || settled(uploaded(1))),
 ];
 
 /// Broker 1 leads the quorum, and everything below `to` is committed.
@@ -338,6 +345,24 @@ fn damaged_by_one() -> TraceBuilder {
 fn with_damaged_file() -> TraceBuilder {
     let damaged = TraceBuilder::replicated().loses_power(1).hurts(1, Harm::Rotted, "orders-0");
     damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() }))
+}
+
+/// Upload `number` of the first batch is stored, or deleted.
+fn object(number: u32, is_stored: bool) -> What {
+    let name = format!("cluster/{}/{:020}_0_1_1_{number}_0_0_90_150.segment", P.remote_name(), 2);
+    Annotation::Remote(if is_stored { RemoteEvent::Stored { name } } else { RemoteEvent::Deleted { name } }).into()
+}
+
+/// The remote log has the first batch, which was uploaded so many times.
+fn uploaded(times: u32) -> TraceBuilder {
+    let committed = TraceBuilder::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
+    let log = RemoteLog::parse("1 2 true 0 2 0 0 0 1@0").unwrap();
+    let stored = (0..times).fold(committed, |builder, number| builder.what(1, object(number, true)));
+    stored.what(1, Annotation::Remote(RemoteEvent::Applied { partition: P, log }).into())
+}
+
+fn settled(builder: TraceBuilder) -> TraceBuilder {
+    builder.what(1, Annotation::Remote(RemoteEvent::Settled).into())
 }
 
 /// One member of a streams group runs task 0_0, and another one `task`.

@@ -268,10 +268,19 @@ impl Change {
         alter.settings.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
     }
 
+    /// True if it only turns tiered storage on for a topic.
+    pub fn tiers_topic(&self) -> bool {
+        let ChangeKind::AlterTopic(AlterTopic { settings, .. }) = &self.kind else { return false };
+        let enables = |(key, value): (&String, &String)| key == "remote.storage.enable" && value == "true";
+        settings.iter().any(enables) && settings.iter().all(|one| enables(one) || one.0.starts_with("local.retention."))
+    }
+
     /// True if some of what is in the topic may go away, by retention or on request.
     pub fn deletes_records(&self) -> bool {
         match &self.kind {
-            ChangeKind::AlterTopic(alter) => alter.settings.keys().any(|key| key.starts_with("retention.")),
+            ChangeKind::AlterTopic(alter) => {
+                alter.settings.keys().any(|key| key.starts_with("retention.") || key == "remote.log.delete.on.disable")
+            }
             kind => matches!(kind, ChangeKind::DeleteRecords(_)),
         }
     }

@@ -82,6 +82,10 @@ impl Cluster {
         config
     }
 
+    pub fn has_tiered_storage(&self) -> bool {
+        self.node_config().added().tiering.is_enabled
+    }
+
     /// Timeouts that suit faults of a few seconds, and few, small logs.
     pub(crate) fn default_config(&self) -> Config {
         let replication_factor = Some(self.brokers.min(3) as i16);
@@ -133,6 +137,8 @@ impl Cluster {
         streams.session_timeout = config.groups.consumer_session_timeout;
         streams.heartbeat_interval = config.groups.consumer_heartbeat_interval;
         streams.initial_rebalance_delay = config.groups.initial_rebalance_delay;
+        let tiering = &mut config.topic_defaults.added.tiering;
+        (tiering.task_interval, tiering.timeout) = (Duration::from_millis(200), Duration::from_secs(2));
         config
     }
 }
@@ -155,6 +161,10 @@ pub(crate) fn configure<'a>(
             ConfigValue::Number(value) => keys.push((name.as_str(), Value::Integer(value.to_string()))),
             ConfigValue::Text(value) => keys.push((name.as_str(), Value::Untyped(value.clone()))),
         }
+    }
+    // A world has one object store, so a scenario need not name it.
+    if keys.iter().any(|(name, _)| *name == "remote.log.storage.system.enable") {
+        keys.insert(0, ("remote.log.storage.url", Value::Untyped("simulated".into())));
     }
     config::apply(config, keys)
 }

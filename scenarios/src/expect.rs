@@ -353,6 +353,8 @@ pub const INVARIANTS: &[&str] = &[
     "clients hear only what brokers vouched for",
     "the cluster converges after healing",
     "an active task has one owner",
+    "tiered storage keeps its records",
+    "tiered storage settles",
 ];
 
 /// People say it shorter.

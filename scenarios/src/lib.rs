@@ -49,7 +49,8 @@ pub use fault::{
     Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
     Direction, DiskError, DiskFault, ExtendedFault, ExtendedKind, Fault, FaultKind, FileDamage, Flap, LateRequests,
     Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault,
-    Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StopKind, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
+    Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken, Trigger, Unmounted,
+    When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use log_dir_moves::LogDirMove;

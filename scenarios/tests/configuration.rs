@@ -51,6 +51,9 @@ fn every_key_can_be_set_or_is_refused_with_the_reason() {
         let line = format!("{:?} = {value}", key.name);
         match parse(&line) {
             Ok(_) if key.name == "log.cleaner.threads" => {}
+            Ok(scenario) if key.name == "remote.log.storage.secret.key" => {
+                assert_eq!(key.value(&scenario.cluster.node_config()), None, "a secret is never shown");
+            }
             Ok(scenario) => {
                 assert_eq!(key.value(&scenario.cluster.node_config()).unwrap(), value.trim_matches('"'), "{line}");
                 let json = serde_json::to_value(text(&line).parse::<toml::Table>().unwrap()).unwrap();

@@ -6,13 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::confined::Confined;
-use evidence::{NodeName, What};
+use evidence::{Annotation, NodeName, What};
+use host::ObjectStore;
+use model::remote::{RemoteEvent, StoreSettings};
 use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp};
 
 use crate::digest::{Kind, NodeIndex};
 use crate::disk::SimDisk;
 use crate::life::Life;
 use crate::network::{SimConnection, SimListener};
+use crate::store::SimStore;
 use crate::streams::Stream;
 use crate::tasks::TaskGroup;
 use crate::wall_clock::WallClock;
@@ -78,6 +81,12 @@ impl host::Host for SimHost {
         self.0.core.fabric.connect(self.0.node, endpoint).await
     }
 
+    /// A world has one store, whatever the settings say.
+    fn open_store(&self, _settings: &StoreSettings) -> Result<Arc<dyn ObjectStore>, String> {
+        let Process { core, node, name, .. } = &*self.0;
+        Ok(Arc::new(SimStore { core: core.clone(), node: *node, name: name.clone() }))
+    }
+
     fn now(&self) -> Time {
         self.0.core.clock.now() + self.0.origin
     }
@@ -120,6 +129,10 @@ impl host::Host for SimHost {
         if let Some(partition) = truncated.filter(|_| self.0.life.is_on()) {
             self.0.core.hooks.truncation(self.0.node, partition);
         }
+    }
+
+    fn witness_remote(&self, event: RemoteEvent) {
+        self.note(Annotation::Remote(event).into());
     }
 
     fn buggify(&self, site: &'static str, chance: f64) -> bool {

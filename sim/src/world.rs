@@ -20,6 +20,7 @@ use crate::node::{Node, NodeState};
 use crate::panics::PanicEnds;
 use crate::run::{Keep, Observer, Outcome};
 use crate::stalls::Stalls;
+use crate::store::{StoreState, StoreTrouble};
 use crate::streams::{Stream, Streams};
 use crate::tasks::{TaskGroup, Tasks};
 use crate::trace::Trace;
@@ -57,6 +58,7 @@ pub(crate) struct Core {
     pub(crate) trace: Arc<Trace>,
     pub(crate) hooks: Hooks,
     pub(crate) fabric: Fabric,
+    pub(crate) store: Confined<StoreState>,
     pub(crate) madsim: Handle,
     /// Where tasks of the world itself run.
     keeper: NodeHandle,
@@ -97,6 +99,15 @@ impl World {
         &self.network
     }
 
+    pub fn begin_store_trouble(&self, trouble: StoreTrouble) {
+        self.core.store.lock().troubles.push(trouble);
+    }
+
+    pub fn end_store_trouble(&self, trouble: StoreTrouble) {
+        let troubles = &mut self.core.store.lock().troubles;
+        troubles.iter().position(|one| *one == trouble).map(|place| troubles.remove(place));
+    }
+
     /// A random stream. The same label gives the same draws.
     pub fn stream(&self, label: &str) -> Stream {
         self.core.streams.stream(label)
@@ -130,7 +141,7 @@ impl World {
 
     /// Runs `future` beside the scenario, on no node.
     pub fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
-        self.core.tasks.spawn(self.core.own_tasks, future);
+        self.core.spawn(future);
     }
 
     /// Writes an entry of the world's own into the trace: a fault that begins, a phase that is over.
@@ -199,6 +210,7 @@ impl Core {
             epoch: Confined::new(epoch),
             buggify,
             panic_ends,
+            store: StoreState::new(streams.stream("object store")),
             streams,
             clock,
             digest,
@@ -211,6 +223,10 @@ impl Core {
             nodes: Confined::default(),
             tasks,
         })
+    }
+
+    pub(crate) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.own_tasks, future);
     }
 
     /// Collects the outcome of a finished run.

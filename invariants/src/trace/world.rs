@@ -9,6 +9,7 @@
 //! ```text
 //! replica     one node's copy of one partition
 //! partition   its cluster-wide state
+//! remote      its records in the object store
 //! apply       how each entry of the trace changes the world
 //! orders      admin requests
 //! faults      what the simulator has done to each node
@@ -27,6 +28,7 @@ mod faults;
 mod kept;
 mod orders;
 mod partition;
+mod remote;
 mod replica;
 mod transactions;
 
@@ -268,11 +270,6 @@ impl World {
     pub(crate) fn replicas(&self, partition: PartitionId) -> impl Iterator<Item = (NodeId, &Replica)> {
         let replicas = self.place(partition).map_or(&[][..], |place| &self.known[place].replicas);
         (0..).map(NodeId).zip(replicas).filter_map(|(node, replica)| Some((node, replica.as_ref()?)))
-    }
-
-    /// The highest log start offset of any replica. Clients may miss records below it.
-    pub(crate) fn furthest_start(&self, partition: PartitionId) -> Offset {
-        self.replicas(partition).map(|(_, replica)| replica.start).max().unwrap_or(Offset::ZERO)
     }
 
     /// Offset ranges that compaction removed from some replica. Clients may miss them.

@@ -45,7 +45,9 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
     let has_disk = match &fault.kind {
         ExtendedKind::Base(FaultKind::Node(fault)) => have_disks(scenario, fault.of()),
         ExtendedKind::Base(FaultKind::Disk(_) | FaultKind::Operator(_)) | ExtendedKind::DamagedFile(_) => true,
-        ExtendedKind::Base(FaultKind::Network(_) | FaultKind::Clock(_)) | ExtendedKind::LateRequests(_) => false,
+        ExtendedKind::Base(FaultKind::Network(_) | FaultKind::Clock(_))
+        | ExtendedKind::LateRequests(_)
+        | ExtendedKind::ObjectStore(_) => false,
     };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
@@ -69,7 +71,11 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
         ExtendedKind::LateRequests(late) if late.by.0.is_zero() => {
             wrong(here(key), "the requests are late by no time", "write, for example, by = \"4s\"")
         }
-        ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) => Ok(()),
+        ExtendedKind::ObjectStore(_) if !scenario.cluster.has_tiered_storage() => {
+            let help = "add \"remote.log.storage.system.enable\" = true to [cluster.config]";
+            wrong(here(key), "the cluster has no object store", help)
+        }
+        ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) | ExtendedKind::ObjectStore(_) => Ok(()),
         ExtendedKind::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
         ExtendedKind::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
     }

@@ -140,7 +140,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         return wrong(here(key), format!("there is no topic \"{topic}\""), format!("the topics are: {names}"));
     };
     let others = scenario.changes.iter().enumerate().filter(|(other, _)| *other != place).map(|(_, other)| other);
-    if change.loses_topic() && others.filter(|other| other.topic() == Some(topic)).count() > 0 {
+    if change.loses_topic() && others.filter(|other| other.topic() == Some(topic) && !other.tiers_topic()).count() > 0 {
         let help = "keep this one, or give the others a topic of their own";
         return wrong(here(key), format!("topic \"{topic}\" is deleted, and also has other changes"), help);
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DamagedFile, Fault, FaultFile, FaultKind, LateRequests, Moment, Trigger, When};
+use super::{DamagedFile, Fault, FaultFile, FaultKind, LateRequests, Moment, StoreFault, Trigger, When};
 use crate::words::{Range, Selector};
 
 /// A fault of any kind. Its timing is that of a [`Fault`].
@@ -30,6 +30,7 @@ pub enum ExtendedKind {
     Base(FaultKind),
     DamagedFile(DamagedFile),
     LateRequests(LateRequests),
+    ObjectStore(StoreFault),
 }
 
 impl ExtendedFault {
@@ -55,7 +56,7 @@ impl ExtendedKind {
     pub fn base(&self) -> Option<&FaultKind> {
         match self {
             ExtendedKind::Base(kind) => Some(kind),
-            ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) => None,
+            ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) | ExtendedKind::ObjectStore(_) => None,
         }
     }
 
@@ -65,6 +66,7 @@ impl ExtendedKind {
             ExtendedKind::Base(kind) => kind.selectors(),
             ExtendedKind::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
             ExtendedKind::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
+            ExtendedKind::ObjectStore(_) => Vec::new(),
         }
     }
 
@@ -80,6 +82,7 @@ impl fmt::Display for ExtendedKind {
             ExtendedKind::Base(kind) => kind.fmt(f),
             ExtendedKind::DamagedFile(fault) => fault.fmt(f),
             ExtendedKind::LateRequests(fault) => fault.fmt(f),
+            ExtendedKind::ObjectStore(fault) => fault.fmt(f),
         }
     }
 }

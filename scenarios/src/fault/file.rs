@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{
     Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
     ExtendedFault, ExtendedKind, Fault, FaultKind, Flap, LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment,
-    NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle,
-    Trigger, Unmounted, When, Wiped,
+    NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StoreFault,
+    Swizzle, Trigger, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -203,6 +203,8 @@ kinds! {
     damaged_file: DamagedFile => DamagedFile,
     /// The requests of one API that clients send meanwhile arrive late.
     late_requests: LateRequests => LateRequests,
+    /// Trouble with the object store of tiered storage.
+    object_store: StoreFault => ObjectStore,
 }
 
 impl TryFrom<FaultFile> for Fault {

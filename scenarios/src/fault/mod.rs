@@ -23,6 +23,7 @@ mod file;
 mod late_requests;
 mod network;
 mod node;
+mod object_store;
 mod operator;
 mod trigger;
 
@@ -41,6 +42,7 @@ pub use network::{
     Bandwidth, Clients, Connections, Cut, Direction, Flap, Lossy, NetworkFault, Requests, Slow, Swizzle,
 };
 pub use node::{NodeFault, Reconfigure};
+pub use object_store::StoreFault;
 pub use operator::{Backup, LostVoters, Misconfigure, OldDisk, OperatorFault, Roll, Taken, Unmounted};
 pub use trigger::{Condition, Trigger};
 

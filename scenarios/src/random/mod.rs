@@ -82,6 +82,7 @@ mod slow_transaction;
 mod steady;
 mod stops;
 mod streams;
+mod tiering;
 mod topic_recreation;
 mod traffic;
 mod unclean_election;
@@ -130,6 +131,7 @@ impl ExtendedScenario {
         traffic::add_to(&mut scenario, seed, profile);
         streams::add_to(&mut scenario, seed, profile);
         log_dir_moves::add_to(&mut scenario, seed, profile);
+        tiering::add_to(&mut scenario, seed, profile);
         scenario
     }
 }

@@ -114,6 +114,13 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
     let mut header = requested_cluster(arguments, data.as_ref().and_then(Folder::header))?;
     let scenario = ExtendedScenario::parse_ground(&header.source, &header.scenario)?;
+    if arguments.data.is_some() && scenario.cluster.has_tiered_storage() {
+        let help = "remove --data, or remove remote.log.storage.system.enable from the scenario";
+        return Err(miette!(
+            help = help,
+            "--data saves the disks but not the simulated object store, so records would be lost"
+        ));
+    }
     let first = arguments.listen.or(bootstrap_address(&header.brokers)).unwrap_or(ADDRESS);
     let addresses: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
     let listeners = listen(&addresses).map_err(in_use)?;

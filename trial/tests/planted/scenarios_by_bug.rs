@@ -8,6 +8,8 @@ use super::{
     READ, RECOVERY, SPARES, SURVIVE, find,
 };
 
+const TIERS_KEEP: &str = "tiered storage keeps its records";
+const TIERS_SETTLE: &str = "tiered storage settles";
 const TASK_OWNER: &str = "an active task has one owner";
 
 pub(super) struct Case {
@@ -320,6 +322,14 @@ cases! {
     streams_task_before_revocation: case(named("streams-task-before-revocation"), "streams-tasks-move-between-threads", 5, &[TASK_OWNER]),
     streams_task_twice_in_process: case(named("streams-task-twice-in-process"), "streams-tasks-move-between-threads", 10, &[TASK_OWNER]),
     streams_tasks_not_repeated: case(named("streams-tasks-not-repeated"), "streams-response-is-lost", 5, &["a group settles, and every partition has an owner"]),
+    local_start_as_log_start: case(named("local-start-as-log-start"), "new-replica-copies-only-the-tail", 5, &[TIERS_KEEP, "listed offsets are true"]),
+    objects_deleted_before_start: case(named("objects-deleted-before-start"), "uploads-land-after-their-timeout", 5, &[TIERS_KEEP]),
+    failed_uploads_counted: case(named("failed-uploads-counted"), "uploads-land-after-their-timeout", 5, &[TIERS_KEEP]),
+    overlaps_never_deleted: case(named("overlaps-never-deleted"), "object-store-is-down", 5, &[TIERS_SETTLE]),
+    segment_counted_per_epoch: case(named("segment-counted-per-epoch"), "leaders-change-within-remote-segments", 5, &[TIERS_KEEP]),
+    upload_not_resumed: case(named("upload-not-resumed"), "leaders-change-within-remote-segments", 5, &[TIERS_SETTLE]),
+    remote_log_not_compared: case(named("remote-log-not-compared"), "unclean-leader-continues-after-the-remote-log", 5, &[TIERS_KEEP]),
+    aborted_from_local_log: case(named("aborted-from-local-log"), "aborted-records-are-read-from-the-store", 5, &[REFUSED]),
     moved_log_not_synced: case(named("moved-log-not-synced"), "power-fails-after-a-replica-moved", 5, &[RECOVERY, SURVIVE]),
     move_destination_forgotten: case(named("move-destination-forgotten"), "broker-crashes-while-a-replica-moves", 5, &[RECOVERY, SURVIVE]),
     share_late_write_wins: case(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),

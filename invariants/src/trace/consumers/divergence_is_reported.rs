@@ -30,14 +30,17 @@ impl Invariant for DivergenceIsReported {
             What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
                 self.starts.entry((partition, epoch)).or_insert(log_end);
             }
-            What::Witnessed(Event::LogStartAdvanced { partition, to, .. }) => {
+            What::Witnessed(Event::LogStartAdvanced { partition, to, reason, .. })
+                if !before.drops_only_a_copy(partition, node, reason) =>
+            {
                 let epochs = self.starts.range_mut((partition, LeaderEpoch(0))..=(partition, LeaderEpoch(i32::MAX)));
                 epochs.for_each(|(_, start)| *start = to.max(*start));
             }
             What::Witnessed(Event::ConsumerCrossedEpochs { partition, position, last_epoch, epoch }) => {
                 let Some(&start) = self.starts.get(&(partition, epoch)) else { return Ok(()) };
                 self.judged += 1;
-                if start < position {
+                let is_tiered = before.remote(partition).is_some();
+                if start.max(if is_tiered { before.furthest_start(partition) } else { start }) < position {
                     return Err(format!(
                         "{}: {} has read epoch {last_epoch} up to offset {position} and continues in epoch {epoch}, \
                          which replaced those records from offset {start} on",

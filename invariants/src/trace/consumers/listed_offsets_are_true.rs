@@ -33,7 +33,7 @@ impl Bounds {
         let ends = replicas().filter_map(|one| Some(one.high_watermark.max(state.committed_before(one.leading?))));
         Some(Bounds {
             partition,
-            start_min: replicas().map(|replica| replica.start).min()?,
+            start_min: replicas().map(|replica| replica.start_min()).min()?,
             start_max: world.furthest_start(partition),
             end_min: ends.fold(state.high_watermark, Offset::min),
         })

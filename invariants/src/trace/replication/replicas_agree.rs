@@ -85,7 +85,7 @@ impl Invariant for ReplicasAgree {
                 let Some(state) = before.partition(partition) else {
                     return Ok(());
                 };
-                let from = replica.high_watermark.min(to).max(before.furthest_start(partition));
+                let from = replica.high_watermark.min(to).max(before.furthest_local_start(partition));
                 match replica.log.conflict(&state.canonical, from, to) {
                     None => Ok(()),
                     Some(_) if before.excuses_epoch(epoch, node, partition) => Ok(()),

@@ -84,9 +84,17 @@ impl Invariant for TruncationSparesCommitted {
             What::Witnessed(Event::LogBegunAnew { partition, .. }) if self.damaged.contains(&(partition, node)) => {
                 Ok(())
             }
-            What::Witnessed(Event::LogBegunAnew { partition, .. }) => {
+            What::Witnessed(Event::LogBegunAnew { partition, to }) => {
                 let Some(replica) = before.replica(partition, node) else { return Ok(()) };
-                self.cut(partition, replica.end, replica.start, node, before)
+                // An elected replica that continues after the remote log loses nothing below there.
+                let is_uploaded = before.remote_log(partition).is_some_and(|remote| to <= remote.end);
+                self.cut(
+                    partition,
+                    replica.end,
+                    if is_uploaded { replica.start.max(to) } else { replica.start },
+                    node,
+                    before,
+                )
             }
             What::Witnessed(Event::LogsParted { partition, leader_epoch, .. }) => {
                 self.judged += 1;

@@ -64,6 +64,8 @@ impl DeletionNeedsAnOrder {
             }
             self.judged += 1;
             let start = self.starts.get(&partition).copied().unwrap_or_default();
+            // Another invariant checks the object store.
+            let start = world.remote_log(partition).map_or(start, |remote| start.max(remote.end));
             let compacted = world.compacted_away(partition);
             let must_exist = |batch: &&Batch| {
                 let is_compacted = compacted.iter().any(|&(from, to)| from < batch.end && batch.base < to);

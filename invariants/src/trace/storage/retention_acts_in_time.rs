@@ -5,7 +5,7 @@
 //! for `log.retention.check.interval.ms` plus [`SLACK`]. As in Kafka, only whole segments are deleted. If a setting is
 //! ambiguous, its most lenient value applies.
 //!
-//! Not checked after log damage or a disk fault.
+//! Not checked after log damage or a disk fault. `tiered storage settles` checks tiered partitions.
 
 use std::time::Duration;
 
@@ -80,6 +80,7 @@ impl Invariant for RetentionActsInTime {
         for kept in &world.kept {
             let Some(partition) = kept.partition else { continue };
             if world.replica(partition, kept.node).is_some()
+                && world.remote_log(partition).is_none()
                 && let Some(why) = overdue(kept, partition, every, world)
                 && !world.excuses_replica(kept.node, partition)
             {

@@ -12,6 +12,7 @@
 use std::collections::BTreeMap;
 
 use evidence::{Entry, Harm, What};
+use model::remote::RemoteEvent;
 use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -138,6 +139,20 @@ impl Invariant for RetentionTakesWhatItMay {
                         before.name(node)
                     )),
                 }
+            }
+            // `tiered storage keeps its records` checks the remote log, and its leader follows it.
+            What::Note { .. } => {
+                let (partition, start) = match entry.what.remote_event() {
+                    Some(RemoteEvent::Applied { partition, log }) => (partition, log.start),
+                    Some(RemoteEvent::ContinuesAfterRemoteLog { partition, to }) => {
+                        self.given_up.insert((partition, node), to);
+                        (partition, to)
+                    }
+                    _ => return Ok(()),
+                };
+                let led = self.led.entry(partition).or_default();
+                *led = (*led).max(start);
+                Ok(())
             }
             What::Witnessed(Event::DamagedLogGivenUp { partition, to, .. }) => {
                 self.given_up.insert((*partition, node), *to);

@@ -56,6 +56,7 @@ impl World {
             }
             What::Operator(OperatorStep::DiskPutBack { directories }) => self.put_back(node, directories),
             What::Operator(OperatorStep::DisksInspected { logs }) => self.note_destroyed(node, logs),
+            What::Note { .. } => entry.what.remote_event().into_iter().for_each(|event| self.apply_remote(event, node)),
             What::Operator(_)
             | What::NodePaused
             | What::NodeResumed
@@ -67,8 +68,7 @@ impl World {
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::DiskMeasured { .. }
-            | What::Probed(_)
-            | What::Note { .. } => {}
+            | What::Probed(_) => {}
         }
     }
 
@@ -223,6 +223,9 @@ impl World {
                     state.high_watermark = state.high_watermark.max(log_start);
                 }
                 self.partition_mut(partition).let_go.remove(&node);
+                if self.remote_log(partition).is_some_and(|remote| remote.end < log_start) {
+                    self.apply_local_start(partition, node, log_start);
+                }
                 let replica = self.replica_mut(partition, node);
                 if replica.end < log_start {
                     // It stopped after it had moved to its leader's start, and before it reported that.
@@ -262,7 +265,10 @@ impl World {
                 let cut = Cut { at: entry.index, time: entry.time, node, from, to, why };
                 self.partition_mut(partition).cuts.push(cut);
             }
-            Event::LogStartAdvanced { partition, to, .. } => {
+            Event::LogStartAdvanced { partition, to, reason, .. } => {
+                if !self.drops_only_a_copy(partition, node, reason) {
+                    self.apply_local_start(partition, node, to);
+                }
                 let replica = self.replica_mut(partition, node);
                 replica.begins_at(replica.start.max(to));
                 if replica.end < to {
@@ -413,7 +419,7 @@ impl World {
         &mut self.known_mut(partition).partition
     }
 
-    fn replica_mut(&mut self, partition: PartitionId, node: NodeId) -> &mut Replica {
+    pub(super) fn replica_mut(&mut self, partition: PartitionId, node: NodeId) -> &mut Replica {
         self.known_mut(partition).both_mut(node).1
     }
 

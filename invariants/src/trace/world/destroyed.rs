@@ -19,7 +19,7 @@ impl World {
         let damaged: Vec<PartitionId> =
             self.partitions_of(node).filter(|(_, log)| log.is_hurt).map(|(id, _)| id).collect();
         for id in damaged {
-            let (start, Some(place)) = (self.furthest_start(id), self.place(id)) else { continue };
+            let (start, Some(place)) = (self.on_disks_from(id), self.place(id)) else { continue };
             let state = &mut self.known[place].partition;
             for batch in state.canonical.overlapping(start, state.high_watermark) {
                 let offsets = batch.base..batch.end;

@@ -9,9 +9,11 @@ use rangemap::RangeSet;
 use super::super::shadow::{Batch, Shadow};
 use super::NodeId;
 use super::electable::Electable;
+use super::remote::Remote;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Partition {
+    pub(super) remote: Option<Remote>,
     /// Nodes that removed their replica because it was no longer assigned.
     pub(super) let_go: BTreeSet<NodeId>,
     /// Nodes that discarded a damaged log.

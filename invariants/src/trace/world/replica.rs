@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use model::remote::RemoteLog;
 use model::{BrokerId, LeaderEpoch, Offset, Time};
 
 use super::super::shadow::{Batch, Shadow};
@@ -12,6 +13,8 @@ use super::transactions::TransactionLog;
 pub(crate) struct Replica {
     pub(crate) log: Shadow,
     pub(crate) transactions: TransactionLog,
+    /// The state of the remote log that it has last applied.
+    pub(crate) remote: Option<RemoteLog>,
     pub(crate) start: Offset,
     pub(crate) end: Offset,
     /// The highest end offset since the last truncation. Losing a tail in recovery does not lower it, because an
@@ -59,6 +62,11 @@ impl Replica {
     /// Whether it has written a compacted file that it has not reported as swapped in.
     pub(crate) fn is_compacting(&self) -> bool {
         !self.compacting.is_empty()
+    }
+
+    /// No log start offset that it reports to clients is lower.
+    pub(crate) fn start_min(&self) -> Offset {
+        self.remote.as_ref().filter(|log| log.is_enabled).map_or(self.start, |log| log.start.min(self.start))
     }
 
     /// The first of its batches that `leader` does not have.

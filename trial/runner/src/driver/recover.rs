@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use evidence::{NodeName, What};
+use evidence::{Annotation, NodeName, What};
 use invariants::Clue;
-
+use model::remote::RemoteEvent;
 use parking_lot::Mutex;
-use scenarios::{Change, ChangeKind, ExtendedKind, ExtendedScenario, Scenario};
+use scenarios::{Change, ChangeKind, ExtendedFault, ExtendedKind, ExtendedScenario, Scenario, StoreFault};
 
 use super::Simulation;
 use super::degraded::{self, Conditions};
@@ -33,12 +33,15 @@ const IDLE: Duration = Duration::from_secs(3);
 /// The same with consumer groups: long enough to tell a stable group from one that keeps rebalancing.
 const IDLE_WITH_GROUPS: Duration = Duration::from_secs(18);
 
+const SETTLING_MAX: Duration = Duration::from_secs(600);
+
 /// The share of a run's time limit that is set aside for this step.
 pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
     let readings = 2 + scenario.workers.len() as u32;
     let drain = crate::workload::application::drain_time(scenario);
     let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 2 * convergence_max(scenario) };
     operator::FINISHING_MAX
+        + settling_time(scenario).unwrap_or_default()
         + drain
         + unprobed
         + 2 * IN_FLIGHT_MAX
@@ -67,6 +70,10 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     if simulation.real.is_some() {
         return;
     }
+    if let Some(wait) = settling_time(&simulation.scenario) {
+        simulation.world.sleep(wait).await;
+        simulation.world.note(Annotation::Remote(RemoteEvent::Settled).into());
+    }
     if simulation.scenario.operator_faults().next().is_some() {
         workload.operator.inspect(&workload.nodes);
     } else if simulation.scenario.all_faults().iter().any(|fault| matches!(fault.kind, ExtendedKind::DamagedFile(_))) {
@@ -74,6 +81,19 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
+}
+
+/// How long tiered storage may need to upload the last segments and to find every orphan. None if that is too long to wait for.
+fn settling_time(scenario: &ExtendedScenario) -> Option<Duration> {
+    const LISTING_INTERVALS_MAX: u32 = 64;
+    let late = |fault: &ExtendedFault| match fault.kind {
+        ExtendedKind::ObjectStore(StoreFault::LateWrites(by) | StoreFault::Slow(by)) => by.0,
+        _ => Duration::ZERO,
+    };
+    let (config, late) = (scenario.cluster.node_config(), scenario.all_faults().iter().map(late).sum::<Duration>());
+    let tiering = &config.added().tiering;
+    let wait = tiering.task_interval * LISTING_INTERVALS_MAX + late.max(tiering.timeout) + IDLE;
+    (tiering.is_enabled && wait <= SETTLING_MAX).then_some(wait)
 }
 
 fn heal(simulation: &mut Simulation, workload: &mut Workload) {

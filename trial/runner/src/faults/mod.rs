@@ -14,6 +14,7 @@ pub(crate) mod intact_records;
 mod moments;
 mod network;
 mod node;
+mod object_store;
 pub(crate) mod operator;
 pub(crate) mod selection;
 pub(crate) mod triggers;
@@ -126,6 +127,7 @@ enum Undo {
     Disk(disk::Undo),
     DamagedFile(damaged_file::Undo),
     Clock(clock::Undo),
+    ObjectStore(sim::StoreTrouble),
 }
 
 /// What a fault's family needs to inject it.
@@ -513,6 +515,7 @@ impl Faults {
             }
             ExtendedKind::DamagedFile(fault) => damaged_file::begin(fault, context),
             ExtendedKind::LateRequests(fault) => network::delay_requests(fault, context),
+            ExtendedKind::ObjectStore(fault) => object_store::begin(*fault, &context.nodes.world),
             other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;
@@ -520,11 +523,12 @@ impl Faults {
         *has_hit = (*has_hit).max(Some(!targets.is_empty()));
         let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
-        let effect = match &kind {
-            ExtendedKind::DamagedFile(_) => Effect::Disk,
-            other => other.base().map_or(Effect::Unknown, effects::of),
-        };
-        effects::announce(id, effect, &targets, nodes);
+        match &kind {
+            ExtendedKind::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
+            // It excuses no server: writes and local reads must go on.
+            ExtendedKind::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),
+            other => effects::announce(id, other.base().map_or(Effect::Unknown, effects::of), &targets, nodes),
+        }
         if let Some(job) = job {
             return self.operator.begin(job, nodes);
         }
@@ -566,6 +570,10 @@ impl Faults {
             }
             Undo::Clock(undo) => {
                 undo.undo(nodes);
+                None
+            }
+            Undo::ObjectStore(trouble) => {
+                nodes.world.end_store_trouble(trouble);
                 None
             }
         };

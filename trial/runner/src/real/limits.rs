@@ -35,6 +35,7 @@ pub fn check(scenario: &ExtendedScenario, source: &str) -> miette::Result<()> {
         (security.is_some(), "[security]"),
         (!scenario.applications.is_empty(), "[[applications]]"),
         (!scenario.log_dir_moves.is_empty(), "[[log_dir_moves]]"),
+        (cluster.has_tiered_storage(), "tiered storage"),
         (cluster.voters.is_some(), "cluster.voters"),
         (cluster.config.contains_key(RELEASE), "an earlier release"),
         (is_compacted, "compaction"),

@@ -139,8 +139,12 @@ impl Changes {
     }
 }
 
-/// What must be done before a change: a throttle is lifted after it was put on.
+/// What must be done before a change: a throttle is lifted after it was put on, and a topic is deleted after it was tiered.
 fn awaited_by(change: &Change, scenario: &Scenario) -> Vec<String> {
+    if change.loses_topic() {
+        let tiering = scenario.changes.iter().filter(|other| other.topic() == change.topic() && other.tiers_topic());
+        return tiering.map(Change::to_string).collect();
+    }
     let ChangeKind::LiftThrottle(topic) = &change.kind else { return Vec::new() };
     let is_throttled = |other: &&Change| matches!(&other.kind, ChangeKind::Reassign(reassign) if reassign.topic == *topic && reassign.throttle.is_some());
     scenario.changes.iter().filter(is_throttled).map(Change::to_string).collect()

@@ -1,0 +1,20 @@
+//! Injects the troubles of the object store.
+
+use scenarios::StoreFault;
+use sim::{StoreTrouble, World};
+
+use super::{Injected, Undo};
+
+pub(super) fn begin(fault: StoreFault, world: &World) -> Injected {
+    let trouble = match fault {
+        StoreFault::Down => StoreTrouble::Down,
+        StoreFault::Hangs => StoreTrouble::Hangs,
+        StoreFault::Flaky => StoreTrouble::Flaky,
+        StoreFault::CorruptReads => StoreTrouble::CorruptReads,
+        StoreFault::Slow(by) => StoreTrouble::Slow(by.0),
+        StoreFault::LateWrites(by) => StoreTrouble::LateWrites(by.0),
+        other => unreachable!("the simulator cannot inject {other:?}"),
+    };
+    world.begin_store_trouble(trouble);
+    Injected { targets: vec!["the object store".into()], undo: Undo::ObjectStore(trouble) }
+}
