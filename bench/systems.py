@@ -75,7 +75,7 @@ class Ours:
     settings = ""
 
     def __init__(
-        self, binary: str, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None, tls: Tls | None = None
+        self, binary: str, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, object] | None = None, tls: Tls | None = None
     ) -> None:
         keys = {**(extra or {}), **(tls.settings if tls else {})}
         settings = self.settings + "".join(f"{json.dumps(key)} = {json.dumps(value)}\n" for key, value in keys.items())
