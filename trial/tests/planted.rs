@@ -440,7 +440,6 @@ hunts! {
     log_start_unsynced: hunt(Bug::LogStartUnsynced, RETENTION_IS_TIGHT, 5, &[RETENTION, OFFSET_ORDER, RECOVERY, READABLE]),
     never_elect: hunt(Bug::NeverElect, NEVER_ELECTED, 3, &[CONVERGES]),
     full_disk_keeps_leading: hunt(Bug::FullDiskKeepsLeading, LEADER_STAYS_BROKEN, 20, &[CONVERGES]),
-    free_space_trusted: hunt(Bug::FreeSpaceTrusted, LEADER_STAYS_BROKEN, 40, &[CONVERGES]),
 }
 
 /// It may be that only its disk is full.

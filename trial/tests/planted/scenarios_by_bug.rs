@@ -215,6 +215,7 @@ cases! {
     unstable_offsets_told: case(Bug::UnstableOffsetsTold, "successor-waits-for-the-offsets", 10, &[RESULTS]),
     producer_not_fenced: case(Bug::ProducerNotFenced, "two-pipelines-have-one-id", 10, &[REFUSED]),
     open_transaction_inherited: case(Bug::OpenTransactionInherited, "pipeline-dies-in-the-middle", 50, &[RESULTS]),
+    free_space_trusted: case(Bug::FreeSpaceTrusted, "retention-under-a-quota", 1, &["records were acknowledged"]),
     decision_not_finished: case(Bug::DecisionNotFinished, "coordinator-falls-between-the-phases", 5, &[IN_TIME, SETTLES, UNPROCESSED]),
     transaction_never_times_out: case(Bug::TransactionNeverTimesOut, "pipeline-never-comes-back", 3, &[IN_TIME]),
     late_end_accepted: case(Bug::LateEndAccepted, "two-pipelines-have-one-id", 5, &[REFUSED]),

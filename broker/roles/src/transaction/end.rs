@@ -84,6 +84,7 @@ impl Transaction {
     fn decide(&mut self, id: &Name, is_commit: bool, clock: Timestamp, out: &mut Vec<Output>) {
         self.ends_at = None;
         self.state.decide(is_commit, clock);
+        model::reached!("a transaction was decided");
         append(id, &self.state, out);
         out.extend(self.state.markers(id).map(Output::Mark));
     }
