@@ -38,6 +38,8 @@ pub enum StoreTrouble {
     LateWrites(Duration),
     /// Half of the reads return one wrong bit.
     CorruptReads,
+    /// Every deletion fails.
+    DeniesDeletions,
 }
 
 pub(crate) struct StoreState {
@@ -73,7 +75,10 @@ impl StoreState {
                 StoreTrouble::LateWrites(by) if is_change => {
                     (fate.delay, fate.succeeds) = (fate.delay + by.mul_f64(stream.fraction()), None);
                 }
-                StoreTrouble::Flaky | StoreTrouble::LateWrites(_) | StoreTrouble::CorruptReads => {}
+                StoreTrouble::Flaky
+                | StoreTrouble::LateWrites(_)
+                | StoreTrouble::CorruptReads
+                | StoreTrouble::DeniesDeletions => {}
             }
         }
         fate
@@ -155,6 +160,9 @@ impl ObjectStore for SimStore {
     }
 
     fn delete(&self, names: Vec<String>) -> StoreRequest<'_, ()> {
+        if self.core.store.lock().troubles.contains(&StoreTrouble::DeniesDeletions) {
+            return self.query(|_| Err(io::Error::other("403 Forbidden")));
+        }
         self.change(move |objects| {
             let deleted = names.into_iter().filter(|name| objects.remove(name).is_some());
             deleted.map(|name| RemoteEvent::Deleted { name }).collect()

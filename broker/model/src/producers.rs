@@ -255,6 +255,11 @@ impl Producers {
         since
     }
 
+    /// The epochs and sequence numbers alone.
+    pub fn without_transactions(&self) -> Producers {
+        Producers { known: self.known.clone(), transactions: Transactions::default() }
+    }
+
     /// The latest epoch of a producer.
     pub fn epoch(&self, id: ProducerId) -> Option<i16> {
         let of_transaction = self.transactions.open(id).and_then(|open| open.epoch);

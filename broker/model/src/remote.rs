@@ -7,7 +7,9 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{EpochStart, Epochs, LeaderEpoch, LogStartReason, Offset, PartitionId, Secret, Timestamp, TopicId};
+use crate::{
+    EpochStart, Epochs, LeaderEpoch, LogStartReason, Offset, PartitionId, ProducerId, Secret, Timestamp, TopicId,
+};
 
 /// Older epochs are dropped, since every commit repeats them all. Consumers that last read one of those are not told
 /// of a divergence.
@@ -97,6 +99,11 @@ pub enum RemoteEvent {
     ContinuesAfterRemoteLog {
         partition: PartitionId,
         to: Offset,
+    },
+    /// A follower with an empty log begins to store its leader's state of these producers.
+    AdoptsProducers {
+        partition: PartitionId,
+        producers: Vec<ProducerId>,
     },
     /// From the simulated store.
     Stored {
@@ -269,6 +276,9 @@ impl fmt::Display for RemoteEvent {
             RemoteEvent::Expiring { partition, to, .. } => write!(f, "{partition}: retention is to delete below {to}"),
             RemoteEvent::ContinuesAfterRemoteLog { partition, to } => {
                 write!(f, "{partition}: discards its log to lead from the end of the remote log at {to}")
+            }
+            RemoteEvent::AdoptsProducers { partition, producers } => {
+                write!(f, "{partition}: adopts the leader's state of {} producers", producers.len())
             }
             RemoteEvent::Stored { name } => write!(f, "stores the object {name}"),
             RemoteEvent::Deleted { name } => write!(f, "deletes the object {name}"),

@@ -28,6 +28,20 @@ impl<D: Disk> Log<D> {
         self.expired_below = self.end();
     }
 
+    /// The producers' epochs and sequence numbers at `offset`, for [`Log::begin_adoption`]. None if there are none,
+    /// or if the batches since the last snapshot are damaged.
+    ///
+    /// # Errors
+    /// Disk failures.
+    pub fn sequences_at(&self, offset: Offset) -> Result<Option<Vec<u8>>, StorageError> {
+        let rebuilt = match (offset < self.end()).then(|| self.producers_at(offset)).transpose() {
+            Err(error) if error.is_damage() => return Ok(None),
+            rebuilt => rebuilt?,
+        };
+        let sequences = rebuilt.as_ref().unwrap_or(&self.producers).without_transactions();
+        Ok((!sequences.is_empty()).then(|| producer_snapshot::encode(&sequences)))
+    }
+
     /// Snapshots the producer state at the log's end. The next checkpoint writes it.
     pub(crate) fn take_snapshot(&mut self) {
         let end = self.end();
@@ -82,7 +96,7 @@ impl<D: Disk> Log<D> {
         self.producers_at(end).map(Some)
     }
 
-    fn producers_at(&self, end: Offset) -> Result<Producers, StorageError> {
+    pub(crate) fn producers_at(&self, end: Offset) -> Result<Producers, StorageError> {
         let Log { disk, directory, snapshots, segments, config, .. } = self;
         producer_snapshot::rebuild(disk, directory, snapshots, segments, end, config.planted)
     }

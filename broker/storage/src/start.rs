@@ -6,7 +6,7 @@
 //! fetch next.
 
 use host::Disk;
-use model::{Bug, Epochs, Offset, Producers};
+use model::{Bug, Epochs, Offset, ProducerId, Producers};
 
 use crate::error::Failure;
 use crate::recovery::segment_path;
@@ -36,14 +36,30 @@ pub struct StartKept {
 impl<D: Disk> Log<D> {
     /// Begins to move the log's start up to `to`. None if it is there already.
     pub fn begin_start(&self, to: Offset) -> Option<PendingStart<D>> {
-        (self.start < to && !self.is_closed).then(|| PendingStart {
-            disk: self.disk.clone(),
-            directory: self.directory.clone(),
+        (self.start < to && !self.is_closed).then(|| self.pending_start(to, self.snapshot_for_new_start(to)))
+    }
+
+    /// Begins to store another replica's [producer state](Log::sequences_at) as that of the log start offset, and also
+    /// returns its producers. None unless the log is empty and has no state of its own.
+    pub fn begin_adoption(&self, sequences: &[u8]) -> Option<(PendingStart<D>, Vec<ProducerId>)> {
+        let has_state = !self.producers.is_empty() || self.snapshots.iter().any(|one| one.offset == self.start);
+        if has_state || self.start < self.end() || self.is_closed {
+            return None;
+        }
+        let producers = producer_snapshot::decode(sequences)?.iter().map(|(id, _)| id).collect();
+        Some((self.pending_start(self.start, Ok(Some(sequences.to_vec()))), producers))
+    }
+
+    fn pending_start(&self, to: Offset, snapshot: Result<Option<Vec<u8>>, StorageError>) -> PendingStart<D> {
+        let (disk, directory, failure) = (self.disk.clone(), self.directory.clone(), self.failure.clone());
+        PendingStart {
+            disk,
+            directory,
             to,
-            snapshot: self.snapshot_for_new_start(to),
+            snapshot,
             is_planted: self.config.planted.has(Bug::LogStartUnsynced),
-            failure: self.failure.clone(),
-        })
+            failure,
+        }
     }
 
     /// Applies the durable log start offset and removes the segments wholly below it.
@@ -63,6 +79,11 @@ impl<D: Disk> Log<D> {
     /// the new start: call this again. Others are final.
     pub fn let_go(&mut self, kept: StartKept) -> Result<PendingRemoval<D>, StorageError> {
         self.may_change()?;
+        if kept.to == self.start && kept.has_snapshot {
+            // Adopted state. Batches may have been appended since.
+            self.snapshot_kept(kept.to);
+            self.producers = self.producers_at(self.end())?;
+        }
         if kept.to <= self.start {
             return Ok(self.removal(Vec::new(), Offset::ZERO));
         }

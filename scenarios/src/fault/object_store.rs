@@ -20,6 +20,8 @@ pub enum StoreFault {
     Flaky,
     /// Half of the reads return a wrong bit.
     CorruptReads,
+    /// Every deletion fails.
+    DeniesDeletions,
     /// Each request takes up to this much longer.
     Slow(Span),
     /// Writes and deletions get no response, and take effect up to this much later.
@@ -33,6 +35,7 @@ impl fmt::Display for StoreFault {
             StoreFault::Hangs => f.write_str("no request gets a response"),
             StoreFault::Flaky => f.write_str("half of the requests fail"),
             StoreFault::CorruptReads => f.write_str("reads return wrong bits"),
+            StoreFault::DeniesDeletions => f.write_str("every deletion fails"),
             StoreFault::Slow(by) => write!(f, "requests take up to {by} longer"),
             StoreFault::LateWrites(by) => write!(f, "writes take effect up to {by} late"),
         }

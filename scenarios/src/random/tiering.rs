@@ -28,6 +28,7 @@ const POINTS: &[&str] = &[
     "an upload was about to be committed",
     "uploaded segments were deleted from a disk",
     "retention deleted records of a tiered partition",
+    "a follower adopted the producer state of a tiered partition",
 ];
 
 pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
@@ -99,7 +100,7 @@ fn changes(topic: &str, length: u64) -> impl Strategy<Value = Vec<Change>> {
 fn trouble(length: u64) -> impl Strategy<Value = ExtendedFault> {
     let span = |milliseconds| Span(Duration::from_millis(milliseconds));
     let kind = prop_oneof![
-        2 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads][..]),
+        3 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads, StoreFault::DeniesDeletions][..]),
         2 => Just(StoreFault::Flaky),
         1 => (50..3_000_u64).prop_map(move |by| StoreFault::Slow(span(by))),
         2 => (500..8_000_u64).prop_map(move |by| StoreFault::LateWrites(span(by))),

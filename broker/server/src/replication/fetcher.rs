@@ -23,7 +23,7 @@ use roles::controller::Image;
 use roles::replica::{FetchPosition, Parting};
 use tokio::sync::watch;
 
-use super::partition::{BackgroundTask, Fetched, Partition, PartitionError, Syncing};
+use super::partition::{BackgroundTask, Fetched, PRODUCERS_TAG, Partition, PartitionError, Syncing};
 use super::{ReplicaManager, background};
 use crate::cluster::dialer::Purpose;
 
@@ -386,6 +386,7 @@ fn process_partition<H: Host>(
         records,
         leader_high_watermark: Offset(data.high_watermark),
         leader_start: Offset(data.log_start_offset),
+        producers: data.unknown_tagged_fields.get(&PRODUCERS_TAG).cloned(),
     })
 }
 

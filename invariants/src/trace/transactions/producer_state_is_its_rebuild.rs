@@ -15,6 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Excuse, Harm, OperatorStep, What};
+use model::remote::RemoteEvent;
 use model::{
     Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, ProducerSummary, Producers, Timestamp,
 };
@@ -67,7 +68,8 @@ struct Log {
     /// Each producer's last epoch, and its epoch at the log start, which a broker remembers.
     epochs: BTreeMap<ProducerId, i16>,
     epochs_below: BTreeMap<ProducerId, i16>,
-    /// Producers that wrote only below the start of a log that was recovered empty: the broker may or may not remember them.
+    /// Producers that wrote only below the start of a log that was recovered empty, or that began to adopt its leader's
+    /// state: the broker may or may not remember them.
     maybe_forgotten: BTreeSet<ProducerId>,
     /// Base offsets of batches that may or may not be in the broker's state: those that compaction may have removed in
     /// favour of later, now truncated ones, and the first marker of a producer in `maybe_forgotten`.
@@ -222,7 +224,12 @@ impl Invariant for ProducerStateIsItsRebuild {
                 self.logs.extend(partitions.filter_map(|partition| self.saved.remove_entry(&(partition, node))));
                 return Ok(());
             }
-            _ => return Ok(()),
+            what => {
+                if let Some(RemoteEvent::AdoptsProducers { partition, producers }) = what.remote_event() {
+                    self.log(partition, node).maybe_forgotten.extend(producers);
+                }
+                return Ok(());
+            }
         };
         match *event {
             Event::ProducerAppended {

@@ -11,6 +11,7 @@ pub(super) fn begin(fault: StoreFault, world: &World) -> Injected {
         StoreFault::Hangs => StoreTrouble::Hangs,
         StoreFault::Flaky => StoreTrouble::Flaky,
         StoreFault::CorruptReads => StoreTrouble::CorruptReads,
+        StoreFault::DeniesDeletions => StoreTrouble::DeniesDeletions,
         StoreFault::Slow(by) => StoreTrouble::Slow(by.0),
         StoreFault::LateWrites(by) => StoreTrouble::LateWrites(by.0),
         other => unreachable!("the simulator cannot inject {other:?}"),

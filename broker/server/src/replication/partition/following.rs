@@ -16,6 +16,8 @@ pub(crate) struct Fetched {
     pub(crate) records: Bytes,
     pub(crate) leader_high_watermark: Offset,
     pub(crate) leader_start: Offset,
+    /// See [`Read::producers`](super::Read::producers).
+    pub(crate) producers: Option<Bytes>,
 }
 
 impl<H: Host> Partition<H> {
@@ -58,6 +60,10 @@ impl<H: Host> Partition<H> {
             return Err(Refusal::OffsetOutOfRange.into());
         }
         state.replica.admit_fetched(state.view(self.flush_policy), fetched.leader_epoch, fetched.offset)?;
+        if fetched.producers.as_ref().is_some_and(|sequences| self.adopt_producers(&mut state, sequences)) {
+            // The records are fetched again, so that no crash leaves them without the state.
+            return Err(Refusal::OffsetNotAvailable.into());
+        }
         if !fetched.records.is_empty() {
             let records = storage::fit_to_end(fetched.records.clone(), state.log.end());
             self.append(&mut state, &records)?;

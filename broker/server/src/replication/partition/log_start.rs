@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use host::{Host, on_disk};
+use model::remote::RemoteEvent;
 use model::{Bug, Event, LogStartReason, Offset, Timestamp};
 use parking_lot::MutexGuard;
 use roles::replica::{Input, Refusal};
@@ -87,6 +88,18 @@ impl<H: Host> Partition<H> {
         let Some(pending) = state.log.begin_start(to) else { return };
         state.next_start = Some((to, reason));
         self.step_start(state, async move { pending.run().await.map(StartStepDone::Kept) });
+    }
+
+    /// Stores the leader's producer state if this follower's log is empty and lacks it. True until that is done.
+    pub(super) fn adopt_producers(&self, state: &mut State<H>, sequences: &[u8]) -> bool {
+        let Some((pending, producers)) = state.log.begin_adoption(sequences) else { return false };
+        if !state.is_start_moving() && !state.is_removed && !state.is_switching {
+            model::reached!("a follower adopted the producer state of a tiered partition");
+            self.host.witness_remote(RemoteEvent::AdoptsProducers { partition: self.id, producers });
+            state.next_start = Some((pending.to(), LogStartReason::Leader));
+            self.step_start(state, async move { pending.run().await.map(StartStepDone::Kept) });
+        }
+        true
     }
 
     /// Runs `step` as a background task. Removing the partition waits for it.

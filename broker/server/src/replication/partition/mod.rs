@@ -44,7 +44,7 @@ pub(crate) use self::following::Fetched;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
 pub(crate) use self::look_up::{Lookup, Requester};
 pub(crate) use self::moving::{Pause, Place};
-pub(crate) use self::reads::{Backlog, Isolation, Read};
+pub(crate) use self::reads::{Backlog, Isolation, PRODUCERS_TAG, Read};
 pub(crate) use self::remote::LocalLog;
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};

@@ -1,5 +1,6 @@
 //! Reads from a partition: consumers read up to the high watermark, followers up to the log end offset.
 
+use bytes::Bytes;
 use host::{Disk, Host};
 use model::{BrokerId, Offset, ProducerId};
 use roles::replica::{ConsumerFetch, FollowerFetch, Input, LogView, Refusal};
@@ -23,7 +24,13 @@ pub(crate) struct Read {
     /// The leader needs the follower's next fetch to confirm its leadership, so this one must not wait.
     pub(crate) awaits_next_fetch: bool,
     pub(crate) backlog: Backlog,
+    /// The producer state at the fetch offset, for a follower of a tiered partition whose log is empty. Without it, the
+    /// follower would as leader write a retried batch again whose original is only in the object store.
+    pub(crate) producers: Option<Bytes>,
 }
+
+/// The tagged field of a partition in a Fetch response that has [`Read::producers`].
+pub(crate) const PRODUCERS_TAG: i32 = 10_000;
 
 /// The records that a consumer could read beyond those of one read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -188,6 +195,7 @@ fn found<H: Host>(state: &State<H>, records: Records) -> Read {
         is_settled: false,
         awaits_next_fetch: false,
         backlog: Backlog::None,
+        producers: None,
     }
 }
 
@@ -205,14 +213,16 @@ fn backlog<D: Disk>(log: &Log<D>, records: &Records, from: Offset, below: Offset
 
 fn read_to_end<H: Host>(
     state: &mut State<H>,
-    FollowerFetch { replica, offset, .. }: FollowerFetch,
+    FollowerFetch { replica, offset, log_start, .. }: FollowerFetch,
     limits: ReadLimits,
     watcher: Option<Watcher<'_>>,
 ) -> Result<Read, PartitionError> {
     let end = state.log.end();
     let is_there = offset < end && 0 < limits.bytes_max;
     let records = if is_there { state.log.read_to_send_within(offset, end, limits)? } else { Records::default() };
-    let read = Read { log_start: state.log.start(), ..found(state, records) };
+    let is_new = offset == log_start && Offset::ZERO < offset && state.is_tiered();
+    let producers = if is_new { state.log.sequences_at(offset)?.map(Bytes::from) } else { None };
+    let read = Read { log_start: state.log.start(), producers, ..found(state, records) };
     // More is there for it once the log grows.
     let is_watched = state.fetches.watch_if_too_little(watcher, Change::End, &read);
     let is_settled = is_watched && end <= offset && !state.replica.is_withholding();

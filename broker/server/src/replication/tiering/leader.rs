@@ -9,7 +9,7 @@ use storage::{Extent, Retention};
 
 use super::survey::Survey;
 use super::{Schedule, Size, Tiering, TieringError, commit};
-use crate::remote::{Activity, RemoteError};
+use crate::remote::Activity;
 use crate::replication::partition::{LocalLog, Partition};
 use crate::topic_settings;
 
@@ -44,13 +44,13 @@ impl<H: Host> Leader<H> {
             self.partition.retain_locally(self.epoch, settings.local_retention, host.wall_clock());
         }
         self.measure(tiering, settings);
-        match (&result, self.survey.as_ref().and_then(|survey| survey.gaps.first())) {
+        match (&result, self.survey.as_ref().and_then(Survey::problem)) {
             (Err(TieringError::Partition(error)), _) => tiering.replicas.handle_error(id, error),
             (Err(error), _) => {
                 self.schedule = Schedule::default();
                 health.failed(Activity::Maintain(id), error, host.now());
             }
-            (Ok(_), Some(gap)) => health.failed(Activity::Maintain(id), &RemoteError::Missing(gap.start), host.now()),
+            (Ok(_), Some(problem)) => health.failed(Activity::Maintain(id), &problem, host.now()),
             (Ok(_), None) => health.succeeded(Activity::Maintain(id)),
         }
         result.unwrap_or(false)
@@ -90,6 +90,9 @@ impl<H: Host> Leader<H> {
                 break;
             }
             let segment = Box::pin(self.upload(tiering, from, &local)).await?;
+            if self.survey.as_ref().is_some_and(|survey| survey.deletion_error.is_some()) {
+                model::reached!("uploads went on while deletions failed");
+            }
             match &mut self.survey {
                 Some(survey) if self.partition.remote().is_some_and(|log| log.has(&segment)) => survey.add(segment),
                 _ => self.schedule = Schedule::default(),
@@ -128,6 +131,9 @@ impl<H: Host> Leader<H> {
                 self.survey = None;
             }
             let Some(corrected) = corrected? else {
+                if survey.deletion_error.is_some() {
+                    self.schedule = Schedule::default();
+                }
                 self.survey = Some(survey);
                 self.schedule.listed(tiering.replicas.host.now(), tiering.interval);
                 return Ok(oldest);

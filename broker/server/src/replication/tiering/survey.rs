@@ -31,6 +31,8 @@ pub(super) struct Survey {
     pub(super) gaps: Vec<Range<Offset>>,
     /// The highest start offset that an object records.
     pub(super) recorded_start: Offset,
+    /// Why orphans or expired objects are left. Uploads go on, since the disks would fill up otherwise.
+    pub(super) deletion_error: Option<RemoteError>,
 }
 
 /// A survey in progress.
@@ -63,9 +65,16 @@ impl Survey {
                 store.put(id, &RemoteObject::Start(log.start).to_string(), Vec::new()).await?;
                 is_start_recorded = true;
             }
-            store.delete(id, &pass.garbage.drain(..).map(|object| object.to_string()).collect::<Vec<_>>()).await?;
+            let names: Vec<String> = pass.garbage.drain(..).map(|object| object.to_string()).collect();
+            if pass.survey.deletion_error.is_none() {
+                pass.survey.deletion_error = store.delete(id, &names).await.err();
+            }
         }
         Ok(pass.finish())
+    }
+
+    pub(super) fn problem(&self) -> Option<RemoteError> {
+        self.gaps.first().map(|gap| RemoteError::Missing(gap.start)).or_else(|| self.deletion_error.clone())
     }
 
     pub(super) fn is_of(&self, log: &RemoteLog) -> bool {

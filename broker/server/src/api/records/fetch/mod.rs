@@ -560,6 +560,7 @@ fn from_read(read: Read) -> PartitionResponse {
         is_settled,
         awaits_next_fetch,
         backlog,
+        producers: read.producers,
         ..PartitionResponse::default()
     }
 }

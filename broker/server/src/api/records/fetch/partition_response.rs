@@ -9,7 +9,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use storage::Records;
 
 use crate::api::wire_id;
-use crate::replication::partition::Backlog;
+use crate::replication::partition::{Backlog, PRODUCERS_TAG};
 
 /// The errors of a partition that the metadata does not have.
 pub(super) const UNKNOWN: [ErrorCode; 2] = [ErrorCode::UnknownTopicId, ErrorCode::UnknownTopicOrPartition];
@@ -35,6 +35,8 @@ pub(crate) struct PartitionResponse {
     /// The leader needs the follower's next fetch to confirm its leadership.
     pub(crate) awaits_next_fetch: bool,
     pub(crate) backlog: Backlog,
+    /// The producer state for a follower with an empty log.
+    pub(crate) producers: Option<Bytes>,
     /// What it counts toward the request's minimum and maximum bytes.
     pub(crate) counted_bytes: usize,
 }
@@ -50,10 +52,11 @@ impl PartitionResponse {
         UNKNOWN.iter().any(|error| error.code() == self.error_code)
     }
 
-    /// The memory that its records and aborted transactions take until they are sent.
+    /// The memory that its records, aborted transactions and producer state take until they are sent.
     pub(crate) fn memory_bytes(&self) -> usize {
         let records = if let Records::InMemory(bytes) = &self.records { bytes.len() } else { 0 };
-        records + self.aborted.as_ref().map_or(0, Vec::len) * size_of::<AbortedTransaction>()
+        let producers = self.producers.as_ref().map_or(0, Bytes::len);
+        records + producers + self.aborted.as_ref().map_or(0, Vec::len) * size_of::<AbortedTransaction>()
     }
 
     /// Records that are in a file are left out of the data and returned separately.
@@ -76,6 +79,7 @@ impl PartitionResponse {
         data.aborted_transactions = listed.map(|listed| listed.into_iter().map(aborted).collect());
         data.log_start_offset = self.log_start;
         data.records = Some(records);
+        data.unknown_tagged_fields.extend(self.producers.map(|producers| (PRODUCERS_TAG, producers)));
         data.preferred_read_replica = wire_id(self.preferred_replica);
         match (self.diverging_epoch, self.leader) {
             (Some((epoch, end)), _) => {

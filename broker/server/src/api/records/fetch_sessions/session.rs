@@ -169,6 +169,6 @@ impl CachedPartition {
         let is_ignored = is_follower && response.diverging_epoch.is_some();
         self.high_watermark = if is_error || is_ignored { UNSENT } else { response.high_watermark };
         self.log_start = response.log_start;
-        has_moved || response.is_urgent() || !response.records.is_empty()
+        has_moved || response.is_urgent() || !response.records.is_empty() || response.producers.is_some()
     }
 }
