@@ -8,6 +8,7 @@ use std::fmt;
 
 use evidence::{Annotation, Entry, Harm, History, Key, Table, What};
 use invariants::{Impact, Outcome, impact};
+use model::remote::RemoteEvent;
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 use serde::Serialize;
 
@@ -282,13 +283,23 @@ impl Analysis<'_> {
         let keys: Vec<String> = impact.expired.keys().map(ToString::to_string).collect();
         let first = |(key, offsets): (&Key, &Vec<i64>)| Some((self.partition(key)?, *offsets.iter().min()?));
         let first: BTreeMap<PartitionId, i64> = impact.expired.iter().filter_map(first).collect();
-        let moved = self.run.entries.iter().find_map(|entry| match &entry.what {
-            What::Witnessed(Event::LogStartAdvanced { partition, to, reason, .. })
-                if first.get(partition).is_some_and(|first| *first < to.0) =>
-            {
-                Some((entry.index, reason))
-            }
-            _ => None,
+        let mut tiered = BTreeSet::new();
+        let moved = self.run.entries.iter().find_map(|entry| {
+            let (partition, to, reason) = match (&entry.what, entry.what.remote_event()) {
+                // Local retention deletes only what is in the object store too.
+                (What::Witnessed(Event::LogStartAdvanced { partition, to, reason, .. }), _)
+                    if !tiered.contains(partition) || *reason == LogStartReason::Asked =>
+                {
+                    (*partition, *to, *reason)
+                }
+                (_, Some(RemoteEvent::Expiring { partition, to, reason, .. })) => (partition, to, reason),
+                (_, Some(RemoteEvent::Applied { partition, log })) => {
+                    _ = if log.is_enabled { tiered.insert(partition) } else { tiered.remove(&partition) };
+                    return None;
+                }
+                _ => return None,
+            };
+            first.get(&partition).is_some_and(|first| *first < to.0).then_some((entry.index, reason))
         });
         let allowed_by = moved.and_then(|(_, reason)| match reason {
             LogStartReason::Age { retention_ms, .. } => Some(format!("retention.ms = {retention_ms}")),
