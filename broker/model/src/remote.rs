@@ -95,6 +95,11 @@ pub enum RemoteEvent {
         reason: LogStartReason,
         local_bytes: u64,
     },
+    /// The replica began to delete the records below `to` before it learned that the partition is tiered.
+    DeletionUnderWay {
+        partition: PartitionId,
+        to: Offset,
+    },
     /// An elected replica discards a log that lacks the end of the remote log, and continues there.
     ContinuesAfterRemoteLog {
         partition: PartitionId,
@@ -274,6 +279,9 @@ impl fmt::Display for RemoteEvent {
             }
             RemoteEvent::Applied { partition, .. } => write!(f, "{partition}: tiered storage is disabled"),
             RemoteEvent::Expiring { partition, to, .. } => write!(f, "{partition}: retention is to delete below {to}"),
+            RemoteEvent::DeletionUnderWay { partition, to } => {
+                write!(f, "{partition}: is already deleting the records below {to}")
+            }
             RemoteEvent::ContinuesAfterRemoteLog { partition, to } => {
                 write!(f, "{partition}: discards its log to lead from the end of the remote log at {to}")
             }

@@ -136,7 +136,7 @@ impl TieredStorageKeepsItsRecords {
             } => {
                 let Some((_, log)) = own(partition).filter(|(_, log)| !log.is_empty()) else { return Ok(()) };
                 self.judged += 1;
-                if log.end < to {
+                if log.end.max(world.furthest_start(partition)) < to {
                     let words = world.words(partition);
                     return Err(format!(
                         "{words}: {name} deletes its records below {to}, but the remote log ends at {}",

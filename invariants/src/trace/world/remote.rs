@@ -22,6 +22,11 @@ impl Remote {
 
 impl World {
     pub(super) fn apply_remote(&mut self, event: RemoteEvent, node: NodeId) {
+        if let RemoteEvent::DeletionUnderWay { partition, to } = event
+            && let Some(remote) = &mut self.partition_mut(partition).remote
+        {
+            remote.deleted_below = remote.deleted_below.max(to);
+        }
         let RemoteEvent::Applied { partition, log } = event else { return };
         // While tiering is off, whatever leaves a disk is deleted.
         let local = if log.is_enabled { self.furthest_start(partition) } else { self.furthest_local_start(partition) };

@@ -111,6 +111,12 @@ impl<H: Host> Partition<H> {
             return;
         }
         self.host.witness_remote(RemoteEvent::Applied { partition: self.id, log: RemoteLog::clone(remote) });
+        if let Some((to, LogStartReason::Age { .. } | LogStartReason::Size { .. } | LogStartReason::Asked)) =
+            state.next_start.filter(|_| remote.is_enabled && !state.is_tiered())
+        {
+            model::reached!("a partition became tiered while retention was deleting records");
+            self.host.witness_remote(RemoteEvent::DeletionUnderWay { partition: self.id, to });
+        }
         let forgets = state.remote.is_none()
             && remote.start < state.log.start()
             && model::planted!(self.host.planted(), "local-start-as-log-start",
