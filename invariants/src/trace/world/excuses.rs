@@ -71,8 +71,7 @@ impl World {
     /// True for an internal topic of a streams group. Simulated members have it created, and write nothing to it.
     pub(crate) fn is_of_a_streams_group(&self, partition: PartitionId) -> bool {
         self.topic_names.get(&partition.topic).is_some_and(|name| {
-            (name.ends_with("-changelog") || name.ends_with("-repartition"))
-                && !self.orders.topics().contains(name.as_str())
+            (name.ends_with("-changelog") || name.ends_with("-repartition")) && !self.orders.creates(name)
         })
     }
 

@@ -59,6 +59,11 @@ impl Orders {
         self.0.values().filter_map(|given| given.order.topic()).collect()
     }
 
+    /// Whether an administrator has ever asked to create the topic.
+    pub(crate) fn creates(&self, name: &str) -> bool {
+        self.0.values().any(|given| matches!(&given.order, Order::MakeTopic { topic, .. } if topic == name))
+    }
+
     /// The possible current values of a topic setting, and the time of its last change.
     pub(crate) fn setting(&self, topic: &str, name: &str) -> Option<(BTreeSet<&str>, Time)> {
         let said = self.in_force(|order| match order {
