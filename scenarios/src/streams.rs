@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::Scenario;
 use crate::change::ChangeKind;
 use crate::check::{Checked, between, wrong};
 use crate::cluster::one;
@@ -25,7 +26,33 @@ pub struct StreamsGroup {
     pub threads: u32,
 }
 
+impl StreamsGroup {
+    /// The topics that the brokers create for it.
+    pub(crate) fn internal_topics(&self, scenario: &Scenario) -> Vec<String> {
+        let consumer = scenario.consumers.iter().find(|one| one.group.as_ref() == Some(&self.name));
+        // The last subtopology reads the repartition topic.
+        let changelogs = (0..=consumer.map_or(1, |one| one.topics.len())).map(|id| format!("{id}-changelog"));
+        let suffixes = changelogs.chain(["repartition".into()]).filter(|_| self.stateful);
+        suffixes.map(|suffix| format!("{}-{suffix}", self.name)).collect()
+    }
+}
+
+/// True if `topic` is not declared, and has the name of an internal topic.
+pub(crate) fn may_be_internal(scenario: &Scenario, topic: &str) -> bool {
+    scenario.topic(topic).is_none() && (topic.ends_with("-changelog") || topic.ends_with("-repartition"))
+}
+
 pub(crate) fn check(scenario: &ExtendedScenario) -> Checked {
+    let internal: Vec<String> = scenario.streams_groups.iter().flat_map(|one| one.internal_topics(scenario)).collect();
+    for (place, change) in scenario.changes.iter().enumerate() {
+        if let ChangeKind::ElectUnclean(topic) = &change.kind
+            && may_be_internal(scenario, topic)
+            && !internal.contains(topic)
+        {
+            let help = "stateful groups have GROUP-repartition, and GROUP-N-changelog for each subtopology";
+            return wrong(path!["changes", place, "elect_unclean"], format!("there is no topic \"{topic}\""), help);
+        }
+    }
     for (place, StreamsGroup { name, stateful, threads }) in scenario.streams_groups.iter().enumerate() {
         let here = |key: &str| path!["streams_groups", place, key];
         between(here("threads"), "threads", *threads, 1, 100)?;

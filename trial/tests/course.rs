@@ -108,6 +108,14 @@ fn finding(name: &str, is_changed: bool) -> reports::Finding {
 }
 
 #[test]
+fn a_report_does_not_blame_local_retention_for_the_deleted_records_of_a_tiered_topic() {
+    let file = scenarios::catalogue().iter().find(|file| file.name() == "object-store-denies-deletions").unwrap();
+    let finished = trial::run_extended(&file.extended().unwrap(), 1, &Options::default());
+    let expired = reports::findings(&finished.run, &finished.history).remove(0).to_string();
+    assert!(expired.ends_with("retention.bytes = 16384 allows that"), "{expired}");
+}
+
+#[test]
 fn a_report_tells_what_a_lesson_is_about_and_what_caused_it() {
     let expired = finding("retention", false).to_string();
     assert!(expired.ends_with("deleted before a consumer read them; retention.ms = 5000 allows that"), "{expired}");

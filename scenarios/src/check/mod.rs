@@ -129,8 +129,8 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     };
     let Some(topic) = change.topic() else { return Ok(()) };
     if matches!(change.kind, ChangeKind::ElectUnclean(_))
-        && [OFFSETS_TOPIC, STATE_TOPIC].contains(&topic)
-        && !scenario.workers.is_empty()
+        && ([OFFSETS_TOPIC, STATE_TOPIC].contains(&topic) && !scenario.workers.is_empty()
+            || crate::streams::may_be_internal(scenario, topic))
         && scenario.claims.unclean_election == Some(true)
     {
         return Ok(());

@@ -8,9 +8,11 @@ use proptest::sample::select;
 
 use super::exclusions::excluded;
 use super::{Profile, knobs, sample};
+use crate::change::{Change, ChangeKind};
 use crate::check::first_mistake;
 use crate::extended::ExtendedScenario;
 use crate::streams::StreamsGroup;
+use crate::workload::STATE_TOPIC;
 
 pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
     if !matches!(profile, Profile::Standard | Profile::Long) {
@@ -43,6 +45,12 @@ fn with_group(mut scenario: ExtendedScenario, group: StreamsGroup) -> ExtendedSc
     base.pipelines.iter_mut().filter(|one| one.name == *name).for_each(|pipeline| pipeline.protocol = None);
     for settings in base.groups.iter_mut().filter(|one| one.name == *name) {
         (settings.protocol, settings.static_members) = Default::default();
+    }
+    // The lost disk may also have had the only replica of an internal topic.
+    let accepts_loss = ChangeKind::ElectUnclean(STATE_TOPIC.into());
+    if let Some(at) = base.changes.iter().find(|change| change.kind == accepts_loss).map(|change| change.at) {
+        let topics = group.internal_topics(base).into_iter();
+        base.changes.extend(topics.map(|topic| Change { at, kind: ChangeKind::ElectUnclean(topic) }));
     }
     scenario.streams_groups.push(group);
     scenario
