@@ -1,18 +1,23 @@
 //! Random streams groups: some of the groups of consumers and pipelines use the streams protocol instead of theirs.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use evidence::Excuse;
 use proptest::bool::weighted;
+use proptest::option;
 use proptest::sample::select;
 
 use super::exclusions::excluded;
+use super::pace::once;
 use super::{Profile, knobs, sample};
 use crate::change::{Change, ChangeKind};
 use crate::check::first_mistake;
 use crate::extended::ExtendedScenario;
+use crate::fault::{Clients, Cut, Direction, FaultKind, NetworkFault};
 use crate::streams::StreamsGroup;
-use crate::workload::STATE_TOPIC;
+use crate::words::{Range, Selector};
+use crate::workload::{Consumer, STATE_TOPIC};
 
 pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
     if !matches!(profile, Profile::Standard | Profile::Long) {
@@ -35,6 +40,43 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
             scenario.cluster.config.extend(knobs(&[("group.streams.num.standby.replicas", standby_replicas)]));
         }
     }
+    let visit = sample(seed, b"visitors", option::weighted(0.5, (1..=3_u32, 40..95_u32, weighted(0.5))));
+    let visited =
+        visit.and_then(|(count, percent, loses_response)| with_visitors(scenario, count, percent, loses_response));
+    if let Some(valid) = visited.filter(|visited| first_mistake(visited).is_none()) {
+        *scenario = valid;
+    }
+}
+
+/// Slow members join a group of consumers, and leave at `percent` of the run. So tasks move between processes and
+/// threads. Another member may miss the response that has its new tasks, without losing its session.
+fn with_visitors(
+    scenario: &ExtendedScenario,
+    count: u32,
+    percent: u32,
+    loses_response: bool,
+) -> Option<ExtendedScenario> {
+    let is_member =
+        |one: &Consumer| scenario.streams_groups.iter().any(|group| one.group.as_ref() == Some(&group.name));
+    let place = scenario.consumers.iter().position(is_member)?;
+    let (second, at) =
+        (Duration::from_secs(1), Duration::from_secs(scenario.length().as_secs() * u64::from(percent) / 100));
+    let mut visited = scenario.clone();
+    visited.base.consumers.push(Consumer {
+        starts: Some(Range::exactly(second)),
+        lasts: Some(Range::exactly(at.checked_sub(second)?)),
+        works: Some(Range::exactly(second)),
+        sleeps: None,
+        count,
+        ..scenario.consumers[place].clone()
+    });
+    if loses_response {
+        let (split, from) = (Selector::Consumer(place as u32 + 1), Some(Selector::AllBrokers));
+        let cut = Cut { split, from, direction: Direction::In, clients: Clients::ReachBoth };
+        visited.base.faults.push(once(FaultKind::Network(NetworkFault::Partition(cut)), at, 3 * second));
+        visited.cluster.config.extend(knobs(&[("group.streams.session.timeout.ms", 10_000)]));
+    }
+    Some(visited)
 }
 
 fn with_group(mut scenario: ExtendedScenario, group: StreamsGroup) -> ExtendedScenario {
