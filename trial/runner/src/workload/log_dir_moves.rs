@@ -23,6 +23,8 @@ struct Mover {
     /// When the next move of its topic begins.
     superseded_at: Option<Time>,
     workload_end: Time,
+    /// Whether the scenario deletes the topic. Otherwise a broker that does not know it is only behind.
+    may_be_deleted: bool,
 }
 
 /// Starts an administrator for each move, which `changes` then waits for. Time zero is `zero`.
@@ -35,7 +37,10 @@ pub(crate) fn start(world: &World, scenario: &ExtendedScenario, zero: Time, boot
     for (&(at, place), &planned) in &moves {
         let next = moves.range((at, place + 1)..).find(|(_, other)| other.topic == planned.topic);
         let superseded_at = next.map(|((at, _), _)| *at);
-        let mover = Mover { planned: planned.clone(), at, superseded_at, workload_end: zero + scenario.length() };
+        let may_be_deleted =
+            scenario.changes.iter().any(|change| change.topic() == Some(&planned.topic) && change.loses_topic());
+        let workload_end = zero + scenario.length();
+        let mover = Mover { planned: planned.clone(), at, superseded_at, workload_end, may_be_deleted };
         let name = format!("log directory administrator {}", place + 1);
         let (change, changes) = (Arc::<str>::from(format!("{planned} ({name})")), changes.clone());
         let (last_error, bootstrap, notes) = (changes.begin(&change), bootstrap.to_vec(), world.clone());
@@ -70,6 +75,7 @@ impl Mover {
             };
             match attempt.await {
                 Ok(None) | Err(ClientError::Unknown(_)) => return,
+                Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) if self.may_be_deleted => return,
                 Ok(Some(waiting_for)) => *last_error.lock() = Some(waiting_for),
                 Err(error) => *last_error.lock() = Some(error.to_string()),
             }
