@@ -88,10 +88,11 @@ impl Invariant for TruncationSparesCommitted {
                 let Some(replica) = before.replica(partition, node) else { return Ok(()) };
                 // An elected replica that continues after the remote log loses nothing below there.
                 let is_uploaded = before.remote_log(partition).is_some_and(|remote| to <= remote.end);
+                let is_spare = is_uploaded || before.is_deleted_whole(partition, node, to);
                 self.cut(
                     partition,
                     replica.end,
-                    if is_uploaded { replica.start.max(to) } else { replica.start },
+                    if is_spare { replica.start.max(to) } else { replica.start },
                     node,
                     before,
                 )

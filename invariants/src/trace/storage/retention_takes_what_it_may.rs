@@ -162,7 +162,8 @@ impl Invariant for RetentionTakesWhatItMay {
                 self.judged += 1;
                 let start = self.starts.insert((*partition, node), *to).unwrap_or_default();
                 let is_known = before.is_seen_from_start(node);
-                if is_known && self.given_up.get(&(*partition, node)) != Some(to) {
+                let only_deletes = before.is_deleted_whole(*partition, node, *to);
+                if is_known && !only_deletes && self.given_up.get(&(*partition, node)) != Some(to) {
                     return Err(format!(
                         "{partition}: the log of {} started at {start} and is reset to {to}, but the broker did not \
                          report discarding it",

@@ -80,6 +80,12 @@ impl World {
         self.replicas(partition).map(|(_, replica)| replica.start).max().unwrap_or(Offset::ZERO)
     }
 
+    /// True if the log of `node` ends at `to`, and another replica has already deleted the records below that.
+    pub(crate) fn is_deleted_whole(&self, partition: PartitionId, node: NodeId, to: Offset) -> bool {
+        self.replica(partition, node).is_some_and(|replica| replica.end == to)
+            && self.replicas(partition).any(|(other, replica)| other != node && to <= replica.start)
+    }
+
     /// The records below this offset need not be on any disk: they are deleted, or in the object store.
     pub(crate) fn on_disks_from(&self, partition: PartitionId) -> Offset {
         self.furthest_local_start(partition).max(self.remote_log(partition).map_or(Offset::ZERO, |log| log.end))
