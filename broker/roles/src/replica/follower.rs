@@ -79,6 +79,11 @@ impl Replica {
         Some(leader_start).filter(|_| is_following && is_behind)
     }
 
+    /// True if the log ends with records that are neither known to be committed nor from the current leader.
+    pub fn has_unconfirmed_tail(&self, log: LogView<'_>) -> bool {
+        self.high_watermark < log.end && log.epochs.last() < Some(self.leader_epoch)
+    }
+
     /// Checks that records fetched at `offset` in `leader_epoch` may be appended. A stale response must not modify the
     /// log (KAFKA-18991).
     ///

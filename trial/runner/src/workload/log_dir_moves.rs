@@ -75,7 +75,9 @@ impl Mover {
             };
             match attempt.await {
                 Ok(None) | Err(ClientError::Unknown(_)) => return,
-                Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) if self.may_be_deleted => return,
+                Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) if self.may_be_deleted => {
+                    return;
+                }
                 Ok(Some(waiting_for)) => *last_error.lock() = Some(waiting_for),
                 Err(error) => *last_error.lock() = Some(error.to_string()),
             }

@@ -76,6 +76,17 @@ fn a_follower_resets_its_log_only_if_all_of_it_is_below_the_leaders_start() {
 }
 
 #[test]
+fn only_a_tail_of_an_earlier_epoch_is_unconfirmed() {
+    for (records, expected) in [(vec![1; 5], true), (vec![1, 1, 4], false), (Vec::new(), false)] {
+        let mut follower = Bench::new(FOLLOWER);
+        follower.safe = records.len() as _;
+        follower.records = records;
+        follower.assign(LEADER, 4, 1, &[LEADER, FOLLOWER]);
+        assert_eq!(follower.with_log(|replica, log| replica.has_unconfirmed_tail(log)), expected);
+    }
+}
+
+#[test]
 fn a_follower_follows_its_leaders_start_no_further_than_what_is_committed() {
     let mut follower = Bench::new(FOLLOWER);
     follower.records = vec![1; 5];

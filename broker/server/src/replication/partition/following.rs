@@ -93,6 +93,12 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         let view = state.view(self.flush_policy);
         if let Some(to) = state.replica.begin_anew(view, leader_epoch, offset, leader_start) {
+            if to == view.end && state.replica.has_unconfirmed_tail(view) {
+                // Deleting the records would keep their producer state, such as a transaction that the leader's log ends.
+                model::reached!("a follower discarded the producer state of a tail that may have diverged");
+                self.begin_reset(&mut state, to);
+                return Ok(());
+            }
             state.unknown_producers.log_reset(to, self.host.now(), self.host.wall_clock());
             self.move_start(&mut state, to, LogStartReason::BehindLeader);
             return Ok(());
