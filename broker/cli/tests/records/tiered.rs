@@ -12,8 +12,9 @@ const LOCAL: &[(&str, &str)] = &[("retention.ms", "-1"), ("segment.bytes", "1024
 const TIERED: &str = "remote.storage.enable=true local.retention.bytes=1";
 
 struct Node {
-    home: TempDir,
+    /// Dropped before `home`, or it would write to the directory while that is removed.
     process: Running,
+    home: TempDir,
     address: String,
     client: Client,
 }
