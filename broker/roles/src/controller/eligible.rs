@@ -73,15 +73,17 @@ impl Draft {
         if is_unclean || forgets || !self.image.has_eligible_replicas() {
             return Vec::new();
         }
-        // A replica gets another directory when its disk was replaced or rolled back.
-        let keeps_directory = |replica: &BrokerId| {
+        // A move between two working directories keeps the log. A disk that was replaced or rolled back does not.
+        let keeps_log = |replica: &BrokerId| {
             change.directories.as_ref().is_none_or(|directories| {
-                let after = directories.iter().find(|(owner, _)| owner == replica).map(|(_, directory)| directory);
-                after == before.directories.get(replica)
+                let from = before.directories.get(replica);
+                let to = directories.iter().find(|(owner, _)| owner == replica).map(|(_, directory)| directory);
+                let online = self.image.brokers.get(replica).map_or(&[][..], |broker| &broker.directories);
+                from == to || [from, to].iter().all(|directory| directory.is_some_and(|one| online.contains(one)))
             })
         };
         let replicas = change.replicas.as_ref().unwrap_or(&before.replicas);
         let complete = before.in_sync.iter().chain(self.image.eligible_replicas(id)).copied();
-        complete.filter(|one| replicas.contains(one) && !change.in_sync.contains(one) && keeps_directory(one)).collect()
+        complete.filter(|one| replicas.contains(one) && !change.in_sync.contains(one) && keeps_log(one)).collect()
     }
 }

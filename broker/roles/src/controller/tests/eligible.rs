@@ -55,6 +55,23 @@ fn a_replica_that_reports_damage_or_a_new_disk_is_not_eligible() {
 }
 
 #[test]
+fn a_replica_stays_eligible_when_it_moves_to_another_log_directory() {
+    let (from, to) = (DirectoryId(101), DirectoryId(102));
+    let mut cluster = Cluster::of(3);
+    cluster.directories.insert(1, vec![from, to]);
+    cluster.start(1);
+    set_level(&mut cluster, MetadataVersion::NEWEST, LevelChange::Raise);
+    let orders = cluster.orders(&[1, 2]);
+    cluster.assign(1, orders, from).unwrap();
+    cluster.fence(1);
+    cluster.start(1);
+    cluster.assign(1, orders, to).unwrap();
+    assert_eq!(cluster.controller.image().eligible_replicas(orders), ids(&[1]));
+    cluster.assign(1, orders, ROLLED_BACK).unwrap();
+    assert_eq!(cluster.controller.image().eligible_replicas(orders), []);
+}
+
+#[test]
 fn the_last_in_sync_replica_may_leave_only_for_an_eligible_one_that_is_online() {
     let (mut cluster, orders) = after_two_restarts(Cluster::of(3));
     [1, 2].into_iter().for_each(|broker| cluster.fence(broker));
