@@ -100,12 +100,12 @@ pub(crate) fn is_owned_or_unclaimed<D: Disk>(disk: &D, directory: &str, topic: T
 
 /// Makes the directory this topic's, for good.
 pub(crate) async fn claim<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<()> {
-    create_directory(disk, directory).await?;
     claim_as(disk, directory, directory.rsplit('/').next().unwrap_or(directory), topic).await
 }
 
 /// Claims a directory that will be renamed to `name`.
 pub(crate) async fn claim_as<D: Disk>(disk: &D, directory: &str, name: &str, topic: TopicId) -> io::Result<()> {
+    create_directory(disk, directory).await?;
     replace_file(disk, &format!("{directory}/{METADATA_FILE}"), claim_text(topic, name).as_bytes()).await
 }
 
