@@ -615,3 +615,17 @@ fn memory_may_exceed_its_budget_only_by_what_producer_state_has_just_grown() {
     grown().after(later).says(1, used(65_537)).breaks(BUDGET);
     grown().says(2, used(65_537)).breaks(BUDGET);
 }
+
+#[test]
+fn a_broker_removes_only_a_replica_that_was_unassigned_or_deleted() {
+    const INVARIANT: &str = "logs lie where they were ordered to";
+    let removes = |builder: TraceBuilder| builder.says(3, Event::ReplicaRemoved { partition: P });
+    removes(moving_to_broker_3()).breaks(INVARIANT);
+    // It replays the metadata from before it was added.
+    removes(moving_to_broker_3().says(3, assigned(1, &[1, 2], &[]))).breaks(INVARIANT);
+    let cancelled = || moving_to_broker_3().says(1, assigned(3, &[1, 2], &[]));
+    removes(cancelled()).keeps();
+    // It has not yet heard that it was added again.
+    removes(cancelled().says(1, assigned(4, &[1, 3, 2], &[3]))).keeps();
+    removes(moving_to_broker_3().says(1, Event::TopicRemoved { topic: P.topic })).keeps();
+}

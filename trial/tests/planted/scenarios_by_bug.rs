@@ -130,7 +130,7 @@ cases! {
     never_fence: case(Bug::NeverFence, "leader-never-comes-back", 2, &[CONVERGES]),
     isr_join_too_early: case(Bug::IsrJoinTooEarly, "follower-back-too-early", 5, &[IN_SYNC]),
     broker_epoch_unchecked: case(Bug::BrokerEpochUnchecked, "member-is-another-process", 5, &[IN_SYNC]),
-    resume_old_epoch: case(Bug::ResumeOldEpoch, "leader-is-back-before-it-was-missed", 5, &[COMPLETE, IN_SYNC, AGREE, RECOVERY]),
+    resume_old_epoch: case(Bug::ResumeOldEpoch, "leader-is-back-before-it-was-missed", 5, &[COMPLETE, IN_SYNC, AGREE, RECOVERY, LIES]),
     stale_alter_partition: case(Bug::StaleAlterPartition, "proposal-crosses-a-decision", 10, &[IN_SYNC]),
     unsynced_directory: case(Bug::UnsyncedDirectory, "new-files-lose-power", 5, &[RECOVERY, SPARES, SURVIVE]),
     unsynced_directory_of_a_vote: case(Bug::UnsyncedDirectory, "vote-is-read-and-forgotten", 30, &[EPOCHS]),

@@ -7,12 +7,15 @@
 //!
 //! Not checked for a replica whose disk failed or filled up, or whose log was lost. Nor for a topic deleted while the
 //! broker was down: if it was the last topic, the broker cannot tell deletion from lost metadata.
+//!
+//! Also violated, at once, if a broker removes a replica that the metadata has assigned to it without interruption. It
+//! would copy the log again, so the disks at the end would not show that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, Order, What};
-use model::{BrokerId, Event, PartitionId, Time};
+use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
 use crate::Clue;
 use crate::trace::world::Kept;
@@ -25,7 +28,28 @@ const SLACK: Duration = Duration::from_secs(5);
 pub(crate) struct LogsLieWhereOrdered {
     /// When each replica was removed.
     given_up: BTreeMap<(PartitionId, NodeId), Time>,
+    /// The partition epoch since which each broker is a replica. None once it has been unassigned.
+    assigned: BTreeMap<PartitionId, BTreeMap<BrokerId, Option<PartitionEpoch>>>,
     judged: u64,
+}
+
+impl LogsLieWhereOrdered {
+    /// Nodes also replay old assignments, which say nothing about a broker that was added later.
+    fn note_assignment(&mut self, partition: PartitionId, epoch: PartitionEpoch, replicas: &[BrokerId]) {
+        let assigned = self.assigned.entry(partition).or_default();
+        for (_, since) in assigned.iter_mut().filter(|(broker, _)| !replicas.contains(broker)) {
+            since.take_if(|since| *since <= epoch);
+        }
+        for &broker in replicas {
+            let since = assigned.entry(broker).or_insert(Some(epoch));
+            *since = since.map(|since| since.min(epoch));
+        }
+    }
+
+    fn is_still_assigned(&self, partition: PartitionId, node: NodeId, world: &World) -> bool {
+        let since = world.broker(node).and_then(|broker| *self.assigned.get(&partition)?.get(&broker)?);
+        since.is_some() && !world.is_removed(partition.topic)
+    }
 }
 
 /// The brokers that should have a partition.
@@ -93,10 +117,17 @@ impl Invariant for LogsLieWhereOrdered {
         true
     }
 
-    fn observe(&mut self, entry: &Entry, node: NodeId, _: &World) -> Result<(), String> {
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::OrderDone { .. } => self.judged += 1,
+            What::Witnessed(Event::ReplicasChanged { partition, partition_epoch, replicas, .. }) => {
+                self.note_assignment(*partition, *partition_epoch, replicas);
+            }
             What::Witnessed(Event::ReplicaRemoved { partition }) => {
+                if self.is_still_assigned(*partition, node, before) {
+                    let (partition, node) = (before.words(*partition), before.name(node));
+                    return Err(format!("{partition}: {node} deletes its log, but is still assigned a replica"));
+                }
                 self.given_up.insert((*partition, node), entry.time);
             }
             _ => {}
