@@ -339,6 +339,15 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
     repaired.stores(1, 0, &[10]).breaks(INVARIANT);
     // What was noted of producers while it was hurt may be anything.
     ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended).flawed(1).keeps();
+    // A checkpoint stays damaged after a repair of the log, also if the fault hit it before it was renamed.
+    let flawed_after_damage = |name: &str| {
+        let hurt = What::DiskHurt { harm: Harm::Lost, file: format!("data/orders-0/{name}"), position: 0, length: 1 };
+        let (file, reason) = ("data/orders-0/log-start-offset-checkpoint".into(), "invalid checksum".into());
+        let repaired = ground().stores(1, 0, &[10, 11]).what(1, hurt).what(1, What::DiskMended);
+        repaired.what(1, What::LogFlawed { file, position: 0, reason, producer: None })
+    };
+    flawed_after_damage("log-start-offset-checkpoint.anew.tmp").keeps();
+    flawed_after_damage("recovery-point-checkpoint.tmp").breaks(INVARIANT);
     ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(INVARIANT);
     ground().says(1, Event::StorageFailed { partition: P }).recovers(1, 4).flawed(1).breaks(INVARIANT);
     // A producer that was silent for long is in no snapshot, and in the batches still.

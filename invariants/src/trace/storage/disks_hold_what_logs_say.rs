@@ -122,8 +122,10 @@ impl Invariant for DisksHoldWhatLogsSay {
                 self.forgotten.insert((*partition, node, *producer));
             }
             What::PowerLost => _ = self.with_other_boundaries.insert(node),
-            What::DiskHurt { file, .. } if file.ends_with("-checkpoint") => {
-                self.damaged_checkpoints.insert((node, file.clone()));
+            // A checkpoint is written under a longer name, and then renamed.
+            What::DiskHurt { file, .. } => {
+                let checkpoint = file.rsplit_once("-checkpoint").map(|(stem, _)| format!("{stem}-checkpoint"));
+                self.damaged_checkpoints.extend(checkpoint.map(|file| (node, file)));
             }
             What::LogFlawed { file, position, reason, producer } => {
                 let may_outlast_reset = producer.is_some() || self.damaged_checkpoints.contains(&(node, file.clone()));
