@@ -40,25 +40,26 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
             scenario.cluster.config.extend(knobs(&[("group.streams.num.standby.replicas", standby_replicas)]));
         }
     }
-    let visit = sample(seed, b"visitors", option::weighted(0.5, (1..=3_u32, 40..95_u32, weighted(0.5))));
-    let visited =
-        visit.and_then(|(count, percent, loses_response)| with_visitors(scenario, count, percent, loses_response));
-    if let Some(valid) = visited.filter(|visited| first_mistake(visited).is_none()) {
+    let drawn = (option::weighted(0.5, (1..=3_u32, 40..95_u32)), weighted(0.3));
+    let (visit, loses_response) = sample(seed, b"visitors", drawn);
+    let is_valid = |candidate: &ExtendedScenario| first_mistake(candidate).is_none();
+    if let Some(valid) = visit.and_then(|(count, percent)| with_visitors(scenario, count, percent)).filter(is_valid) {
+        *scenario = valid;
+    }
+    if let Some(valid) = loses_response.then(|| with_lost_response(scenario)).flatten().filter(is_valid) {
         *scenario = valid;
     }
 }
 
-/// Slow members join a group of consumers, and leave at `percent` of the run. So tasks move between processes and
-/// threads. Another member may miss the response that has its new tasks, without losing its session.
-fn with_visitors(
-    scenario: &ExtendedScenario,
-    count: u32,
-    percent: u32,
-    loses_response: bool,
-) -> Option<ExtendedScenario> {
+fn first_member(scenario: &ExtendedScenario) -> Option<&Consumer> {
     let is_member =
-        |one: &Consumer| scenario.streams_groups.iter().any(|group| one.group.as_ref() == Some(&group.name));
-    let place = scenario.consumers.iter().position(is_member)?;
+        |one: &&Consumer| scenario.streams_groups.iter().any(|group| one.group.as_ref() == Some(&group.name));
+    scenario.consumers.iter().find(is_member)
+}
+
+/// Slow members join a group of consumers, and leave at `percent` of the run. So tasks move between processes and
+/// threads.
+fn with_visitors(scenario: &ExtendedScenario, count: u32, percent: u32) -> Option<ExtendedScenario> {
     let (second, at) =
         (Duration::from_secs(1), Duration::from_secs(scenario.length().as_secs() * u64::from(percent) / 100));
     let mut visited = scenario.clone();
@@ -68,15 +69,34 @@ fn with_visitors(
         works: Some(Range::exactly(second)),
         sleeps: None,
         count,
-        ..scenario.consumers[place].clone()
+        ..first_member(scenario)?.clone()
     });
-    if loses_response {
-        let (split, from) = (Selector::Consumer(place as u32 + 1), Some(Selector::AllBrokers));
-        let cut = Cut { split, from, direction: Direction::In, clients: Clients::ReachBoth };
-        visited.base.faults.push(once(FaultKind::Network(NetworkFault::Partition(cut)), at, 3 * second));
-        visited.cluster.config.extend(knobs(&[("group.streams.session.timeout.ms", 10_000)]));
-    }
     Some(visited)
+}
+
+/// A member misses the response that has its new tasks, without losing its session. Any later rebalance would send
+/// them again, so this happens in a group of its own, after most other faults.
+fn with_lost_response(scenario: &ExtendedScenario) -> Option<ExtendedScenario> {
+    const NAME: &str = "tally";
+    let at = scenario.length().checked_sub(Duration::from_secs(4))?;
+    let stays = Consumer {
+        group: Some(NAME.into()),
+        count: 1,
+        starts: None,
+        lasts: None,
+        works: None,
+        sleeps: None,
+        ..first_member(scenario)?.clone()
+    };
+    let leaves = Consumer { lasts: Some(Range::exactly(at)), ..stays.clone() };
+    let (split, from) = (Selector::Consumer(scenario.consumers.len() as u32 + 1), Some(Selector::AllBrokers));
+    let cut = Cut { split, from, direction: Direction::In, clients: Clients::ReachBoth };
+    let mut changed = scenario.clone();
+    changed.base.consumers.extend([stays, leaves]);
+    changed.base.faults.push(once(FaultKind::Network(NetworkFault::Partition(cut)), at, Duration::from_secs(3)));
+    changed.cluster.config.extend(knobs(&[("group.streams.session.timeout.ms", 10_000)]));
+    changed.streams_groups.push(StreamsGroup { name: NAME.into(), stateful: false, threads: 1 });
+    Some(changed)
 }
 
 fn with_group(mut scenario: ExtendedScenario, group: StreamsGroup) -> ExtendedScenario {
