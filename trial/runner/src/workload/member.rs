@@ -14,7 +14,7 @@ use model::Offset;
 use scenarios::{Commits, Range, ReadFrom};
 
 use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
-use super::{ClientHost, Identity, key_of, polled, sleep_until};
+use super::{ClientHost, Identity, REQUEST_TIMEOUT, key_of, polled, sleep_until};
 
 /// Patience that fits faults of seconds.
 const SESSION: Duration = Duration::from_secs(3);
@@ -209,8 +209,14 @@ impl<H: ClientHost> Member<H> {
         }
         let action = Action::Commit(self.offsets(&read));
         self.identity.invoke(&self.host, action.clone());
+        let began = self.host.now();
         match self.consumer.commit_offsets(&read).await {
-            Ok(()) => self.identity.ok(&self.host, action),
+            Ok(()) => {
+                self.identity.ok(&self.host, action.clone());
+                if REQUEST_TIMEOUT <= self.host.now().since(began) {
+                    self.identity.abandoned(&self.host, action);
+                }
+            }
             // An earlier attempt of the same may have been heard.
             Err(error) => {
                 self.identity.info(&self.host, action, error.to_string());
@@ -264,6 +270,12 @@ impl<H: ClientHost> Member<H> {
             known.is_none_or(|known| known < end).then_some((partition, known, end))
         });
         if let Some((partition, known, end)) = lacking {
+            // A late attempt of an earlier commit may have overwritten the last one, which then has to be repeated.
+            if let Some(known) =
+                committed.get(partition).filter(|_| self.consumer.assignment().any(|own| own == partition))
+            {
+                self.consumer.note_committed(&[(partition.clone(), known.clone())].into());
+            }
             let known = known.map_or("none".into(), |known| known.to_string());
             self.identity.set_waiting_for(format!(
                 "committed offset of group {} in {partition} is {known}, end offset is {end}",

@@ -46,6 +46,8 @@ const KINDS: &[clients::Start] = &[
     clients::start::<application::Applications>,
 ];
 
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// What a client needs from its machine besides [`Host`], to record what it does.
 pub trait ClientHost: Host {
     fn name(&self) -> &str;
@@ -122,7 +124,7 @@ impl WorkloadContext {
 pub(crate) fn client_config(bootstrap: Vec<Endpoint>, name: &str) -> ClientConfig {
     let mut config = ClientConfig::new(bootstrap);
     config.client_id = name.replace(' ', "-");
-    config.request_timeout = Duration::from_secs(3);
+    config.request_timeout = REQUEST_TIMEOUT;
     config.operation_timeout = Duration::from_secs(10);
     config.metadata_age_max = Duration::from_secs(5);
     config
@@ -163,6 +165,13 @@ impl Identity {
         self.recorder.info(host.world_time(), self.process, action, error);
         self.process = self.recorder.process();
         self.status.is(self.process);
+    }
+
+    /// An attempt of `action` timed out before another one succeeded. It may still take effect, at any time.
+    pub(crate) fn abandoned(&self, host: &impl ClientHost, action: Action) {
+        let process = self.recorder.process();
+        self.recorder.invoke(host.world_time(), process, action.clone());
+        self.recorder.info(host.world_time(), process, action, "an attempt timed out");
     }
 
     /// Notes what this client still waits for, for the message if it does not finish.
