@@ -157,7 +157,8 @@ async fn records_and_lookups_by_time_are_the_same_in_both_tiers_and_after_a_rest
 
 #[tokio::test]
 async fn a_damaged_or_missing_object_is_reported_and_never_skipped() {
-    let damages: [(fn(&Path), &str); 3] = [
+    type Damage = fn(&Path);
+    let damages: [(Damage, &str); 3] = [
         (
             |path| {
                 std::fs::write(path, std::fs::read(path).unwrap().iter().map(|byte| byte ^ 1).collect::<Vec<_>>())
