@@ -135,6 +135,8 @@ def test(cluster: Cluster, store: Minio, given: argparse.Namespace) -> None:
     kill_processes(cluster, store, given.kills, random.Random(given.seed))
     writer.stopping.set()
     writer.join()
+    if any("backing off" in log.read_text() for log in given.directory.glob("brokers/*/log.txt")):
+        sys.exit("the brokers log every retry of a request to the store")
 
     until("no broker has a record on its disk", lambda: (latest := offsets("latest")) and offsets("earliest-local") == latest)
     if offsets("earliest") != [0] * PARTITIONS or offsets("1") != [0] * PARTITIONS:

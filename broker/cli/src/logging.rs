@@ -33,7 +33,10 @@ static SET_FILTER: OnceLock<SetFilter> = OnceLock::new();
 
 /// Begins the log with who this is, and how it was set up. `RUST_LOG` has the last word over `log.level`.
 pub(crate) fn start(config: &Config) {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(config.log_level.name()));
+    // `object_store` logs every retry, many times a second while a store is down. The broker reports the failure itself.
+    let directives =
+        if config.log_level == LogLevel::Info { "info,object_store=warn" } else { config.log_level.name() };
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(directives));
     let lost = Arc::new(OnceLock::new());
     let output = Output { stderr: stderr(), lost: lost.clone(), reported: 0 };
     let (queue, guard) = NonBlockingBuilder::default().lossy(true).buffered_lines_limit(LINES_MAX).finish(output);
