@@ -48,9 +48,6 @@ async fn share_fetch<H: Host>(
     if is_renewal && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4] {
         return Err(invalid("with IsRenewAck, MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0"));
     }
-    if !is_renewal && ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&ACQUIRE_MODE.get(&request.unknown_tagged_fields)) {
-        return Err(invalid("unknown ShareAcquireMode"));
-    }
     if acknowledges && request.share_session_epoch == OPENING_EPOCH {
         return Err(invalid("a request that opens a share session must not acknowledge records"));
     }
@@ -60,6 +57,10 @@ async fn share_fetch<H: Host>(
         host.sleep_until(deadline).await;
     }
     let mut fetch = ShareFetch::new(&session, request, view?, deadline);
+    // Kafka checks the session first.
+    if !is_renewal && ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&ACQUIRE_MODE.get(&request.unknown_tagged_fields)) {
+        return Err(invalid("unknown ShareAcquireMode"));
+    }
     let acknowledged = if acknowledges { session.acknowledge(batches, is_renewal).await } else { BTreeMap::new() };
     if request.share_session_epoch == CLOSING_EPOCH {
         shares.close_session(&session.member);
