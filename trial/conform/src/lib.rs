@@ -29,7 +29,7 @@ mod wire;
 
 pub use alteration::Alteration;
 pub use compare::{Comparison, Difference, compare};
-pub use generate::{Options, Theme, generate, programs};
+pub use generate::{ExtendedTheme, Options, Theme, generate, generate_extended, programs};
 pub use intended::{Intended, IntendedError};
 pub use judge::{Broker, Finding, confirm_once, investigate, record};
 pub use program::file::{Case, FileError, read_cases};

@@ -82,3 +82,10 @@ fn a_mistake_in_a_file_is_reported_with_its_line() {
     assert_eq!(request(r#"{"member_id":"@membre0.id"}"#), "line 3: unknown symbol @membre0.id");
     assert!(request(r#"{"member_id":{"pad":"","to":1e18}}"#).contains("a length up to"));
 }
+
+#[test]
+fn programs_of_the_streams_theme_have_streams_heartbeats() {
+    let themes = ["streams-groups".parse().unwrap()];
+    let text = |seed| format!("{:?}", conform::generate_extended(seed, &disposable(), &themes));
+    assert!((0..10).any(|seed| text(seed).contains("StreamsGroupHeartbeat")));
+}

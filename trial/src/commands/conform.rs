@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use conform::{Case, Intended, Options, Remote, Theme, Versions, read_cases};
+use conform::{Case, ExtendedTheme, Intended, Options, Remote, Versions, read_cases};
 use miette::{IntoDiagnostic, WrapErr, bail, miette};
 use model::Endpoint;
 use trial::SimulatedBroker;
@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     /// Only programs about these: records, idempotence, transactions, offsets, classic-groups, consumer-groups,
     /// migration, topics, configs, cluster, share-groups, streams-groups
     #[arg(long, value_name = "THEME", value_delimiter = ',')]
-    theme: Vec<Theme>,
+    theme: Vec<ExtendedTheme>,
     /// Report only differences in the responses of these APIs, such as Fetch,ListOffsets
     #[arg(long, value_name = "API", value_delimiter = ',', value_parser = parse_api)]
     only: Vec<String>,
@@ -73,12 +73,10 @@ pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
     let cases = read_files(arguments)?;
     let Shared { versions, has_users, lacking } = check_brokers(arguments)?;
     let programs = if arguments.files.is_empty() {
-        let mut options = Options { is_disposable: arguments.disposable, has_users, ..Options::new(versions) };
-        if !arguments.theme.is_empty() {
-            options.themes.clone_from(&arguments.theme);
-        }
+        let options = Options { is_disposable: arguments.disposable, has_users, ..Options::new(versions) };
+        let themes = if arguments.theme.is_empty() { ExtendedTheme::all() } else { arguments.theme.clone() };
         let count = arguments.programs.unwrap_or(if arguments.time.is_some() { u64::MAX } else { PROGRAMS_DEFAULT });
-        Programs::Generated { options, first_seed: arguments.seed, count }
+        Programs::Generated { options, themes, first_seed: arguments.seed, count }
     } else {
         Programs::Saved(cases)
     };

@@ -60,6 +60,13 @@ pub enum Theme {
     Configs,
     Cluster,
     ShareGroups,
+}
+
+/// A [`Theme`], or one that was added since a516b818.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExtendedTheme {
+    Base(Theme),
     StreamsGroups,
 }
 
@@ -83,11 +90,19 @@ impl Options {
 /// # Panics
 /// If the options have no theme.
 pub fn generate(seed: u64, options: &Options) -> Program {
+    generate_extended(seed, options, &base_themes(options))
+}
+
+/// The same with these themes instead of those of the options.
+///
+/// # Panics
+/// If there is no theme.
+pub fn generate_extended(seed: u64, options: &Options, themes: &[ExtendedTheme]) -> Program {
     let mut key = [0; 32];
     key[..8].copy_from_slice(&seed.to_le_bytes());
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
     let mut runner = TestRunner::new_with_rng(Config { failure_persistence: None, ..Config::default() }, rng);
-    let tree = programs(options.clone()).new_tree(&mut runner);
+    let tree = programs_of(options.clone(), themes.to_vec()).new_tree(&mut runner);
     tree.unwrap_or_else(|reason| panic!("the strategy rejected a program: {reason}")).current()
 }
 
@@ -96,8 +111,17 @@ pub fn generate(seed: u64, options: &Options) -> Program {
 /// # Panics
 /// If the options have no theme.
 pub fn programs(options: Options) -> impl Strategy<Value = Program> {
+    let themes = base_themes(&options);
+    programs_of(options, themes)
+}
+
+fn base_themes(options: &Options) -> Vec<ExtendedTheme> {
+    options.themes.iter().copied().map(ExtendedTheme::Base).collect()
+}
+
+fn programs_of(options: Options, themes: Vec<ExtendedTheme>) -> impl Strategy<Value = Program> {
     let seed = || any::<u64>().no_shrink();
-    let themes = prop::sample::select(options.themes.clone()).no_shrink();
+    let themes = prop::sample::select(themes).no_shrink();
     (themes, seed(), prop::collection::vec(seed(), 4..=16)).prop_map(move |(theme, seed, episode_seeds)| {
         let mut draft = Draft::new(&options, seed);
         // Swarm testing: each program leaves some kinds of episode out, and favours others.
@@ -105,9 +129,9 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
         episodes.iter_mut().skip(1).for_each(|(weight, _)| *weight *= draft.pick(&[0, 1, 1, 1, 3]));
         topics::prepare(&mut draft, theme);
         match theme {
-            Theme::ShareGroups => share_groups::prepare(&mut draft),
-            Theme::StreamsGroups => streams_groups::prepare(&mut draft),
-            _ => {}
+            ExtendedTheme::Base(Theme::ShareGroups) => share_groups::prepare(&mut draft),
+            ExtendedTheme::StreamsGroups => streams_groups::prepare(&mut draft),
+            ExtendedTheme::Base(_) => {}
         }
         for seed in episode_seeds {
             draft.reseed(seed);
@@ -121,7 +145,7 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
 }
 
 impl Theme {
-    const NAMES: [(Theme, &str); 12] = [
+    const NAMES: [(Theme, &str); 11] = [
         (Theme::Records, "records"),
         (Theme::Idempotence, "idempotence"),
         (Theme::Transactions, "transactions"),
@@ -133,7 +157,6 @@ impl Theme {
         (Theme::Configs, "configs"),
         (Theme::Cluster, "cluster"),
         (Theme::ShareGroups, "share-groups"),
-        (Theme::StreamsGroups, "streams-groups"),
     ];
 
     fn episodes(self) -> &'static [Episode] {
@@ -266,27 +289,6 @@ impl Theme {
                 (1, offsets::fetch),
                 (1, offsets::delete),
             ],
-            Theme::StreamsGroups => &[
-                (14, streams_groups::join),
-                (16, streams_groups::heartbeat),
-                (5, streams_groups::leave),
-                (6, streams_groups::describe),
-                (2, streams_groups::change_standby_replicas),
-                (6, offsets::commit),
-                (3, offsets::fetch),
-                (2, offsets::delete),
-                (3, producers::commit_offsets),
-                (2, classic_groups::list),
-                (2, classic_groups::delete),
-                (1, classic_groups::describe),
-                (1, classic_groups::join),
-                (1, classic_groups::leave),
-                (1, consumer_groups::join),
-                (1, consumer_groups::describe),
-                (2, topics::grow),
-                (1, topics::delete),
-                (1, topics::recreate),
-            ],
             Theme::Topics => &[
                 (14, topics::create_variously),
                 (10, topics::metadata),
@@ -340,7 +342,6 @@ impl Theme {
             Theme::Topics => &[topics::metadata],
             Theme::Configs => &[configs::describe],
             Theme::Cluster => &[],
-            Theme::StreamsGroups => &[streams_groups::describe],
             Theme::ShareGroups => &[share_groups::fetch, share_groups::describe_offsets, share_groups::change_offsets],
         }
     }
@@ -358,5 +359,62 @@ impl FromStr for Theme {
     fn from_str(text: &str) -> Result<Theme, String> {
         let found = Theme::NAMES.iter().find(|(_, name)| *name == text).map(|(theme, _)| *theme);
         found.ok_or_else(|| format!("choose from: {}", Theme::NAMES.map(|(_, name)| name).join(", ")))
+    }
+}
+
+impl ExtendedTheme {
+    const STREAMS_GROUPS: &str = "streams-groups";
+
+    pub fn all() -> Vec<ExtendedTheme> {
+        Theme::NAMES
+            .iter()
+            .map(|(theme, _)| ExtendedTheme::Base(*theme))
+            .chain([ExtendedTheme::StreamsGroups])
+            .collect()
+    }
+
+    fn episodes(self) -> &'static [Episode] {
+        match self {
+            ExtendedTheme::Base(theme) => theme.episodes(),
+            ExtendedTheme::StreamsGroups => &[
+                (14, streams_groups::join),
+                (16, streams_groups::heartbeat),
+                (5, streams_groups::leave),
+                (6, streams_groups::describe),
+                (2, streams_groups::change_standby_replicas),
+                (6, offsets::commit),
+                (3, offsets::fetch),
+                (2, offsets::delete),
+                (3, producers::commit_offsets),
+                (2, classic_groups::list),
+                (2, classic_groups::delete),
+                (1, classic_groups::describe),
+                (1, classic_groups::join),
+                (1, classic_groups::leave),
+                (1, consumer_groups::join),
+                (1, consumer_groups::describe),
+                (2, topics::grow),
+                (1, topics::delete),
+                (1, topics::recreate),
+            ],
+        }
+    }
+
+    fn inspections(self) -> &'static [fn(&mut Draft)] {
+        match self {
+            ExtendedTheme::Base(theme) => theme.inspections(),
+            ExtendedTheme::StreamsGroups => &[streams_groups::describe],
+        }
+    }
+}
+
+impl FromStr for ExtendedTheme {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<ExtendedTheme, String> {
+        if text == Self::STREAMS_GROUPS {
+            return Ok(ExtendedTheme::StreamsGroups);
+        }
+        text.parse().map(ExtendedTheme::Base).map_err(|choices| format!("{choices}, {}", Self::STREAMS_GROUPS))
     }
 }

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::ExtendedTheme::{self, Base};
 use super::draft::{Draft, TOPICS, named_topic, padded, topic_name, with};
 use super::{Theme, configs};
 
@@ -9,12 +10,12 @@ use super::{Theme, configs};
 const TIMEOUT_MS: i32 = 30_000;
 
 /// Creates the first topics of a program. Only later requests are mutated.
-pub(super) fn prepare(draft: &mut Draft, theme: Theme) {
-    let count = if theme == Theme::Cluster { 1 } else { draft.pick(&[1, 1, 2]) };
-    let stores_records = matches!(theme, Theme::Records | Theme::Idempotence | Theme::Transactions);
+pub(super) fn prepare(draft: &mut Draft, theme: ExtendedTheme) {
+    let count = if theme == Base(Theme::Cluster) { 1 } else { draft.pick(&[1, 1, 2]) };
+    let stores_records = matches!(theme, Base(Theme::Records | Theme::Idempotence | Theme::Transactions));
     let topics: Vec<Value> = (0..count)
         .map(|topic| {
-            let has_config = stores_records && draft.chance(if theme == Theme::Records { 50 } else { 15 });
+            let has_config = stores_records && draft.chance(if theme == Base(Theme::Records) { 50 } else { 15 });
             let configs: Vec<Value> = has_config.then(|| configs::storage_setting(draft)).into_iter().collect();
             with(new_topic(draft, topic), json!({ "configs": configs }))
         })
