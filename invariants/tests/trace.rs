@@ -346,7 +346,7 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
         let repaired = ground().stores(1, 0, &[10, 11]).what(1, hurt).what(1, What::DiskMended);
         repaired.what(1, What::LogFlawed { file, position: 0, reason, producer: None })
     };
-    flawed_after_damage("log-start-offset-checkpoint.anew.tmp").keeps();
+    flawed_after_damage("log-start-offset-checkpoint.tmp").keeps();
     flawed_after_damage("recovery-point-checkpoint.tmp").breaks(INVARIANT);
     ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(INVARIANT);
     ground().says(1, Event::StorageFailed { partition: P }).recovers(1, 4).flawed(1).breaks(INVARIANT);
