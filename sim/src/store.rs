@@ -145,8 +145,11 @@ impl ObjectStore for SimStore {
         })
     }
 
-    fn get(&self, name: String, range: Range<u64>) -> StoreRequest<'_, Bytes> {
-        self.query(move |store| store.read(&name, range))
+    fn get(&self, name: String, start: u64, lengths: Vec<usize>) -> StoreRequest<'_, Vec<Bytes>> {
+        self.query(move |store| {
+            let mut bytes = store.read(&name, start..start + lengths.iter().sum::<usize>() as u64)?;
+            Ok(lengths.iter().map(|&length| bytes.split_to(length)).collect())
+        })
     }
 
     fn list(&self, directory: String, after: String, count_max: usize) -> StoreRequest<'_, Vec<(String, u64)>> {

@@ -9,16 +9,16 @@ mod location;
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use host::StoreRequest;
 use model::remote::StoreSettings;
 use object_store::path::Path;
-use object_store::{Error, ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt, PutPayload};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
@@ -80,8 +80,22 @@ impl host::ObjectStore for Bucket {
         self.run(|at| async move { at.store.put(&at.path(&name), PutPayload::from_iter(parts)).await.map(drop) })
     }
 
-    fn get(&self, name: String, range: Range<u64>) -> StoreRequest<'_, Bytes> {
-        self.run(|at| async move { at.store.get_range(&at.path(&name), range).await })
+    fn get(&self, name: String, start: u64, lengths: Vec<usize>) -> StoreRequest<'_, Vec<Bytes>> {
+        self.run(move |at| async move {
+            let path = at.path(&name);
+            if !at.is_directory {
+                let range = start..start + lengths.iter().sum::<usize>() as u64;
+                let response = at.store.get_opts(&path, GetOptions::new().with_range(Some(range))).await?;
+                return split(response.into_stream(), &lengths).await;
+            }
+            // The library streams a file in pieces of 8 KiB, each read by another task.
+            let (mut parts, mut position) = (Vec::new(), start);
+            for length in lengths {
+                parts.push(at.store.get_range(&path, position..position + length as u64).await?);
+                position += length as u64;
+            }
+            Ok(parts)
+        })
     }
 
     fn list(&self, directory: String, after: String, count_max: usize) -> StoreRequest<'_, Vec<(String, u64)>> {
@@ -122,6 +136,27 @@ impl host::ObjectStore for Bucket {
             Ok(())
         })
     }
+}
+
+/// Copies a response's body into buffers of these `lengths`.
+async fn split(mut body: BoxStream<'_, Result<Bytes, Error>>, lengths: &[usize]) -> Result<Vec<Bytes>, Error> {
+    let (mut parts, mut received) = (Vec::new(), Bytes::new());
+    for &length in lengths {
+        let mut part = Vec::with_capacity(length);
+        while part.len() < length {
+            if received.is_empty() {
+                // Frees the connection's buffer for its next read.
+                drop(received);
+                let Some(next) = body.try_next().await? else { return Ok([parts, vec![part.into()]].concat()) };
+                received = next;
+            }
+            part.extend_from_slice(&received.split_to(received.len().min(length - part.len())));
+        }
+        parts.push(part.into());
+    }
+    // A connection is reused only if its response was read to the end.
+    body.try_next().await?;
+    Ok(parts)
 }
 
 /// A process that dies during a write leaves `NAME#1`, which `object_store` neither lists nor deletes.
@@ -167,10 +202,17 @@ mod tests {
         }
         assert!(parent.path().join("new dir/é/a/0/3").exists());
         assert_eq!(list("").await.unwrap(), [("1".into(), 5), ("2".into(), 5)]);
-        assert_eq!(store.get("a/0/1".into(), 1..4).await.unwrap(), "ell");
+        assert_eq!(store.get("a/0/1".into(), 1, vec![1, 2]).await.unwrap(), ["e", "ll"]);
         store.delete(vec!["a/0/9".into(), "a/0/3".into()]).await.unwrap();
         assert_eq!(list("2").await.unwrap(), [("4".into(), 5)]);
-        assert_eq!(store.get("a/0/3".into(), 0..1).await.unwrap_err().kind(), io::ErrorKind::NotFound);
+        assert_eq!(store.get("a/0/3".into(), 0, vec![1]).await.unwrap_err().kind(), io::ErrorKind::NotFound);
+    }
+
+    #[tokio::test]
+    async fn a_body_is_split_wherever_its_pieces_end() {
+        let body = || stream::iter(["ab", "", "cdefg", "h"].map(|piece| Ok(piece.into()))).boxed();
+        assert_eq!(split(body(), &[3, 1, 3, 1]).await.unwrap(), ["abc", "d", "efg", "h"]);
+        assert_eq!(split(body(), &[5, 5, 5]).await.unwrap(), ["abcde", "fgh"]);
     }
 
     #[test]

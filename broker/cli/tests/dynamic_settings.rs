@@ -17,12 +17,12 @@ use crate::support::{broker, single, single_with};
 type Resource = (i8, &'static str);
 
 const ORDERS: Resource = (2, "orders");
-const BROKER: Resource = (4, "1");
+pub(crate) const BROKER: Resource = (4, "1");
 const CLUSTER: Resource = (4, "");
 const LOGGERS: Resource = (8, "1");
 const BILLING: Resource = (32, "billing");
 
-async fn set(channel: &mut Channel<RealHost>, (kind, name): Resource, key: &str, value: &str) -> i16 {
+pub(crate) async fn set(channel: &mut Channel<RealHost>, (kind, name): Resource, key: &str, value: &str) -> i16 {
     let config = incremental_alter_configs_request::AlterableConfig::default().with_name(string(key));
     let resource = incremental_alter_configs_request::AlterConfigsResource::default()
         .with_resource_type(kind)

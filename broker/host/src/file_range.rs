@@ -3,10 +3,11 @@
 use std::fmt;
 use std::fs;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use rustix::buffer::spare_capacity;
+use rustix::io::{pread, retry_on_intr};
 
 use crate::real::DiskThreads;
 
@@ -64,16 +65,25 @@ impl FileRange {
     /// # Errors
     /// `UnexpectedEof` if the file has become shorter; others as the disk gives them.
     pub fn read(&self) -> io::Result<Bytes> {
-        let mut bytes = BytesMut::zeroed(self.length);
+        let mut bytes = Vec::with_capacity(self.length);
         match &self.source {
-            Source::Kernel(file, _) => file.read_exact_at(&mut bytes, self.position)?,
-            Source::Other(read_at) => {
-                if read_at(self.position, &mut bytes)? < self.length {
-                    return Err(io::ErrorKind::UnexpectedEof.into());
+            // The buffer is not zeroed first, which would take as long as the read.
+            Source::Kernel(file, _) => {
+                while bytes.len() < self.length {
+                    let position = self.position + bytes.len() as u64;
+                    if retry_on_intr(|| pread(&**file, spare_capacity(&mut bytes), position))? == 0 {
+                        break;
+                    }
                 }
+                bytes.truncate(self.length);
+            }
+            Source::Other(read_at) => {
+                bytes.resize(self.length, 0);
+                let count = read_at(self.position, &mut bytes)?;
+                bytes.truncate(count);
             }
         }
-        Ok(bytes.freeze())
+        if bytes.len() < self.length { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(bytes.into()) }
     }
 
     /// What is read and sent one after the other.

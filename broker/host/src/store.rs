@@ -1,7 +1,6 @@
 //! The object store of tiered storage.
 
 use std::io;
-use std::ops::Range;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -14,8 +13,10 @@ pub trait ObjectStore: Send + Sync {
     /// Durably writes the concatenation of `parts`. No part of it is visible before the whole.
     fn put(&self, name: String, parts: Vec<Bytes>) -> StoreRequest<'_, ()>;
 
-    /// The bytes of `range`, which is not empty. `NotFound` if there is no such object.
-    fn get(&self, name: String, range: Range<u64>) -> StoreRequest<'_, Bytes>;
+    /// Reads consecutive parts of these `lengths` from `start` on, in one request. None may be empty. Each gets a buffer
+    /// of its own, so it can be freed alone. `NotFound` if there is no such object. If the object ends too early, the
+    /// request fails or the last parts are short or absent.
+    fn get(&self, name: String, start: u64, lengths: Vec<usize>) -> StoreRequest<'_, Vec<Bytes>>;
 
     /// The first `count_max` objects in `directory` whose names sort after `after`, with their sizes. These names are
     /// relative to the directory.

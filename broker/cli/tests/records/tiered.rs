@@ -5,6 +5,7 @@ use std::process::Output;
 use std::time::Instant;
 
 use super::*;
+use crate::dynamic_settings::{BROKER, set};
 use crate::support::{printed, refused, run, single_with};
 
 const RECORDS: i64 = 240;
@@ -43,6 +44,18 @@ impl Node {
     async fn tiered() -> Node {
         let mut node = Node::new().await;
         node.tier().await;
+        node
+    }
+
+    /// Its records are all remote, with two in each chunk and eight in each object.
+    async fn with_large_records(count: i64) -> Node {
+        let mut node = Node::start(tempfile::tempdir().unwrap(), "store", Uuid::nil()).await;
+        node.client.create(CreatableTopic::default().with_num_partitions(1).with_replication_factor(1)).await;
+        for _ in 0..count {
+            assert_eq!(node.client.produce(0, batch(1_000_000)).await.error_code, NO_ERROR);
+        }
+        printed(node.alter("retention.ms=-1 remote.storage.enable=true local.retention.ms=1"));
+        node.until_local_start_passes(count - 1).await;
         node
     }
 
@@ -181,6 +194,36 @@ async fn a_damaged_or_missing_object_is_reported_and_never_skipped() {
         std::fs::write(&second, intact).unwrap();
         assert_eq!(node.restart("store").await.read(0).await, all(0..RECORDS));
     }
+}
+
+#[tokio::test]
+async fn a_damaged_chunk_hides_no_other_chunk_of_the_same_request() {
+    let mut node = Node::with_large_records(20).await;
+    let second = node.segments().remove(1);
+    let mut bytes = std::fs::read(&second).unwrap();
+    // In the third chunk, which has the offsets 12 and 13.
+    bytes[4_500_000] ^= 1;
+    std::fs::write(&second, bytes).unwrap();
+    assert_eq!(node.read(0).await, ((0..12).collect(), ErrorCode::KafkaStorageError.code()));
+    assert_eq!(node.read(14).await, all(14..20));
+    node.until_doctor_says("is damaged");
+}
+
+#[tokio::test]
+async fn remote_reads_wait_for_their_throttle_until_it_is_raised() {
+    const KEY: &str = "remote.log.manager.fetch.max.bytes.per.second";
+    let mut node = Node::with_large_records(4).await;
+    assert_eq!(set(&mut node.client.channel, BROKER, KEY, "1").await, NO_ERROR);
+    // A broker applies a setting just after it responds, and before the next change.
+    printed(node.alter("retention.bytes=1000000000"));
+    // The first chunk is paid for afterwards.
+    for (offset, wait_ms, expected) in [(0, 10_000, vec![0]), (2, 1_000, vec![])] {
+        let request = node.client.fetch_request(&[(0, offset, 1)]).with_min_bytes(1).with_max_wait_ms(wait_ms);
+        let partition = node.client.fetch(request).await.remove(0);
+        assert_eq!((offsets_in(&partition), partition.error_code), (expected, NO_ERROR));
+    }
+    assert_eq!(set(&mut node.client.channel, BROKER, KEY, "1000000000").await, NO_ERROR);
+    assert_eq!(node.read(2).await, all(2..4));
 }
 
 #[tokio::test]

@@ -55,6 +55,13 @@ pub static COPY_THROTTLE: BrokerSetting = BrokerSetting {
     means: "The most that a broker uploads per second to the object store of tiered storage, on average.",
 };
 
+pub static REMOTE_FETCH_THROTTLE: BrokerSetting = BrokerSetting {
+    name: "remote.log.manager.fetch.max.bytes.per.second",
+    kind: bytes(1, i64::MAX),
+    default: NO_LIMIT,
+    means: "The most that a broker reads per second from the object store for consumers, on average.",
+};
+
 /// The replication throttles.
 pub static BROKER_SETTINGS: [&BrokerSetting; 3] = [&FOLLOWER_THROTTLE, &LEADER_THROTTLE, &DIRECTORY_THROTTLE];
 
@@ -96,7 +103,7 @@ const NO_REMOTE: &str = "Accepted for compatibility, without effect: tiered stor
 const POSITIVE: Kind = count(1, INT_MAX);
 
 /// Kafka's dynamic settings for parts that this broker does not have.
-static UNUSED: [BrokerSetting; 15] = [
+static UNUSED: [BrokerSetting; 14] = [
     unused("background.threads", POSITIVE, "10", NO_POOL),
     unused("log.cleaner.io.buffer.load.factor", Kind::Ratio, "0.9", NO_BUFFER),
     unused("log.cleaner.io.buffer.size", bytes(0, INT_MAX), "524288", NO_BUFFER),
@@ -109,7 +116,6 @@ static UNUSED: [BrokerSetting; 15] = [
     unused("remote.log.index.file.cache.total.size.bytes", bytes(1, i64::MAX), "1073741824", NO_REMOTE),
     unused("remote.log.manager.copier.thread.pool.size", POSITIVE, "10", NO_REMOTE),
     unused("remote.log.manager.expiration.thread.pool.size", POSITIVE, "10", NO_REMOTE),
-    unused("remote.log.manager.fetch.max.bytes.per.second", bytes(1, i64::MAX), NO_LIMIT, NO_REMOTE),
     unused("remote.log.manager.follower.thread.pool.size", POSITIVE, "2", NO_REMOTE),
     unused("remote.log.reader.threads", POSITIVE, "10", NO_REMOTE),
 ];
@@ -182,8 +188,14 @@ pub(super) fn check_together(image: &Image, broker: Option<BrokerId>) -> Result<
 impl BrokerSetting {
     /// The settings of running brokers, other than [`DYNAMIC_KEYS`] and the defaults for topics.
     pub fn all() -> impl Iterator<Item = &'static BrokerSetting> {
-        let others =
-            [&CONNECTION_RATE, &CONNECTIONS_PER_IP, &CONNECTIONS_PER_IP_OVERRIDES, &VERIFICATION, &COPY_THROTTLE];
+        let others = [
+            &CONNECTION_RATE,
+            &CONNECTIONS_PER_IP,
+            &CONNECTIONS_PER_IP_OVERRIDES,
+            &VERIFICATION,
+            &COPY_THROTTLE,
+            &REMOTE_FETCH_THROTTLE,
+        ];
         BROKER_SETTINGS.into_iter().chain(others).chain(&UNUSED)
     }
 

@@ -17,8 +17,13 @@ const SLOTS_MAX: usize = 1_024;
 const PAGES_MAX: usize = 32;
 const INDEXES_MAX: usize = 128;
 
+/// So many chunks are loaded ahead in one request. A store such as MinIO spends twice the CPU time on single chunks.
+const SPAN_CHUNKS_MAX: usize = 4;
+
 /// A chunk is kept this long for the consumer that asked for it, or many readers would evict each other's chunks unread.
 const UNREAD_TIME_MIN: Duration = Duration::from_secs(2);
+/// A load ahead waits longer, or slow consumers of many partitions would load every chunk many times.
+const UNREAD_TIME_MIN_AHEAD: Duration = Duration::from_secs(15);
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Called when a load has ended.
@@ -27,7 +32,8 @@ pub(crate) type Waker = Box<dyn FnOnce() + Send>;
 pub(super) struct Loaded {
     pub(super) segment: RemoteSegment,
     pub(super) chunk: Chunk,
-    /// Where the next few chunks begin.
+    pub(super) loaded_at: Time,
+    /// Where the next few loads begin.
     pub(super) next: Vec<Offset>,
 }
 
@@ -70,6 +76,11 @@ impl Cache {
         self.slots.values().map(|slot| slot.bytes).sum()
     }
 
+    /// How many chunks a load ahead of a consumer takes.
+    pub(super) fn span_chunks(&self) -> usize {
+        (self.bytes_max / 8 / CHUNK_BYTES).clamp(1, SPAN_CHUNKS_MAX)
+    }
+
     /// The chunk of `log` that has `offset`. A failure is reported once, and the next lookup misses.
     pub(super) fn find(&mut self, partition: PartitionId, log: &RemoteLog, offset: Offset, now: Time) -> Lookup {
         for (&(_, first), slot) in self.slots.range_mut((partition, Offset::ZERO)..=(partition, offset)).rev() {
@@ -99,20 +110,29 @@ impl Cache {
 
     /// Reserves space for a load that a consumer waits for. One is always allowed. False if there is no space now.
     pub(super) fn begin_load(&mut self, partition: PartitionId, offset: Offset, now: Time) -> bool {
-        self.reserve((partition, offset), self.bytes_max, now)
+        self.reserve((partition, offset), 1, self.bytes_max, UNREAD_TIME_MIN, now)
     }
 
     /// The same for a load ahead of a consumer, which leaves space for the others.
     pub(super) fn begin_load_ahead(&mut self, partition: PartitionId, offset: Offset, now: Time) -> bool {
-        self.reserve((partition, offset), self.bytes_max / 4 * 3, now)
+        self.reserve((partition, offset), self.span_chunks(), self.bytes_max / 4 * 3, UNREAD_TIME_MIN_AHEAD, now)
     }
 
-    fn reserve(&mut self, key: (PartitionId, Offset), bytes_max: usize, now: Time) -> bool {
-        let bytes = CHUNK_BYTES.min(self.bytes_max / 8);
+    fn reserve(
+        &mut self,
+        key: (PartitionId, Offset),
+        chunks: usize,
+        bytes_max: usize,
+        unread_time_min: Duration,
+        now: Time,
+    ) -> bool {
+        let bytes = (chunks * CHUNK_BYTES).min(self.bytes_max / 8);
         let mut used = self.bytes();
         while !self.slots.is_empty() && (bytes_max < used + bytes || SLOTS_MAX <= self.slots.len()) {
-            let evictable = self.slots.iter().filter(|(_, slot)| slot.is_read || slot.is_idle(UNREAD_TIME_MIN, now));
-            let Some((&oldest, slot)) = evictable.min_by_key(|(_, slot)| slot.used_at) else { return false };
+            let evictable = self.slots.iter().filter(|(_, slot)| slot.is_read || slot.is_idle(unread_time_min, now));
+            let Some((&oldest, slot)) = evictable.min_by_key(|(_, slot)| (!slot.is_read, slot.used_at)) else {
+                return false;
+            };
             used -= slot.bytes;
             self.slots.remove(&oldest);
         }
@@ -134,17 +154,20 @@ impl Cache {
         &mut self,
         partition: PartitionId,
         offset: Offset,
-        result: Result<Loaded, RemoteError>,
+        result: Result<Vec<Loaded>, RemoteError>,
         now: Time,
     ) -> Vec<Waker> {
-        let (first, bytes, content) = match result {
-            Ok(one) => (one.chunk.offsets.start, one.chunk.memory_bytes(), Content::Loaded(Arc::new(one))),
-            Err(error) => (offset, 0, Content::Failed(error)),
-        };
-        let requested = self.slots.remove(&(partition, offset));
-        let replaced = self.slots.insert((partition, first), Slot { content, bytes, used_at: now, is_read: false });
+        let slot = |content, bytes| Slot { content, bytes, used_at: now, is_read: false };
+        let mut ended = vec![self.slots.remove(&(partition, offset))];
+        match result {
+            Ok(span) => ended.extend(span.into_iter().map(|one| {
+                let (first, bytes) = (one.chunk.offsets.start, one.chunk.memory_bytes());
+                self.slots.insert((partition, first), slot(Content::Loaded(Arc::new(one)), bytes))
+            })),
+            Err(error) => drop(self.slots.insert((partition, offset), slot(Content::Failed(error), 0))),
+        }
         let wakers = |slot: Slot| if let Content::Loading(wakers) = slot.content { wakers } else { Vec::new() };
-        requested.into_iter().chain(replaced).flat_map(wakers).collect()
+        ended.into_iter().flatten().flat_map(wakers).collect()
     }
 
     pub(super) fn expire(&mut self, now: Time) {
@@ -205,12 +228,13 @@ mod tests {
         assert_eq!(loads(&mut cache, Time::ZERO), 8);
         for index in 0..8 {
             let chunk = Chunk::placeholder(&(Offset(0)..Offset(9)), LeaderEpoch(0));
-            let loaded = Loaded { segment: RemoteSegment::default(), chunk, next: Vec::new() };
-            cache.end_load(partition(index), Offset(0), Ok(loaded), Time::ZERO);
+            let loaded = Loaded { segment: RemoteSegment::default(), chunk, loaded_at: Time::ZERO, next: Vec::new() };
+            cache.end_load(partition(index), Offset(0), Ok(vec![loaded]), Time::ZERO);
         }
         assert_eq!(loads(&mut cache, Time::ZERO), 0);
         cache.mark_read(partition(0), Offset(0));
         assert_eq!(loads(&mut cache, Time::ZERO), 1);
+        assert!(!cache.begin_load_ahead(partition(0), Offset(9), Time::ZERO + UNREAD_TIME_MIN));
         assert_eq!(loads(&mut cache, Time::ZERO + UNREAD_TIME_MIN), 7, "a load in progress is not evicted");
         assert_eq!(cache.bytes(), 8 * 61);
     }

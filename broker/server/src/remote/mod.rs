@@ -9,7 +9,6 @@ mod reads;
 mod time_lookup;
 
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -27,8 +26,9 @@ use self::cache::Cache;
 pub(crate) use self::health::{Activity, Health};
 pub(crate) use self::listing::Listing;
 use crate::counters::Count;
+use crate::replication::throttle::Throttle;
 
-/// The size of a chunk, which one request reads. Larger ones cost fewer requests, and more memory for each consumer.
+/// The size of a chunk, the unit of reading and caching.
 pub(crate) const CHUNK_BYTES: usize = 2 << 20;
 
 /// Why records cannot be read from the store, or written to it.
@@ -52,6 +52,8 @@ pub(crate) struct RemoteStore<H: Host> {
     timeout: Duration,
     cache: Mutex<Cache>,
     uploads: AtomicU64,
+    /// What is loaded for consumers.
+    pub(crate) throttle: Throttle,
     pub(crate) health: Health,
     pub(crate) counts: Counts,
 }
@@ -75,8 +77,9 @@ impl<H: Host> RemoteStore<H> {
             objects,
             cluster,
             timeout: config.added().tiering.timeout,
-            cache: Mutex::new(Cache::new(config.memory_bytes_max / 8)),
+            cache: Mutex::new(Cache::new(config.memory_bytes_max / 2)),
             uploads: AtomicU64::new(0),
+            throttle: Throttle::default(),
             health: Health::default(),
             counts: Counts::default(),
         }
@@ -109,7 +112,7 @@ impl<H: Host> RemoteStore<H> {
         if writes {
             self.request(self.objects.put(name.clone(), vec!["\n".into()]), &self.counts.write_errors).await?;
         }
-        self.request(self.objects.get(name, 0..1), &self.counts.read_errors).await?;
+        self.request(self.objects.get(name, 0, vec![1]), &self.counts.read_errors).await?;
         Ok(())
     }
 
@@ -120,13 +123,32 @@ impl<H: Host> RemoteStore<H> {
         segment: &RemoteSegment,
     ) -> Result<(SegmentIndex, Bytes), RemoteError> {
         let is_small = segment.object_bytes <= CHUNK_BYTES as u64 + INDEX_BYTES_MAX;
-        let head =
-            self.get(partition, segment, 0..if is_small { segment.object_bytes } else { INDEX_BYTES_MAX }).await?;
+        let length = if is_small { segment.object_bytes } else { INDEX_BYTES_MAX };
+        let head = self.get(partition, segment, 0, vec![length as usize]).await?.pop().unwrap_or_default();
         let index = SegmentIndex::decode(&head, partition, segment).ok_or_else(|| self.damaged(partition, segment))?;
         Ok((index, head))
     }
 
-    /// `head` is what has been read of the object already.
+    /// Reads consecutive chunks in one request: at least the first, and the others up to a damaged one. `head` is what
+    /// has been read of the object already.
+    async fn chunks(
+        &self,
+        partition: PartitionId,
+        segment: &RemoteSegment,
+        places: &[ChunkPlace],
+        head: &Bytes,
+    ) -> Result<Vec<Chunk>, RemoteError> {
+        let ranges = places.iter().map(|place| place.bytes.start as usize..place.bytes.end as usize);
+        let parts = if ranges.clone().all(|range| range.end <= head.len()) {
+            ranges.map(|range| head.slice(range)).collect()
+        } else {
+            self.get(partition, segment, places[0].bytes.start, ranges.map(|range| range.len()).collect()).await?
+        };
+        let chunks: Vec<Chunk> =
+            parts.into_iter().zip(places).map_while(|(bytes, place)| Chunk::decode(bytes, place)).collect();
+        if chunks.is_empty() { Err(self.damaged(partition, segment)) } else { Ok(chunks) }
+    }
+
     async fn chunk(
         &self,
         partition: PartitionId,
@@ -134,24 +156,21 @@ impl<H: Host> RemoteStore<H> {
         place: &ChunkPlace,
         head: &Bytes,
     ) -> Result<Chunk, RemoteError> {
-        let bytes = match place.bytes.clone() {
-            range if range.end <= head.len() as u64 => head.slice(range.start as usize..range.end as usize),
-            range => self.get(partition, segment, range).await?,
-        };
-        Chunk::decode(bytes, place).ok_or_else(|| self.damaged(partition, segment))
+        Ok(self.chunks(partition, segment, std::slice::from_ref(place), head).await?.remove(0))
     }
 
     async fn get(
         &self,
         partition: PartitionId,
         segment: &RemoteSegment,
-        range: Range<u64>,
-    ) -> Result<Bytes, RemoteError> {
-        let request = self.objects.get(self.name(partition, &segment.to_string()), range);
+        start: u64,
+        lengths: Vec<usize>,
+    ) -> Result<Vec<Bytes>, RemoteError> {
+        let request = self.objects.get(self.name(partition, &segment.to_string()), start, lengths);
         match self.request(request, &self.counts.read_errors).await {
-            Ok(bytes) => {
-                self.counts.read_bytes.add(bytes.len() as u64);
-                Ok(bytes)
+            Ok(parts) => {
+                self.counts.read_bytes.add(parts.iter().map(|part| part.len() as u64).sum());
+                Ok(parts)
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(RemoteError::Missing(segment.base)),
             Err(error) => Err(error.into()),

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use host::Host;
 use model::{Bug, Event, Offset, PartitionId, TopicId};
-use roles::controller::{COPY_THROTTLE, DIRECTORY_THROTTLE, FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
+use roles::controller::{
+    COPY_THROTTLE, DIRECTORY_THROTTLE, FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, REMOTE_FETCH_THROTTLE, Topic,
+};
 use roles::replica::Assignment;
 
 use super::ReplicaManager;
@@ -46,6 +48,9 @@ impl<H: Host> ReplicaManager<H> {
                 if !is_lifted || !keeps {
                     throttle.set(rate);
                 }
+            }
+            if let Some(store) = &self.store {
+                store.throttle.set(REMOTE_FETCH_THROTTLE.number(image, self.config.node_id));
             }
         }
         let unopened: BTreeSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();

@@ -42,7 +42,7 @@ impl<H: Host> Leader<H> {
             if space < chunk_bytes {
                 break;
             }
-            writer.push(self.read_chunk(tiering, writer.end()..extent.end, chunk_bytes, &local.epochs).await?);
+            writer = self.add_chunk(tiering, writer, extent.end, chunk_bytes, &local.epochs).await?;
         }
         // The segment's time is that of its file if its timestamps are missing or far in the future.
         let segment_time = extent.latest.unwrap_or_else(|| host.wall_clock());
@@ -57,30 +57,35 @@ impl<H: Host> Leader<H> {
         Ok(segment)
     }
 
-    async fn read_chunk(
+    /// The checksums are computed on the disk's threads, where they delay no request.
+    async fn add_chunk(
         &self,
         tiering: &Tiering<H>,
-        offsets: std::ops::Range<Offset>,
+        mut writer: SegmentWriter,
+        end: Offset,
         bytes_max: usize,
         epochs: &Epochs,
-    ) -> Result<Chunk, TieringError> {
-        let (replicas, partition) = (&tiering.replicas, &self.partition);
+    ) -> Result<SegmentWriter, TieringError> {
+        let (replicas, from) = (&tiering.replicas, writer.end());
         // The second read is the log's own, which classifies the damage that the first has found.
         for is_checked in [false, true] {
-            let records = partition.read_for_upload(self.epoch, offsets.clone(), bytes_max, is_checked)?;
-            let (from, epochs) = (offsets.start, epochs.clone());
-            let verified = async move {
+            let records = self.partition.read_for_upload(self.epoch, from..end, bytes_max, is_checked)?;
+            let (partition, epochs) = (self.partition.clone(), epochs.clone());
+            let add = async move {
                 let bytes = match records {
-                    Records::InMemory(bytes) => bytes,
-                    Records::InFile(range) => range.read().ok()?,
+                    Records::InMemory(bytes) => Some(bytes),
+                    Records::InFile(range) => range.read().ok(),
                 };
-                Chunk::verified(bytes, from, &epochs)
+                if let Some(chunk) = bytes.and_then(|bytes| Chunk::verified(bytes, from, &epochs))
+                    && let Some(aborted) = partition.aborted_for_upload(&chunk.offsets)
+                {
+                    writer.push(chunk.with_aborted(aborted));
+                }
+                writer
             };
-            if let Some(chunk) =
-                on_disk(&replicas.host, replicas.directories.path(partition.directory()), verified).await
-            {
-                let aborted = partition.aborted_for_upload(&chunk.offsets).ok_or(Refusal::OffsetOutOfRange)?;
-                return Ok(chunk.with_aborted(aborted));
+            writer = on_disk(&replicas.host, replicas.directories.path(self.partition.directory()), add).await;
+            if from < writer.end() {
+                return Ok(writer);
             }
         }
         Err(Refusal::OffsetOutOfRange.into())
