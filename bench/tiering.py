@@ -20,7 +20,8 @@ from rows import MIB, RECORD_BYTES
 TOPIC = "tiered"
 TIERED = ["remote.storage.enable=true", "local.retention.bytes=1"]
 SEGMENT = f"segment.bytes={128 * MIB}"
-SECONDS, READ_RECORDS, TAIL_RECORDS = 5, 1_000_000, 20_000
+# Segments fill, and are uploaded, every few seconds. A run must contain several such cycles.
+SECONDS, READ_RECORDS, TAIL_RECORDS = 15, 1_000_000, 20_000
 
 
 class Bench:
@@ -49,7 +50,7 @@ class Bench:
 
 @contextlib.contextmanager
 def started(options: argparse.Namespace, nodes: int) -> Iterator[Bench]:
-    with Minio(options.home.resolve() / "minio") as store:
+    with Minio((options.store_home or options.home).resolve() / "minio") as store:
         settings = {"remote.log.storage.system.enable": True, "remote.log.manager.task.interval.ms": 500, **store.settings}
         system = systems.Ours(options.broker, options.home / "tiering", nodes, settings)
         try:
@@ -111,6 +112,7 @@ def main() -> None:
     parser.add_argument("--segments", type=int, nargs="+", default=[1000, 10_000], metavar="N", help="(default: 1000 10000)")
     parser.add_argument("--rounds", type=int, default=3, help="the tables have the medians (default: 3)")
     parser.add_argument("--home", type=pathlib.Path, default="target/bench", help="the directory for all data (default: target/bench)")
+    parser.add_argument("--store-home", type=pathlib.Path, metavar="DIR", help="another directory for MinIO, on a device of its own")
     parser.add_argument("--broker", default="target/release/broker", help=argparse.SUPPRESS)
     parser.add_argument("--jars", help=argparse.SUPPRESS)
     options = parser.parse_args()
