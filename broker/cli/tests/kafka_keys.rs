@@ -1,6 +1,6 @@
 //! Keys of Kafka's configuration that limit what clients may do.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use client::Channel;
 use host::real::RealHost;
@@ -87,6 +87,29 @@ async fn the_files_limit_of_connections_per_address_applies() {
         }
     }
     assert!((1..=3).contains(&served.len()), "{}", served.len());
+}
+
+#[tokio::test]
+async fn connections_beyond_the_limits_of_a_listener_wait() {
+    let home = tempfile::tempdir().unwrap();
+    let limits =
+        ["connections=4", "connection.creation.rate=1"].map(|end| format!("listener.name.plaintext.max.{end}"));
+    let settings: Vec<&str> = limits.iter().flat_map(|limit| ["--override", limit]).collect();
+    let (_node, address) = single_with(home.path().join("data").to_str().unwrap(), &settings);
+    let served = async |timeout| {
+        let mut channel = connect(&home, &address).await;
+        channel.call(0, &ApiVersionsRequest::default(), timeout).await.ok().map(|_| channel)
+    };
+    let began = Instant::now();
+    let mut open = vec![served(TIMEOUT).await.unwrap(), served(TIMEOUT).await.unwrap()];
+    assert!(Duration::from_secs(1) <= began.elapsed());
+    // The node's connections to its own controller count too.
+    while let Some(channel) = served(Duration::from_secs(2)).await {
+        open.push(channel);
+        assert!(open.len() <= 4);
+    }
+    drop(open);
+    assert!(served(TIMEOUT).await.is_some());
 }
 
 #[tokio::test]

@@ -243,7 +243,11 @@ pub(crate) fn markdown() -> String {
     }
     let without_effect = STORED_ONLY.into_iter().chain(without_effect()).map(code).collect::<Vec<_>>().join(", ");
     format!(
-        "\n## Alternative names\n\n\
+        "\n## Limits of one listener\n\n\
+         `listener.name.NAME.max.connections` and `listener.name.NAME.max.connection.creation.rate`, with the name in \
+         lower case, apply in addition to the node's limits. As in Kafka, further connections wait, also those of \
+         other nodes, so give clients a listener of their own. The keys cannot be changed on a running node.\n\
+         \n## Alternative names\n\n\
          As in Kafka, the key in the second column has priority, whichever source sets it, and minutes have priority \
          over hours.\n\n\
          | Kafka's key | Sets |\n|---|---|\n{aliases}\

@@ -21,6 +21,7 @@ mod entries;
 pub mod groups;
 mod kafka;
 pub mod keys;
+mod listener_limits;
 pub mod listeners;
 mod node;
 mod problem;

@@ -135,7 +135,13 @@ pub fn render(config: &Config) -> String {
         Some(value) => format!("{key} = {}\n", toml::Value::from(value)),
         None => format!("# {key} = {}\n", model::Secret::HIDDEN),
     };
-    keys().filter(differs).filter_map(line).chain(config.security.settings.public().map(setting)).collect()
+    let limits = config.added().listener_limits.iter().map(|(key, value)| format!("{key} = {value}\n"));
+    keys()
+        .filter(differs)
+        .filter_map(line)
+        .chain(limits)
+        .chain(config.security.settings.public().map(setting))
+        .collect()
 }
 
 /// The keys of `config` that differ from the defaults, in one line for the log.

@@ -140,7 +140,8 @@ pub fn apply<'a>(config: &mut Config, settings: impl IntoIterator<Item = (&'a st
 }
 
 fn set_keys(draft: &mut Draft, entries: &mut Entries) -> Vec<Problem> {
-    let mut problems = kafka::translate(entries);
+    let mut problems = crate::listener_limits::extract(entries, &mut draft.config.topic_defaults.added.listener_limits);
+    problems.extend(kafka::translate(entries));
     let read = |(name, entry): (&String, &Entry)| values::read(&Key::named(name)?, draft, entry).err();
     problems.extend(entries.iter().filter_map(read).map(|problem| *problem));
     problems

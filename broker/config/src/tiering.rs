@@ -7,7 +7,7 @@ use model::Secret;
 use crate::entries::Entries;
 use crate::keys::{Key, Shape};
 use crate::problem::{Problem, Severity};
-use crate::table::INT_MAX;
+use crate::table::{INT_MAX, LONG_MAX};
 
 const ENABLE: &str = "remote.log.storage.system.enable";
 const URL: &str = "remote.log.storage.url";
@@ -54,6 +54,12 @@ pub(crate) const KEYS: &[Key] = keys! {
 
         /// How often leaders upload segments of tiered topics and apply their retention.
         "remote.log.manager.task.interval.ms" => task_interval: Duration, milliseconds(1, INT_MAX);
+
+        /// The most that a broker uploads per second to the object store, on average.
+        "remote.log.manager.copy.max.bytes.per.second" => copy_bytes_per_second_max: u64, bytes(1, LONG_MAX);
+
+        /// The most that a broker reads per second from the object store for consumers, on average.
+        "remote.log.manager.fetch.max.bytes.per.second" => fetch_bytes_per_second_max: u64, bytes(1, LONG_MAX);
     }
 };
 

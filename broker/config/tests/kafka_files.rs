@@ -54,13 +54,21 @@ fn a_listener_without_a_host_advertises_the_name_of_the_machine() {
 fn usual_tuning_is_accepted_with_warnings() {
     let text = "num.io.threads=16\nlog.cleaner.threads=2\nbackground.threads=4\ngroup.share.enable=false\n\
                 security.inter.broker.protocol=plaintext\nauthorizer.class.name=\nmetric.reporters=a.B\n\
-                remote.log.storage.system.enable=false\nlistener.name.internal.max.connections=5\n\
+                remote.log.storage.system.enable=false\nlistener.name.internal.num.network.threads=5\n\
                 log.cleaner.io.max.bytes.per.second=1.7976931348623157E308\n";
     let words =
         ["can be removed: ", "num.io.threads", "log.cleaner.threads", "background.threads", "`metrics.listener`"];
     assert_eq!(warned(properties(text), &words), Config::default());
     warned(properties("log.roll.jitter.ms=1000"), &["can be removed: log.roll.jitter.ms"]);
     assert_eq!(properties("max.connections=2147483647").read().unwrap().config.connections_max, 2_147_483_647);
+}
+
+#[test]
+fn a_listener_has_limits_of_its_own_and_a_wrong_one_is_only_a_warning() {
+    let text = "listener.name.plaintext.max.connections=5\nlistener.name.plaintext.max.connection.creation.rate=0\n";
+    let config = warned(properties(text), &["creation.rate is ignored", "from 1 to 2147483647"]);
+    let limits = |name| (config.listener_connections_max(name), config.listener_connection_rate_max(name));
+    assert_eq!([limits("PLAINTEXT"), limits("OTHER")], [(Some(5), None), (None, None)]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The values of the broker's keys that its released configuration types have no field for.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::remote::StoreSettings;
@@ -18,6 +19,8 @@ pub struct AddedSettings {
     pub connections_per_ip_max: u64,
     /// In the form that [`address_limits`](crate::controller::address_limits) reads.
     pub connections_per_ip_overrides: String,
+    /// By their whole keys, such as `listener.name.external.max.connections`.
+    pub listener_limits: BTreeMap<String, u64>,
     pub has_consumer_protocol: bool,
     pub has_streams_protocol: bool,
     /// Never empty. The first is the default.
@@ -33,6 +36,8 @@ pub struct TieringSettings {
     pub store: StoreSettings,
     pub task_interval: Duration,
     pub timeout: Duration,
+    pub copy_bytes_per_second_max: u64,
+    pub fetch_bytes_per_second_max: u64,
 }
 
 impl Default for AddedSettings {
@@ -44,6 +49,7 @@ impl Default for AddedSettings {
             connection_rate_max: i32::MAX as u64,
             connections_per_ip_max: i32::MAX as u64,
             connections_per_ip_overrides: String::new(),
+            listener_limits: BTreeMap::new(),
             has_consumer_protocol: true,
             has_streams_protocol: true,
             consumer_assignors: Assignor::ALL.into(),
@@ -53,6 +59,8 @@ impl Default for AddedSettings {
                 store: StoreSettings::default(),
                 task_interval: Duration::from_secs(30),
                 timeout: Duration::from_secs(60),
+                copy_bytes_per_second_max: i64::MAX as u64,
+                fetch_bytes_per_second_max: i64::MAX as u64,
             },
         }
     }

@@ -11,6 +11,7 @@ const LAYERS: &[&str] = &[
     "warning",
     "failure",
     "counters",
+    "throttle",
     "audit",
     "quotas",
     "authentication",

@@ -38,6 +38,7 @@ mod quotas;
 mod remote;
 mod replication;
 mod share;
+mod throttle;
 mod topic_settings;
 mod warning;
 

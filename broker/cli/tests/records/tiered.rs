@@ -22,9 +22,13 @@ struct Node {
 
 impl Node {
     async fn start(home: TempDir, store: &str, topic_id: Uuid) -> Node {
+        Node::start_with(home, store, topic_id, &[]).await
+    }
+
+    async fn start_with(home: TempDir, store: &str, topic_id: Uuid, more_keys: &[&str]) -> Node {
         let url = format!("remote.log.storage.url={}", home.path().join(store).display());
         let keys = ["remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=20", &url];
-        let overrides: Vec<&str> = keys.iter().flat_map(|key| ["--override", key]).collect();
+        let overrides: Vec<&str> = keys.iter().chain(more_keys).flat_map(|key| ["--override", key]).collect();
         let (process, address) = single_with(home.path().join("data").to_str().unwrap(), &overrides);
         Node { client: Client::connect(&home, &address, topic_id).await, home, process, address }
     }
@@ -48,8 +52,8 @@ impl Node {
     }
 
     /// Its records are all remote, with two in each chunk and eight in each object.
-    async fn with_large_records(count: i64) -> Node {
-        let mut node = Node::start(tempfile::tempdir().unwrap(), "store", Uuid::nil()).await;
+    async fn with_large_records(count: i64, keys: &[&str]) -> Node {
+        let mut node = Node::start_with(tempfile::tempdir().unwrap(), "store", Uuid::nil(), keys).await;
         node.client.create(CreatableTopic::default().with_num_partitions(1).with_replication_factor(1)).await;
         for _ in 0..count {
             assert_eq!(node.client.produce(0, batch(1_000_000)).await.error_code, NO_ERROR);
@@ -198,7 +202,7 @@ async fn a_damaged_or_missing_object_is_reported_and_never_skipped() {
 
 #[tokio::test]
 async fn a_damaged_chunk_hides_no_other_chunk_of_the_same_request() {
-    let mut node = Node::with_large_records(20).await;
+    let mut node = Node::with_large_records(20, &[]).await;
     let second = node.segments().remove(1);
     let mut bytes = std::fs::read(&second).unwrap();
     // In the third chunk, which has the offsets 12 and 13.
@@ -212,10 +216,7 @@ async fn a_damaged_chunk_hides_no_other_chunk_of_the_same_request() {
 #[tokio::test]
 async fn remote_reads_wait_for_their_throttle_until_it_is_raised() {
     const KEY: &str = "remote.log.manager.fetch.max.bytes.per.second";
-    let mut node = Node::with_large_records(4).await;
-    assert_eq!(set(&mut node.client.channel, BROKER, KEY, "1").await, NO_ERROR);
-    // A broker applies a setting just after it responds, and before the next change.
-    printed(node.alter("retention.bytes=1000000000"));
+    let mut node = Node::with_large_records(4, &[&format!("{KEY}=1")]).await;
     // The first chunk is paid for afterwards.
     for (offset, wait_ms, expected) in [(0, 10_000, vec![0]), (2, 1_000, vec![])] {
         let request = node.client.fetch_request(&[(0, offset, 1)]).with_min_bytes(1).with_max_wait_ms(wait_ms);

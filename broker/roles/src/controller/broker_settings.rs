@@ -210,6 +210,11 @@ impl BrokerSetting {
         [own, cluster, Some((Source::Default, self.default))].into_iter().flatten().collect()
     }
 
+    /// The value that is set for this broker or for all, which overrides that of its file.
+    pub fn dynamic<'a>(&self, image: &'a Image, broker: BrokerId) -> Option<&'a str> {
+        image.broker_config(Some(broker), self.name).or_else(|| image.broker_config(None, self.name))
+    }
+
     /// The effective value for a broker, as a number.
     pub fn number(&self, image: &Image, broker: BrokerId) -> Option<u64> {
         self.sources(image, Some(broker)).first().and_then(|(_, value)| value.parse().ok())

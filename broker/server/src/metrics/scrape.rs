@@ -20,8 +20,8 @@ use crate::counters::{Count, Traffic};
 use crate::memory::Usage;
 use crate::network::limits::Connections;
 use crate::replication::partition::LogStatus;
-use crate::replication::throttle::Throttle;
 use crate::share::offsets::ShareOffset;
+use crate::throttle::Throttle;
 use crate::topic_settings::TopicSettings;
 
 pub(super) fn text<H: Host>(sources: &Arc<Sources<H>>, offsets: GroupOffsets) -> Result<String, fmt::Error> {

@@ -1,5 +1,4 @@
-//! The limits on new connections that an operator sets on a running cluster: their rate, and their rate and
-//! number per address.
+//! The limits on new connections: their rate, and their rate and number per address and per listener.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -13,6 +12,7 @@ use protocol::Listeners;
 use roles::controller::{
     BrokerSetting, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits,
 };
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::api::{ListenerScope, Services};
 use crate::cluster::Cluster;
@@ -50,16 +50,11 @@ impl Admission {
             return Some(Admitted(None));
         }
         let (image, configured) = (cluster.image(), config.added());
-        let dynamic = |setting: &BrokerSetting| {
-            image.broker_config(Some(config.node_id), setting.name).or_else(|| image.broker_config(None, setting.name))
-        };
+        let dynamic = |setting: &BrokerSetting| setting.dynamic(&image, config.node_id);
         let number = |setting| dynamic(setting).and_then(|value| value.parse::<u64>().ok());
         if !is_only_for_nodes(config, listener) {
             let rate = number(&CONNECTION_RATE).unwrap_or(configured.connection_rate_max);
-            let (now, turn) = (host.now(), self.window.lock().take_turn(host.now(), rate));
-            if now < turn {
-                host.sleep_until(turn).await;
-            }
+            wait_for_turn(host, &self.window, rate).await;
         }
         let Ok(address) = peer.parse::<SocketAddr>().map(|peer| peer.ip().to_canonical()) else {
             return Some(Admitted(None));
@@ -74,6 +69,44 @@ impl Admission {
         }
         open.insert(address, count + 1);
         Some(Admitted(Some((self.clone(), address))))
+    }
+}
+
+/// The limits of one listener.
+pub(super) struct ListenerLimits {
+    slots: Option<Arc<Semaphore>>,
+    rate: Option<u64>,
+    window: Mutex<Window>,
+}
+
+impl ListenerLimits {
+    pub(super) fn new(config: &config::Config, listener: &str) -> ListenerLimits {
+        ListenerLimits {
+            slots: config.listener_connections_max(listener).map(|max| Arc::new(Semaphore::new(max as usize))),
+            rate: config.listener_connection_rate_max(listener),
+            window: Mutex::default(),
+        }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.slots.as_ref().is_some_and(|slots| slots.available_permits() == 0)
+    }
+
+    /// Waits until the listener may serve another connection, which counts until the result is dropped.
+    pub(super) async fn admit<H: Host>(&self, host: &H) -> Option<OwnedSemaphorePermit> {
+        if let Some(rate) = self.rate {
+            wait_for_turn(host, &self.window, rate).await;
+        }
+        // The semaphore is never closed.
+        self.slots.clone()?.acquire_owned().await.ok()
+    }
+}
+
+async fn wait_for_turn<H: Host>(host: &H, window: &Mutex<Window>, rate: u64) {
+    let now = host.now();
+    let turn = window.lock().take_turn(now, rate);
+    if now < turn {
+        host.sleep_until(turn).await;
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::{Connection, Host, Listener};
 
-use super::admission::{self, Admission};
+use super::admission::{self, Admission, ListenerLimits};
 use super::connection::{self, CloseReason, Gate};
 use super::limits::Connections;
 use crate::api::{Dispatcher, ListenerScope, Rejection, Services, Session};
@@ -23,6 +23,7 @@ pub(crate) async fn accept<H: Host>(
 ) {
     let (too_many, rejected) = (Warning::default(), Arc::new(Warning::default()));
     let gate = Arc::new(Gate::new(authentication));
+    let limits = ListenerLimits::new(&services.config, &scope.name);
     loop {
         let connection = match listener.accept().await {
             Ok(connection) => connection,
@@ -34,6 +35,10 @@ pub(crate) async fn accept<H: Host>(
             }
         };
         let peer = connection.peer();
+        if limits.is_full() && too_many.is_due(services.host.now()) {
+            tracing::warn!(listener = &*scope.name, "the listener's max.connections is reached; new connections wait");
+        }
+        let permit = limits.admit(&services.host).await;
         let Some(admitted) = admission.admit(&services.cluster, &scope, &peer).await else {
             if too_many.is_due(services.host.now()) {
                 tracing::warn!(peer, "max.connections.per.ip reached; closing the new connection");
@@ -54,7 +59,7 @@ pub(crate) async fn accept<H: Host>(
         let (host, services, listener, rejected) = (&services.host, services.clone(), scope.clone(), rejected.clone());
         let gate = gate.clone();
         host.spawn_detached(async move {
-            let _admitted = admitted;
+            let _admitted = (admitted, permit);
             if !admission::wait_for_quota(&services, &listener, &peer).await {
                 return tracing::debug!(peer, "connection_creation_rate is exceeded; closing the connection");
             }

@@ -26,7 +26,7 @@ use self::cache::Cache;
 pub(crate) use self::health::{Activity, Health};
 pub(crate) use self::listing::Listing;
 use crate::counters::Count;
-use crate::replication::throttle::Throttle;
+use crate::throttle::Throttle;
 
 /// The size of a chunk, the unit of reading and caching.
 pub(crate) const CHUNK_BYTES: usize = 2 << 20;

@@ -41,7 +41,6 @@ impl<H: Host> ReplicaManager<H> {
                 (&self.throttles.leader, &LEADER_THROTTLE),
                 (&self.throttles.follower, &FOLLOWER_THROTTLE),
                 (&self.throttles.directories, &DIRECTORY_THROTTLE),
-                (&self.throttles.uploads, &COPY_THROTTLE),
             ] {
                 let rate = setting.number(image, self.config.node_id);
                 let is_lifted = rate.is_none_or(|rate| i64::MAX as u64 <= rate);
@@ -49,8 +48,15 @@ impl<H: Host> ReplicaManager<H> {
                     throttle.set(rate);
                 }
             }
-            if let Some(store) = &self.store {
-                store.throttle.set(REMOTE_FETCH_THROTTLE.number(image, self.config.node_id));
+        }
+        if let Some(store) = &self.store {
+            let tiering = &self.config.added().tiering;
+            for (throttle, setting, configured) in [
+                (&self.throttles.uploads, &COPY_THROTTLE, tiering.copy_bytes_per_second_max),
+                (&store.throttle, &REMOTE_FETCH_THROTTLE, tiering.fetch_bytes_per_second_max),
+            ] {
+                let dynamic = setting.dynamic(image, self.config.node_id).and_then(|value| value.parse().ok());
+                throttle.set(dynamic.or(Some(configured)));
             }
         }
         let unopened: BTreeSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();

@@ -24,7 +24,7 @@ pub(crate) mod producer_expiry;
 mod removing;
 pub(crate) mod retention;
 mod strays;
-pub(crate) mod throttle;
+mod throttle;
 pub(crate) mod tiering;
 mod write_times;
 

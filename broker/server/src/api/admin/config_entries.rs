@@ -136,7 +136,11 @@ impl Describer<'_> {
             let synonyms = if value.is_some() { self.with_dynamic(name, value, default) } else { Vec::new() };
             Entry { is_read_only: true, ..Entry::new(name, kind, means, synonyms) }
         });
-        of_file.chain(dynamic_only).chain(derived).chain(self.security_settings()).collect()
+        let limits = self.config.added().listener_limits.iter().map(|(name, value)| {
+            let entry = Entry::new(name.clone(), types::INT, "", Vec::new());
+            Entry { value: Some(value.to_string()), source: sources::FILE, is_read_only: true, ..entry }
+        });
+        of_file.chain(dynamic_only).chain(derived).chain(limits).chain(self.security_settings()).collect()
     }
 
     /// The keys of TLS and SASL that are set.
