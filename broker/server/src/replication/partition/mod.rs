@@ -373,9 +373,8 @@ impl<H: Host> Partition<H> {
             state.responses.remove(&ticket);
         }
         // Followers fetch again when their wait expires.
-        if !buggify!(self.host, "followers were not woken by an append", 0.05) {
-            state.fetches.notify(Change::End);
-        }
+        let is_silent = buggify!(self.host, "followers were not woken by an append", 0.05);
+        state.fetches.notify(if is_silent { Change::SilentEnd } else { Change::End });
         self.sync_if_needed(state);
         Ok(receiver)
     }

@@ -60,6 +60,8 @@ pub(crate) struct Watcher<'a> {
 pub(super) enum Change {
     /// The log grew.
     End,
+    /// The same, but nobody is woken. A session must still read the partition in its next fetch.
+    SilentEnd,
     /// More is committed.
     Commit,
     /// The log begins elsewhere.
@@ -110,7 +112,7 @@ impl Fetches {
             let is_woken = match change {
                 Change::End | Change::LeadershipCheck => waiting.reads_to == Change::End,
                 Change::Commit => waiting.reads_to == Change::Commit || waiting.awaits_commits,
-                Change::Start => false,
+                Change::Start | Change::SilentEnd => false,
                 Change::Leader => true,
             };
             changes.notify(waiting.number, is_woken);
@@ -145,6 +147,14 @@ mod tests {
 
     fn is_woken(changes: &Changes) -> bool {
         changes.woken().now_or_never().is_some()
+    }
+
+    #[test]
+    fn an_append_that_wakes_nobody_is_read_by_the_next_fetch() {
+        let (mut fetches, changes) = (Fetches::default(), Arc::default());
+        fetches.watch(watcher(&changes, 3), Change::End);
+        fetches.notify(Change::SilentEnd);
+        assert_eq!((is_woken(&changes), changes.take()), (false, [3].into()));
     }
 
     #[test]
