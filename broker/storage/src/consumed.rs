@@ -6,6 +6,9 @@
 //! begins with the next non-empty batch, in whichever segment. If only empty batches remain in the readable range, the
 //! last one is returned so that the consumer reaches the end.
 
+use std::cell::Cell;
+use std::ops::Range;
+
 use bytes::{Bytes, BytesMut};
 use host::Disk;
 use model::{BatchHeader, Bug, Offset, batches};
@@ -38,6 +41,21 @@ impl<D: Disk> Log<D> {
             Records::InMemory(bytes) => without_empty_batches(bytes).into(),
             in_file @ Records::InFile(_) => in_file,
         })
+    }
+
+    /// The first empty batch that a [repair](crate::repair) of this log may have left in the `bytes_max` bytes that a
+    /// read of `from..below` returns. It leaves errors to that read.
+    pub fn first_gap(&self, from: Offset, below: Offset, bytes_max: usize) -> Option<Range<Offset>> {
+        // A repair leaves a cleaner checkpoint, so most logs need no search.
+        let compacted = self.compacted?;
+        let is_gap = |header: &BatchHeader| header.is_emptied() && compacted < header.end_offset();
+        let bytes = Cell::new(0);
+        let is_last = |header: &BatchHeader| {
+            bytes.set(bytes.get() + header.size);
+            is_gap(header) || bytes_max <= bytes.get() || below <= header.end_offset()
+        };
+        let (_, header) = self.segment_to_read(from, below).ok()??.locate_where(from, is_last).ok()??;
+        is_gap(&header).then(|| header.base_offset.max(from)..header.end_offset().min(below))
     }
 
     /// Base offset of the first non-empty batch that ends after `from`, if it is less than `below`.

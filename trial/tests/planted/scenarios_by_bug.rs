@@ -331,6 +331,7 @@ cases! {
     upload_not_resumed: case(named("upload-not-resumed"), "leaders-change-within-remote-segments", 5, &[TIERS_SETTLE]),
     remote_log_not_compared: case(named("remote-log-not-compared"), "unclean-leader-continues-after-the-remote-log", 5, &[TIERS_KEEP]),
     aborted_from_local_log: case(named("aborted-from-local-log"), "aborted-records-are-read-from-the-store", 5, &[REFUSED]),
+    uploaded_gap_skipped: case(named("uploaded-gap-skipped"), "store-has-what-a-disk-lost", 5, &["order within a partition"]),
     moved_log_not_synced: case(named("moved-log-not-synced"), "power-fails-after-a-replica-moved", 5, &[RECOVERY, SURVIVE]),
     move_destination_forgotten: case(named("move-destination-forgotten"), "broker-crashes-while-a-replica-moves", 5, &[RECOVERY, SURVIVE]),
     share_late_write_wins: case(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),

@@ -1,7 +1,8 @@
 //! The offset up to which a log is compacted: `cleaner-offset-checkpoint`, in the log start checkpoint's format.
 //!
 //! It may lag but never runs ahead: it is renamed into place after the compacted segments, in the same directory, and a
-//! truncation below it removes it. If it is damaged, the whole log is compacted again.
+//! truncation below it removes it. If it is damaged, the whole log is compacted again. A repair sets it to
+//! the log start offset, so a log that has one may have empty batches, whatever its cleanup policy.
 
 use std::io;
 

@@ -208,6 +208,12 @@ impl<D: Disk> Survey<D> {
         }
         names.iter().filter(|name| journal::is_marker(name)).try_for_each(remove).map_err(failed)?;
 
+        // It tells readers that the log has empty batches, and makes the cleaner begin again.
+        if self.spans.iter().any(Span::is_lost) || names.iter().any(|name| name == compaction::CHECKPOINT) {
+            let path = format!("{directory}/{}", compaction::CHECKPOINT);
+            replace_file(disk, &path, log_start::to_text(extent.start).as_bytes()).await.map_err(failed)?;
+        }
+
         let mut point = RecoveryPoint { segment: last, position: 0 };
         for &base in &extent.bases[..extent.bases.partition_point(|base| *base <= last)] {
             point.position = self.repair_segment(base).await?;
@@ -223,8 +229,7 @@ impl<D: Disk> Survey<D> {
         for (name, text) in checkpoints {
             replace_file(disk, &format!("{directory}/{name}"), text.as_bytes()).await.map_err(failed)?;
         }
-        let is_stale = |name: &&String| SyncMarker::of(name).is_some() || *name == compaction::CHECKPOINT;
-        names.iter().filter(is_stale).try_for_each(remove).map_err(failed)?;
+        names.iter().filter(|name| SyncMarker::of(name).is_some()).try_for_each(remove).map_err(failed)?;
         disk.sync_directory(directory).await.map_err(failed)
     }
 

@@ -397,6 +397,22 @@ fn a_repair_loses_only_damaged_batches_and_no_offsets_even_if_it_is_interrupted(
 }
 
 #[test]
+fn the_gap_of_a_repair_is_found_by_the_reads_that_would_reach_it() {
+    let disk = MemoryDisk::default();
+    let (mut all, ends) = five(&disk);
+    close(&disk);
+    // In the third batch, which has the offsets 4 and 5.
+    all[ends[3] - 1] ^= 1;
+    disk.overwrite(FIRST_SEGMENT, all);
+    repaired(&disk).unwrap();
+    let (log, _) = try_open(&disk, large()).unwrap();
+    let gap = |from, below, bytes_max| log.first_gap(Offset(from), Offset(below), bytes_max);
+    assert_eq!(gap(0, 10, ends[2] + 1), Some(Offset(4)..Offset(6)));
+    assert_eq!(gap(5, 10, 1), Some(Offset(5)..Offset(6)));
+    assert_eq!([gap(0, 10, ends[2]), gap(0, 4, 1 << 20), gap(6, 10, 1 << 20)], [None, None, None]);
+}
+
+#[test]
 fn damage_to_synced_bytes_above_the_recovery_point_is_not_a_torn_write() {
     let disk = MemoryDisk::default();
     let (mut log, _) = try_open(&disk, large()).unwrap();

@@ -109,21 +109,41 @@ impl<H: Host> Partition<H> {
             Isolation::ReadUncommitted => below,
             Isolation::ReadCommitted => self.last_stable_offset(&state.log, below),
         };
+        let from_store = |state: &State<H>, records: Records, aborted| {
+            let backlog = if records.is_empty() { Backlog::None } else { Backlog::InNextSegment };
+            Read { aborted, backlog, ..found(state, records) }
+        };
         if offset < state.log.start() && 0 < limits.bytes_max {
             // A new leader's high watermark may lag, but everything below its local log is committed.
-            match self.read_remote(state, offset..below.max(state.log.start()), isolation, limits, watcher)? {
-                RemoteRead::Records(records, aborted) => {
-                    let backlog = if records.is_empty() { Backlog::None } else { Backlog::InNextSegment };
-                    return Ok(Read { aborted, backlog, ..found(state, records) });
-                }
-                RemoteRead::Skipped => offset = state.log.start(),
+            let start = state.log.start();
+            match self.read_remote(state, offset..below.max(start), start, isolation, limits, watcher)? {
+                RemoteRead::Records(records, aborted) => return Ok(from_store(state, records, aborted)),
+                RemoteRead::Skipped => offset = start,
+            }
+        }
+        let mut local_end = below;
+        while let Some(gap) = state.uploaded_gap(offset..below, limits.bytes_max) {
+            if offset < gap.start {
+                model::reached!("a consumer's read ended before a local gap that was uploaded");
+                local_end = gap.start;
+                break;
+            }
+            if model::planted!(self.host.planted(), "uploaded-gap-skipped",
+                missing: "A consumer gets records from the object store if their only local copy was damaged.",
+                had: "Trial's broker", breaks: "consumers skip records that the log still has")
+            {
+                break;
+            }
+            match self.read_remote(state, offset..below, gap.end, isolation, limits, watcher)? {
+                RemoteRead::Records(records, aborted) => return Ok(from_store(state, records, aborted)),
+                RemoteRead::Skipped => offset = gap.end,
             }
         }
         let is_there = offset < below && 0 < limits.bytes_max;
         let (records, aborted) = match isolation {
             _ if !is_there => Default::default(),
-            Isolation::ReadUncommitted => (state.log.read_records_within(offset, below, limits)?, Vec::new()),
-            Isolation::ReadCommitted => self.read_with_aborted(&state.log, offset..below, limits)?,
+            Isolation::ReadUncommitted => (state.log.read_records_within(offset, local_end, limits)?, Vec::new()),
+            Isolation::ReadCommitted => self.read_with_aborted(&state.log, offset..local_end, limits)?,
         };
         let backlog = if is_there { backlog(&state.log, &records, offset, below)? } else { Backlog::None };
         let read = Read { aborted, backlog, ..found(state, records) };

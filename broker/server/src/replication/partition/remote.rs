@@ -31,11 +31,11 @@ pub(crate) struct LocalLog {
     pub(crate) pending: Vec<Extent>,
 }
 
-/// The result of a consumer's read below the local log.
+/// The result of a consumer's read of records that the local log lacks.
 pub(super) enum RemoteRead {
     /// No records means that they are being loaded.
     Records(Records, Vec<(ProducerId, Offset)>),
-    /// There are only empty batches up to the local log.
+    /// There are only empty batches up to the local log's next records.
     Skipped,
 }
 
@@ -56,6 +56,12 @@ impl<H: Host> State<H> {
     /// The remote log, if it has records that the local one lacks.
     pub(super) fn remote_prefix(&self) -> Option<&Arc<RemoteLog>> {
         self.remote.as_ref().filter(|_| self.log_start() < self.log.start())
+    }
+
+    /// The first offsets of a local read that a repair has emptied, and that the store may have intact.
+    pub(super) fn uploaded_gap(&self, offsets: Range<Offset>, bytes_max: usize) -> Option<Range<Offset>> {
+        let remote = self.enabled_remote().filter(|remote| remote.start <= offsets.start && 0 < bytes_max)?;
+        self.log.first_gap(offsets.start, offsets.end.min(remote.end), bytes_max)
     }
 
     /// Calls `decide` with the log as clients see it.
@@ -167,16 +173,18 @@ impl<H: Host> Partition<H> {
         Ok(())
     }
 
-    /// Reads from `offsets.start`, which is below the local log. `offsets.end` is the end of what the consumer may read.
+    /// Reads from `offsets.start` up to `below`, where the local log takes over. `offsets.end` is the end of what the
+    /// consumer may read.
     pub(super) fn read_remote(
         &self,
         state: &State<H>,
         offsets: Range<Offset>,
+        below: Offset,
         isolation: Isolation,
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<RemoteRead, PartitionError> {
-        let (store, below) = (self.store()?, state.log.start());
+        let store = self.store()?;
         let remote = state.remote.as_ref().ok_or(Refusal::OffsetOutOfRange)?;
         let bytes_max = limits.bytes_max.min(limits.memory_bytes_max);
         let waker = || {
