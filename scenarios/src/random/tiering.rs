@@ -24,6 +24,9 @@ const ENABLE: &str = "remote.storage.enable";
 const LOCAL_RETENTION: &[(&str, &str)] =
     &[("local.retention.bytes", "1"), ("local.retention.bytes", "2048"), ("local.retention.ms", "100")];
 
+/// The default: uploaded records stay on the disks too, where faults can damage them.
+const BOTH_TIERS: &[(&str, &str)] = &[("local.retention.bytes", "-2")];
+
 const POINTS: &[&str] = &[
     "an upload was about to be committed",
     "uploaded segments were deleted from a disk",
@@ -52,8 +55,9 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     config.insert("remote.log.storage.system.enable".into(), ConfigValue::Bool(true));
     let segment_bytes = sample(seed, b"segments", select(&[1_024, 4_096, 16_384][..]));
     config.entry("log.segment.bytes".into()).or_insert(ConfigValue::Number(segment_bytes));
+    let local = if sample(seed, b"both    ", weighted(0.2)) { BOTH_TIERS } else { LOCAL_RETENTION };
     for (topic, label) in topics.iter().zip(0_u64..) {
-        let mut changes = sample(seed, &label.to_le_bytes().map(|byte| byte ^ b't'), changes(topic, length));
+        let mut changes = sample(seed, &label.to_le_bytes().map(|byte| byte ^ b't'), changes(topic, local, length));
         if scenario.changes.iter().any(|change| change.topic() == Some(topic) && change.loses_topic()) {
             changes.truncate(1);
             changes[0].at = Range::exactly(CONFIGURED_AT);
@@ -77,24 +81,22 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
 }
 
 /// Mostly a topic is tiered from the start. Some are tiered later, or stop copying, or delete their remote records.
-fn changes(topic: &str, length: u64) -> impl Strategy<Value = Vec<Change>> {
+fn changes(topic: &str, local: &'static [(&str, &str)], length: u64) -> impl Strategy<Value = Vec<Change>> {
     let first = prop_oneof![3 => Just(CONFIGURED_AT.as_millis() as u64), 1 => 0..length];
-    (first, select(LOCAL_RETENTION), 0..length, 0..20_u8, 100..5_000_u64).prop_map(
-        move |(first, local, after, kind, pause)| {
-            let enable = |at| configure_topic(topic, millis(at), [(ENABLE, "true"), local]);
-            let at = (first + 1_000 + after / 2).min(length);
-            let disable =
-                || configure_topic(topic, millis(at), [(ENABLE, "false"), ("remote.log.delete.on.disable", "true")]);
-            let later = match kind {
-                0 => vec![disable()],
-                1 => vec![disable(), enable((at + pause).min(length))],
-                2 => vec![configure_topic(topic, millis(at), [("remote.log.copy.disable", "true"), (local.0, "-2")])],
-                3 | 4 => vec![Change { at: millis(at), kind: ChangeKind::DeleteRecords(topic.into()) }],
-                _ => Vec::new(),
-            };
-            std::iter::once(enable(first)).chain(later).collect()
-        },
-    )
+    (first, select(local), 0..length, 0..20_u8, 100..5_000_u64).prop_map(move |(first, local, after, kind, pause)| {
+        let enable = |at| configure_topic(topic, millis(at), [(ENABLE, "true"), local]);
+        let at = (first + 1_000 + after / 2).min(length);
+        let disable =
+            || configure_topic(topic, millis(at), [(ENABLE, "false"), ("remote.log.delete.on.disable", "true")]);
+        let later = match kind {
+            0 => vec![disable()],
+            1 => vec![disable(), enable((at + pause).min(length))],
+            2 => vec![configure_topic(topic, millis(at), [("remote.log.copy.disable", "true"), (local.0, "-2")])],
+            3 | 4 => vec![Change { at: millis(at), kind: ChangeKind::DeleteRecords(topic.into()) }],
+            _ => Vec::new(),
+        };
+        std::iter::once(enable(first)).chain(later).collect()
+    })
 }
 
 fn trouble(length: u64) -> impl Strategy<Value = ExtendedFault> {
