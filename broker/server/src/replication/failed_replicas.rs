@@ -347,7 +347,7 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// False if a change of the log start offset must finish first.
+    /// False if a change of the log start offset must finish first, or if the replica has been elected.
     async fn reset_log(
         &self,
         id: PartitionId,
@@ -362,6 +362,11 @@ impl<H: Host> ReplicaManager<H> {
             }
             // It may have moved since the damage was found.
             directory = partition.directory();
+        }
+        // The disk may have been slow, and an unclean election can choose any replica.
+        if self.cluster.metadata.image().partition(id).is_some_and(|now| now.in_sync.contains(&self.config.node_id)) {
+            model::reached!("a replica was elected just before it would have discarded its damaged log");
+            return Ok(false);
         }
         let log = self.closed_log(directory, id, &topic.name);
         let path = log.path();
