@@ -27,6 +27,14 @@ impl World {
         {
             remote.deleted_below = remote.deleted_below.max(to);
         }
+        if let RemoteEvent::ContinuesAfterRemoteLog { partition, .. } = event {
+            // A replica may go from one leadership straight to a later one. It steps down in between.
+            let newest = self.partition_mut(partition).newest().map(|newest| newest.leader_epoch);
+            let replica = self.replica_mut(partition, node);
+            if replica.leading < newest {
+                replica.leads_no_more();
+            }
+        }
         let RemoteEvent::Applied { partition, log } = event else { return };
         // While tiering is off, whatever leaves a disk is deleted.
         let local = if log.is_enabled { self.furthest_start(partition) } else { self.furthest_local_start(partition) };
