@@ -56,6 +56,8 @@ pub(super) struct Beginning {
     objecting: BTreeSet<BrokerId>,
     /// When to report that the id is in use, if voters still object.
     report_at: Time,
+    /// Until when a leader that does not respond is waited for. Each objection postpones it.
+    wait_until: Time,
     /// The leader said that this node is no voter.
     is_observer: bool,
 }
@@ -81,6 +83,7 @@ impl Quorum {
             leader: None,
             objecting: BTreeSet::new(),
             report_at: self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE,
+            wait_until: self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE,
             is_observer: false,
         })
     }
@@ -163,6 +166,7 @@ impl Quorum {
             || response.body == Body::Refused(Refusal::DuplicateVoter)
         {
             beginning.objecting.insert(from);
+            beginning.wait_until = self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE;
         } else {
             beginning.objecting.remove(&from);
         }
@@ -178,8 +182,10 @@ impl Quorum {
     pub(super) fn unanswered_while_beginning(&mut self, id: RequestId) {
         if let Some(beginning) = &mut self.beginning
             && let Some((voter, _)) = beginning.asked.remove(&id)
+            && beginning.objecting.remove(&voter)
         {
-            beginning.objecting.remove(&voter);
+            // The voter may have died, or only its response was lost. Until it responds again, it counts for neither side.
+            beginning.remember.remove(&voter);
         }
     }
 
@@ -196,7 +202,7 @@ impl Quorum {
         }
         let has_heard_leader = beginning
             .leader
-            .is_none_or(|leader| beginning.remember.contains(&leader) || beginning.report_at <= self.now);
+            .is_none_or(|leader| beginning.remember.contains(&leader) || beginning.wait_until <= self.now);
         let have_nothing = beginning.have_nothing.len();
         let was_patient = beginning.since + self.config.election_timeout * QUORUM_BEGINNING_PATIENCE <= self.now;
         if have_nothing == others || was_patient && !beginning.is_old && majority <= have_nothing + 1 {

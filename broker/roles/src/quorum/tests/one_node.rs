@@ -655,6 +655,26 @@ fn a_second_process_with_a_voters_id_stays_out() {
 }
 
 #[test]
+fn a_lost_response_does_not_let_a_second_process_in() {
+    let mut quorum = Quorum::new(config(), recovered(QuorumState::default(), Positions::default()), Time(1), 0);
+    let mut all = step(&mut quorum, 0, Input::Tick);
+    let mut answered = 0;
+    for at_ms in [100, 200, 300, 400, 500] {
+        let asked: Vec<_> = sends(&all).into_iter().skip(answered).map(|(id, to, _)| (id, to)).collect();
+        answered += asked.len();
+        for (id, to) in asked {
+            let input = match to {
+                TWO if at_ms == 400 => Input::Failed { id },
+                TWO => answer(id, to, 5, Some(TWO), Body::Refused(Refusal::DuplicateVoter)),
+                _ => answer(id, to, 5, Some(TWO), Body::Vote { granted: false }),
+            };
+            all.extend(step(&mut quorum, at_ms, input));
+        }
+    }
+    assert_eq!(has_persisted(&all), None);
+}
+
+#[test]
 fn the_leader_tells_an_empty_node_that_its_id_is_in_use_while_that_voter_fetches() {
     let mut quorum = leader();
     let probe = || vote_for(TWO, 4, -1, 0, true);
