@@ -442,7 +442,10 @@ impl World {
         let end = agreed.min(log_end).min(required);
         if end < required || last_unclean != state.unclean_epoch {
             state.undeleted.extend(Some(replica.start..start_max).filter(|range| !range.is_empty()));
-            state.replaced.entry(epoch).or_insert(end..state.high_watermark);
+            // After an earlier loss, producers have sent their open batches again with new sequence numbers. This
+            // leader's uncommitted records may be the originals.
+            let restored_end = if state.has_given_up() { log_end } else { Offset::ZERO };
+            state.replaced.entry(epoch).or_insert(end..state.high_watermark.max(restored_end));
         }
         if end < required {
             state.unclean_at.get_or_insert(now);

@@ -34,7 +34,8 @@ pub(crate) struct Partition {
     pub(super) unclean_epoch: Option<LeaderEpoch>,
     /// The epoch of the last such election that lost records committed before or after it.
     pub(super) loss_epoch: Option<LeaderEpoch>,
-    /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack.
+    /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack,
+    /// and those that it brings back after an earlier loss.
     pub(crate) replaced: BTreeMap<LeaderEpoch, Range<Offset>>,
     /// The offsets that such a leader still had, although another replica had deleted them.
     pub(crate) undeleted: Vec<Range<Offset>>,
