@@ -455,6 +455,9 @@ impl Watch {
                 Some((Key::new(name, id.index), self.world.partition(id)?.undeleted.clone()))
             });
             case.undeleted = undeleted.collect();
+            let offsets = self.world.partitions().filter(|id| self.world.words(*id).starts_with("__consumer_offsets/"));
+            let lost = offsets.filter_map(|id| self.world.partition(id).filter(|state| state.has_given_up()));
+            case.groups_lost_at = lost.filter_map(|state| state.unclean_at).collect();
         }
         for (name, topic) in &topics {
             for id in self.world.partitions().filter(|id| id.topic == *topic) {

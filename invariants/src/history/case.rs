@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use evidence::Key;
 use evidence::history::{Moment, Row, Sent, Table};
-use model::Offset;
+use model::{Offset, Time};
 use rangemap::RangeSet;
 use serde::Serialize;
 
@@ -64,6 +64,8 @@ pub(crate) struct Case<'a> {
     pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
     /// The deleted offsets that they have brought back. A consumer that was out of range among them starts over.
     pub(crate) undeleted: BTreeMap<Key, Vec<Range<Offset>>>,
+    /// When they have lost records of `__consumer_offsets`. Groups then number their generations anew.
+    pub(crate) groups_lost_at: Vec<Time>,
     /// Offsets whose last copy a fault has destroyed, according to the trace. Consumers may miss them.
     pub(crate) destroyed: BTreeMap<Key, &'a RangeSet<Offset>>,
     /// By invariant: its earliest violation.
@@ -99,6 +101,7 @@ impl<'a> Case<'a> {
             whereabouts,
             replaced: BTreeMap::new(),
             undeleted: BTreeMap::new(),
+            groups_lost_at: Vec::new(),
             destroyed: BTreeMap::new(),
             earliest: BTreeMap::new(),
             lost: BTreeMap::new(),

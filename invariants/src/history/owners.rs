@@ -3,7 +3,8 @@
 //! `double-ownership`: one generation assigns a key to two processes at once; or a later generation has reassigned a
 //! key, and the unaware old owner still commits for it successfully. A process owns a key from `assigned` until it is
 //! revoked or lost, a later assignment omits it, or the process ends with `crash` or `info`. A fenced member may still
-//! believe in an earlier generation, as long as it cannot act.
+//! believe in an earlier generation, as long as it cannot act. After an unclean election that lost records of
+//! `__consumer_offsets`, the generations that a group had before are not checked: a sleeping member may still report one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +29,10 @@ struct Holds {
     by_process: BTreeMap<u32, BTreeSet<(u32, u32)>>,
     /// Processes that end at the current time. Their clients may continue at once as new processes.
     ending: BTreeSet<u32>,
+    /// Each group's highest generation.
+    highest: BTreeMap<u32, i64>,
+    /// What that was when the groups last started over.
+    reused: BTreeMap<u32, i64>,
 }
 
 /// An operation that changes or depends on ownership.
@@ -52,7 +57,12 @@ pub(super) fn judge(case: &mut Case<'_>) {
     }
     turns.sort_unstable();
     let mut holds = Holds::default();
+    let mut previous = 0;
     for moment in turns.chunk_by(|a, b| a.when == b.when) {
+        let since = std::mem::replace(&mut previous, moment[0].when)..moment[0].when;
+        if table.is_timed() && case.groups_lost_at.iter().any(|at| since.contains(&at.0)) {
+            holds = Holds { reused: holds.highest.clone(), highest: holds.highest, ..Holds::default() };
+        }
         // Simultaneous events have no known order, so assume that releases come first.
         moment.iter().for_each(|turn| holds.let_go(case, *turn));
         let ends = |turn: &&Turn| matches!(case.row(turn.operation), row if row.outcome == Outcome::Info || row.kind == Kind::Crash);
@@ -108,6 +118,10 @@ fn take(case: &mut Case<'_>, holds: &mut Holds, turn: Turn) {
         return;
     };
     let (process, group, generation) = (row.process, *group, *generation);
+    if holds.reused.get(&group).is_some_and(|reused| generation <= *reused) {
+        return;
+    }
+    holds.highest.entry(group).and_modify(|highest| *highest = generation.max(*highest)).or_insert(generation);
     let keys: BTreeSet<u32> = keys.iter().copied().collect();
     // A later assignment may be complete or incremental. Assume that it is complete.
     let held = holds.by_process.get(&process).into_iter().flatten().copied();
