@@ -243,6 +243,11 @@ fn a_truncation_takes_no_committed_batch() {
     TraceBuilder::replicated().follows(2, 2, 3).parts(2, 1).breaks(INVARIANT);
     TraceBuilder::replicated().follows(2, 2, 3).parts(2, 2).truncates(2, 4, 2).keeps();
     TraceBuilder::replicated().truncates(2, 4, 2).keeps();
+    // A later epoch has committed the batch without this follower.
+    let alone =
+        || TraceBuilder::replicated().state(1, 1, 1, 2, &[1]).leads(1, 2, 4).goes_by(1, 2, &[1], &[1]).commits(1, 2, 4);
+    alone().truncates(2, 4, 2).keeps();
+    alone().follows(2, 2, 1).truncates(2, 4, 2).breaks(INVARIANT);
     // What it cut, and another leader's batch in its place, were not safe yet: with the power gone either may stand there.
     let cut = || TraceBuilder::replicated().appends(3, 0, 2, 67).syncs(3, 4).truncates(3, 4, 2).appends(3, 1, 2, 11);
     cut().commits(1, 1, 4).loses_power(3).recovers(3, 4).truncates(3, 4, 2).keeps();

@@ -243,7 +243,9 @@ fn something_committed_is_cut(before: &[NodeEvent], node: i32, event: &Event) ->
         Event::Truncated { partition, to, .. } => {
             let canonical = canonical(before, partition);
             let ours = log(before, node, partition);
-            let gone = ours.iter().filter(|batch| to < batch.end && batch.end <= high_watermark(before, partition));
+            let committed = following(before, node, partition)
+                .map_or(high_watermark(before, partition), |epoch| committed_before(before, partition, epoch.next()));
+            let gone = ours.iter().filter(|batch| to < batch.end && batch.end <= committed);
             leading(before, node, partition).is_some() || gone.into_iter().any(|batch| canonical.contains(batch))
         }
         Event::LogsParted { partition, leader_epoch, .. } => {

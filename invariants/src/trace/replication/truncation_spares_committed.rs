@@ -1,6 +1,7 @@
 //! A truncation spares what is committed (KIP-101, KIP-279; the comment in Kafka's `ConsistentCommittedData`).
 //!
-//! Violated if a node truncates or discards (a) a batch of the canonical log; (b) anything while it leads; (c) anything
+//! Violated if a node truncates or discards (a) a batch of the canonical log, unless only an epoch after the one that it
+//! follows has committed it; (b) anything while it leads; (c) anything
 //! because of a response from an epoch that it does not follow: a late response describes a different log
 //! (KAFKA-18991). Truncating below the true high watermark is legal if the removed batches are not the committed ones,
 //! as with a deposed leader's tail. Followers that truncated to their own lagging high watermark used to lose
@@ -42,8 +43,10 @@ impl TruncationSparesCommitted {
             ));
         }
         let gone = replica.log.overlapping(to, from.max(replica.end));
+        // A later epoch can commit only without a replica that has not followed it yet.
+        let known = replica.following.map_or(state.high_watermark, |epoch| state.committed_before(epoch.next()));
         let committed = gone
-            .filter(|batch| batch.end <= state.high_watermark)
+            .filter(|batch| batch.end <= state.high_watermark.min(known))
             .find(|batch| state.canonical.starting_at(batch.base) == Some(batch));
         match committed.filter(|_| !before.excuses(Excuse::DamagedLog, node, partition)) {
             None => Ok(()),
