@@ -64,7 +64,7 @@ pub(crate) struct Case<'a> {
     pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
     /// The deleted offsets that they have brought back. A consumer that was out of range among them starts over.
     pub(crate) undeleted: BTreeMap<Key, Vec<Range<Offset>>>,
-    /// When they have lost records of `__consumer_offsets`. Groups then number their generations anew.
+    /// The times of unclean elections that lost records of `__consumer_offsets`. Groups may then reuse generation ids.
     pub(crate) groups_lost_at: Vec<Time>,
     /// Offsets whose last copy a fault has destroyed, according to the trace. Consumers may miss them.
     pub(crate) destroyed: BTreeMap<Key, &'a RangeSet<Offset>>,

@@ -3,8 +3,8 @@
 //! `double-ownership`: one generation assigns a key to two processes at once; or a later generation has reassigned a
 //! key, and the unaware old owner still commits for it successfully. A process owns a key from `assigned` until it is
 //! revoked or lost, a later assignment omits it, or the process ends with `crash` or `info`. A fenced member may still
-//! believe in an earlier generation, as long as it cannot act. After an unclean election that lost records of
-//! `__consumer_offsets`, the generations that a group had before are not checked: a sleeping member may still report one.
+//! report an earlier generation, as long as it cannot commit. After an unclean election that lost records of
+//! `__consumer_offsets`, a group's earlier generation ids are not checked: a sleeping member may still report one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
