@@ -11,7 +11,20 @@ use super::sequences::Stamp;
 use super::{Reason, SendError, Sent};
 use crate::{CallError, TopicPartition};
 
-pub(super) type Reply = oneshot::Sender<Result<Sent, SendError>>;
+/// Gets the failure of the attempt before each retry of a record.
+pub(super) type OnRetry = Box<dyn Fn(SendError) + Send + Sync>;
+
+/// The caller that waits for a record's result.
+pub(super) struct Reply {
+    pub(super) result: oneshot::Sender<Result<Sent, SendError>>,
+    pub(super) on_retry: Option<OnRetry>,
+}
+
+impl From<oneshot::Sender<Result<Sent, SendError>>> for Reply {
+    fn from(result: oneshot::Sender<Result<Sent, SendError>>) -> Reply {
+        Reply { result, on_retry: None }
+    }
+}
 
 /// Records that are encoded once, for [`Producer::send_batch`](super::Producer::send_batch). Cheap to clone.
 #[derive(Clone, Debug)]
@@ -74,6 +87,7 @@ pub(super) struct Batch {
     size: usize,
     pub(super) deadline: Time,
     pub(super) failed_attempts: u32,
+    pub(super) last_failure: Option<Box<Reason>>,
     /// Whether some attempt may have written it.
     pub(super) in_doubt: bool,
     /// Its producer id, epoch and sequence number. An idempotent producer sets them before the first attempt.
@@ -97,6 +111,7 @@ impl Batch {
             replies,
             deadline,
             failed_attempts: 0,
+            last_failure: None,
             in_doubt: false,
             stamp: None,
         }
@@ -127,9 +142,17 @@ impl Batch {
     /// Remembers a failed attempt.
     pub(super) fn note(&mut self, reason: &Reason) {
         self.in_doubt |= !is_definite(reason);
+        self.last_failure = Some(Box::new(reason.clone()));
         if self.in_doubt {
             model::reached!("a producer sent a batch again that may have been written");
         }
+    }
+
+    /// Tells its callers if the attempt that begins now is a retry.
+    pub(super) fn announce_retry(&self) {
+        let Some(reason) = self.last_failure.as_deref() else { return };
+        let error = if is_definite(reason) { SendError::NotWritten } else { SendError::InDoubt };
+        self.replies.iter().flat_map(|reply| &reply.on_retry).for_each(|on_retry| on_retry(error(reason.clone())));
     }
 
     pub(super) fn succeed(self, base: Option<Offset>, buffer: &Buffer) {
@@ -137,7 +160,7 @@ impl Batch {
         for (index, reply) in self.replies.into_iter().enumerate() {
             let offset = base.map(|base| base.plus(index as i64));
             // The caller may have dropped the future.
-            let _ = reply.send(Ok(Sent { partition: self.partition.partition, offset }));
+            let _ = reply.result.send(Ok(Sent { partition: self.partition.partition, offset }));
         }
     }
 
@@ -149,13 +172,17 @@ impl Batch {
         }
         for reply in self.replies {
             let reason = reason.clone();
-            let _ = reply.send(Err(if definite { SendError::NotWritten(reason) } else { SendError::InDoubt(reason) }));
+            let _ = reply.result.send(Err(if definite {
+                SendError::NotWritten(reason)
+            } else {
+                SendError::InDoubt(reason)
+            }));
         }
     }
 }
 
 /// True if an attempt that failed for this reason certainly wrote nothing.
-fn is_definite(reason: &Reason) -> bool {
+pub(super) fn is_definite(reason: &Reason) -> bool {
     match reason {
         Reason::Refused(code) => is_refused_before_append(*code),
         Reason::Call(error) => error.is_unsent(),
@@ -224,7 +251,7 @@ mod tests {
     fn result_of(attempts: &[Reason]) -> SendError {
         let (reply, mut answer) = oneshot::channel();
         let mut open = OpenBatch::new(Time::ZERO, Time::ZERO);
-        open.push(Record::default(), 10, reply);
+        open.push(Record::default(), 10, reply.into());
         let mut batch = open.close(TopicPartition::new("orders", 0), 0, Compression::None);
         attempts.iter().for_each(|reason| batch.note(reason));
         let buffer = Buffer::default();

@@ -17,7 +17,7 @@ use super::{Acks, Reason};
 use crate::node::{Node, OLDER_PRODUCE};
 use crate::{CallError, Cluster};
 
-/// The batches of one request and their outcomes.
+/// The batches of one request and their outcomes. Without any, it reports that the connection has ended.
 pub(super) struct Done {
     pub(super) endpoint: Endpoint,
     pub(super) outcomes: Vec<(Batch, Outcome)>,
@@ -61,6 +61,10 @@ impl<H: Host> ProduceConnection<H> {
                 node.versions.may_choose_older(self.cluster.host(), &[OLDER_PRODUCE]);
             }
             next = self.serve(node, batches, &mut requests).await;
+            // A broker reports an error to such a producer by closing the connection.
+            if self.acks == Acks::None {
+                self.report(Vec::new());
+            }
         }
     }
 

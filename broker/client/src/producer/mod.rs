@@ -30,7 +30,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{CallError, ClientConfig, ClientError, Cluster, TopicPartition};
 pub use batch::EncodedBatch;
-use batch::{Batch, Reply};
+use batch::{Batch, OnRetry, Reply};
 use buffer::Buffer;
 use sender::{Command, Sender, Submitted};
 use sequences::Identity;
@@ -219,11 +219,23 @@ impl<H: Host> Producer<H> {
         partition: Option<i32>,
         message: Message,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
+        self.send_observed(topic, partition, message, None)
+    }
+
+    /// The same for the simulator, which records every retry.
+    #[doc(hidden)]
+    pub fn send_observed(
+        &self,
+        topic: &Arc<str>,
+        partition: Option<i32>,
+        message: Message,
+        on_retry: Option<OnRetry>,
+    ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
         let Message { key, value, headers, timestamp } = message;
         let record = Record { timestamp: timestamp.unwrap_or_else(|| self.host.wall_clock()), key, value, headers };
         let (topic, size) = (Arc::clone(topic), record_size(&record));
         self.submit(size, move |deadline, reply| {
-            Command::Submit(Submitted { topic, partition, record, size, deadline, reply })
+            Command::Submit(Submitted { topic, partition, record, size, deadline, reply: Reply { on_retry, ..reply } })
         })
     }
 
@@ -265,7 +277,7 @@ impl<H: Host> Producer<H> {
         let (reply, answer) = oneshot::channel();
         let queued = self.reserve(size).and_then(|()| {
             let deadline = self.host.now() + self.delivery_timeout;
-            self.commands.send(command(deadline, reply)).map_err(|_| Reason::Closed)
+            self.commands.send(command(deadline, reply.into())).map_err(|_| Reason::Closed)
         });
         let refused = queued.inspect_err(|_| self.buffer.note_failure()).err();
         async move {

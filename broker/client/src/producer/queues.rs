@@ -21,6 +21,8 @@ pub(super) struct Queue {
     pub(super) in_flight: BTreeSet<u64>,
     /// No attempt before this.
     pub(super) retry_at: Time,
+    /// Why the last attempt wrote nothing, which also holds up the batches behind it.
+    pub(super) blocked_by: Option<Box<Reason>>,
 }
 
 /// The queues by topic, then partition. Every record needs a lookup, so the nesting minimizes name comparisons.

@@ -11,12 +11,12 @@ use protocol::records::Record;
 use tokio::sync::{mpsc, oneshot};
 
 use super::announced::Announced;
-use super::batch::{Batch, OpenBatch, Outcome, Reply, breaks_sequences, is_retriable};
+use super::batch::{Batch, OpenBatch, Outcome, Reply, breaks_sequences, is_definite, is_retriable};
 use super::buffer::Buffer;
 use super::connection::{Done, ProduceConnection};
 use super::queues::{Queue, Queues};
 use super::sequences::{Break, Identity, Sequences};
-use super::{InTransactions, ProducerConfig, Reason, TransactionError, TransactionVersion};
+use super::{Acks, InTransactions, ProducerConfig, Reason, TransactionError, TransactionVersion};
 use crate::backoff::Backoff;
 use crate::partition::partition_of_key;
 use crate::{ClientError, Cluster, TopicPartition, fatal};
@@ -83,6 +83,8 @@ pub(super) struct Sender<H: Host> {
     /// The earliest time for the next metadata refresh.
     refresh_at: Time,
     refresh_needed: bool,
+    /// With `acks=0` no response reports a new leader, so the first record after this time refreshes the metadata.
+    metadata_expires_at: Time,
     refreshing: Option<Task>,
     refreshed: (mpsc::UnboundedSender<Refreshed>, mpsc::UnboundedReceiver<Refreshed>),
     done: (mpsc::UnboundedSender<Done>, mpsc::UnboundedReceiver<Done>),
@@ -118,6 +120,7 @@ impl<H: Host> Sender<H> {
             identified: mpsc::unbounded_channel(),
             refresh_at: Time::ZERO,
             refresh_needed: false,
+            metadata_expires_at: Time::ZERO,
             refreshing: None,
             refreshed: mpsc::unbounded_channel(),
             done: mpsc::unbounded_channel(),
@@ -294,8 +297,11 @@ impl<H: Host> Sender<H> {
                 self.next_place += 1;
             }
             while let Some(batch) = queue.ready.pop_front_if(|batch| batch.deadline <= now) {
-                break_off(&mut self.sequences, &batch, &Reason::NoLeader);
-                batch.fail(&Reason::NoLeader, &self.buffer);
+                let failure = batch.last_failure.as_deref().or(queue.blocked_by.as_deref());
+                let has_leader = self.cluster.leader(&batch.partition).is_some();
+                let reason = failure.filter(|_| has_leader).cloned().unwrap_or(Reason::NoLeader);
+                break_off(&mut self.sequences, &batch, &reason);
+                batch.fail(&reason, &self.buffer);
             }
         }
         for waiting in self.unplaced.values_mut() {
@@ -375,6 +381,7 @@ impl<H: Host> Sender<H> {
             if link_in_flight < self.config.in_flight_max && has_room {
                 *bytes += batch.bytes.len();
                 witness_sent(self.cluster.host(), leader.topic, batch);
+                batch.announce_retry();
                 queue.in_flight.insert(batch.sequence);
                 batches.extend(queue.ready.pop_front());
             }
@@ -416,6 +423,10 @@ impl<H: Host> Sender<H> {
     }
 
     fn finish(&mut self, done: Done) {
+        if done.outcomes.is_empty() {
+            self.metadata_expires_at = Time::ZERO;
+            return;
+        }
         if let Some(link) = self.links.get_mut(&done.endpoint) {
             link.in_flight -= 1;
         }
@@ -425,6 +436,7 @@ impl<H: Host> Sender<H> {
             queue.in_flight.remove(&batch.sequence);
             match outcome {
                 Outcome::Written(base) => {
+                    queue.blocked_by = None;
                     if let (Some(sequences), Some(stamp)) = (&mut self.sequences, batch.stamp) {
                         sequences.note_taken(&batch.partition, stamp, &done.endpoint);
                     }
@@ -434,6 +446,7 @@ impl<H: Host> Sender<H> {
                     // After any error, the leader may have changed.
                     self.refresh_needed = true;
                     batch.failed_attempts += 1;
+                    queue.blocked_by = is_definite(&reason).then(|| Box::new(reason.clone()));
                     let pause = self.retry_backoff.after(batch.failed_attempts, self.cluster.host().entropy());
                     queue.retry_at = queue.retry_at.max(now + pause);
                     if let Some(sequences) = &mut self.sequences {
@@ -495,8 +508,13 @@ impl<H: Host> Sender<H> {
         if buggify!(*self.cluster.host(), "a producer asked for metadata without need", 0.05) {
             self.refresh_needed = true;
         }
-        if !self.refresh_needed || self.refreshing.is_some() || now < self.refresh_at {
+        let has_records = !self.queues.is_empty() || !self.unplaced.is_empty();
+        let is_expired = self.config.acks == Acks::None && has_records && self.metadata_expires_at <= now;
+        if !(self.refresh_needed || is_expired) || self.refreshing.is_some() || now < self.refresh_at {
             return;
+        }
+        if has_records {
+            self.metadata_expires_at = now + self.config.client.metadata_age_max;
         }
         let mut topics: Vec<Arc<str>> = self.unplaced.keys().cloned().collect();
         topics.extend(self.queues.topics().cloned());
@@ -608,7 +626,7 @@ async fn producer_id<H: Host>(cluster: &Cluster<H>) -> Identified {
 fn fail_unplaced(submitted: Submitted, reason: Reason, buffer: &Buffer) {
     buffer.failed(submitted.size);
     // The caller may have dropped the future.
-    let _ = submitted.reply.send(Err(super::SendError::NotWritten(reason)));
+    let _ = submitted.reply.result.send(Err(super::SendError::NotWritten(reason)));
 }
 
 #[cfg(test)]
@@ -630,7 +648,7 @@ mod tests {
         let mut sender = Sender::new(Cluster::new(host.clone(), config.client.clone()), config, None, Arc::default());
         sender.sticky.insert("orders".into(), 0);
         for _ in 0..8 {
-            let (topic, record, reply) = ("orders".into(), Record::default(), oneshot::channel().0);
+            let (topic, record, reply) = ("orders".into(), Record::default(), oneshot::channel().0.into());
             sender.place_among(Submitted { topic, partition: None, record, size: 10, deadline: host.now(), reply }, 4);
         }
         let batches = sender.queues.iter().map(|(_, _, queue)| {
@@ -646,7 +664,7 @@ mod tests {
         let mut sender = Sender::new(Cluster::new(host.clone(), config.client.clone()), config, None, Arc::default());
         let (began, orders) = (host.now(), TopicPartition::new("orders", 0));
         let mut open = OpenBatch::new(began, began + Duration::from_secs(120));
-        open.push(Record::default(), 10, oneshot::channel().0);
+        open.push(Record::default(), 10, oneshot::channel().0.into());
         let retry_at = began + Duration::from_millis(1);
         let queue = sender.queues.of(&orders);
         queue.ready.push_back(open.close(orders, 0, Compression::None));
