@@ -56,11 +56,12 @@ macro_rules! excuses {
 
 excuses! {
     Verdict {
-        /// The scenario's settings do not give the guarantee: `acks` below `all`, retries without idempotence,
-        /// `read_uncommitted`, unclean elections, or a power loss with `flush.policy = os`.
-        Claims = "claims", covers: "the anomalies that the setting permits, in the whole run";
-        /// An unclean election, which the claims must allow, gives up committed records and what older epochs still commit.
-        UncleanElection = "unclean-election", covers: "one partition, from the election on; in an internal topic, also the checks of the groups or transactions that depend on it";
+        /// The claims permit an anomaly whose cause cannot be observed, on a real cluster or for an external client. Or Kafka
+        /// always permits it, as it lets the writes of transactions interleave.
+        Claims = "claims", covers: "the records of the clients that have the weaker setting";
+        /// A setting or an operator has allowed an unclean election, and no live replica was known to be complete. It gives up
+        /// committed records, and what older epochs still commit.
+        UncleanElection = "unclean-election", covers: "the offsets that the new leader lacks; the producer, group and transaction state that was built from them";
         /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
         DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; a damaged checkpoint and fatal errors of its clients, from then on";
         /// `damaged_file` has destroyed the last copy of acknowledged records.
@@ -80,7 +81,7 @@ excuses! {
         /// exceed a very short `replica.lag.time.max.ms`.
         ShortLagLimit = "short-lag-limit", covers: "one follower, if the limit is within 100 ms of the fetch wait, or 1 s with `buggify`";
         /// A deleted topic loses its records on request, and its name may stand for a new one.
-        DeletedTopic = "deleted-topic", covers: "the client history of that topic; other checks, from the deletion on";
+        DeletedTopic = "deleted-topic", covers: "that topic from the deletion on, and the survival of its earlier records";
         /// `run_program` sends raw requests, and does not trace its batches.
         ProgramTopic = "program-topic", covers: "the topics that the program creates";
         /// The requests of your own application are not in the client history.
@@ -125,6 +126,22 @@ excuses! {
         ConflictingChange = "conflicting-change", covers: "one change";
         /// Members restart when the only copy of their group's state is damaged, since its generations start over.
         MembersRestarted = "members-restarted", covers: "one group";
+    }
+    Verdict {
+        /// A leader acknowledged a record with `acks=1`, and was replaced before the record was committed.
+        NotReplicated = "not-replicated", covers: "that record";
+        /// A record with `acks=0` was never committed, or was overtaken, after a fault or a change of leader. Or its topic has a setting that refuses records.
+        NotAcknowledged = "not-acknowledged", covers: "that record, if it was under way then or among the first sent afterwards";
+        /// With `flush.policy = os`, a leader has lost committed records with its power, and no other replica was known to have them.
+        NotSynced = "not-synced", covers: "the same as `unclean-election`";
+        /// A producer without idempotence sent a record again, after an attempt that may have written it.
+        Retry = "retry", covers: "one more copy of that record for each such attempt";
+        /// The position of a consumer was out of range, and it went on at the end of the log (`from = "latest"`).
+        OffsetReset = "offset-reset", covers: "one skip of that consumer";
+        /// A replica cannot refuse the producer state of its log, nor take memory back from requests.
+        ProducerState = "producer-state", covers: "one peak of one node, by as much as that state has just grown";
+        /// The controller authorizes a forwarded request again, and has newer ACLs than the broker (KIP-590).
+        NewerAcls = "newer-acls", covers: "the denial of that request";
     }
 }
 

@@ -17,6 +17,7 @@ mod draft;
 mod line;
 mod micro;
 mod names;
+pub(crate) mod note;
 mod operation;
 mod read;
 mod recorder;
@@ -48,7 +49,8 @@ pub enum Value {
 }
 
 /// Who acts: one client, from its start to its end.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(untagged)]
 pub enum Process {
     Number(u64),
     Name(Arc<str>),

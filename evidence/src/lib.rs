@@ -22,3 +22,9 @@ pub use operator::{FoundLog, OperatorStep};
 pub use order::Order;
 pub use probe::{Probe, Seen};
 pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};
+
+/// For the project's other crates. Not covered by `docs/compatibility.md`.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::history::note::{Discarded, Note, Replaced};
+}

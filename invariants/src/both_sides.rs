@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Acks, Action, Excuse, Excused, History, Key, MicroOperation, Operation};
+use evidence::{Action, Excused, History, Key, MicroOperation, Operation};
 use model::{Offset, PartitionId, Time, TopicId};
 use serde::Serialize;
 
@@ -83,7 +83,7 @@ pub(crate) fn judge(
                         }
                     }
                 }
-                MicroOperation::Send { key, offset: Some(offset), .. } if history.claims.acks != Acks::None => {
+                MicroOperation::Send { key, offset: Some(offset), .. } => {
                     if let Some(id) = partition(key) {
                         vouched.judge(heard(world, id, Offset(*offset), operation));
                     }
@@ -108,15 +108,19 @@ fn read(world: &World, id: PartitionId, last: Offset, time: Time, operation: &Op
     let state = world.partition(id)?;
     let high_watermark = state.high_watermark_at(time);
     // After an unclean election, clients can still read from the old leader.
-    let unclean_at = state.unclean_at.filter(|at| *at <= time);
-    Some(if last < high_watermark || world.excuses_since(Excuse::UncleanElection, None, Some(id), unclean_at) {
-        Ok(())
-    } else {
-        Err(format!(
-            "{id}: a client read offset {last} (line {}) while the high watermark was {high_watermark}",
-            operation.index
-        ))
-    })
+    let replaced = state.replaced.values().find(|one| one.at <= time && last < one.offsets.end);
+    Some(
+        if last < high_watermark
+            || replaced.is_some_and(|one| world.excuses_since(one.excuse, None, Some(id), Some(one.at)))
+        {
+            Ok(())
+        } else {
+            Err(format!(
+                "{id}: a client read offset {last} (line {}) while the high watermark was {high_watermark}",
+                operation.index
+            ))
+        },
+    )
 }
 
 fn heard(world: &World, id: PartitionId, offset: Offset, operation: &Operation) -> Option<Result<(), String>> {

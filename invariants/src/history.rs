@@ -8,9 +8,8 @@
 //!                                    ─▶ real_time, deletions, commits, owners, cycles
 //!                                    ─▶ impact    how much clients suffered, allowed or not
 //! ```
-//! Definitions and names are those of Jepsen's Kafka workload where it has one: docs/histories.md lists them all. Claims decide
-//! whether an anomaly breaks an invariant or is allowed ([`anomaly`]). Nothing here looks into a broker: what brokers know only helps to
-//! tell where a lost record went.
+//! Definitions and names are those of Jepsen's Kafka workload where it has one: docs/histories.md lists them all. The
+//! [ledger](crate::ledger) decides whether an anomaly breaks an invariant or is allowed.
 
 mod anomaly;
 mod available_after_healing;
@@ -33,12 +32,13 @@ mod values;
 
 use evidence::Table;
 
-pub(crate) use anomaly::SURVIVE;
+pub(crate) use anomaly::{Anomaly, Terms};
 pub use anomaly::{Gravity, NEEDS_MORE_THAN_SENDS_AND_POLLS};
 pub(crate) use available_after_healing::Calm;
 pub(crate) use case::Case;
 pub use case::{Finding, Report};
 pub use impact::{Impact, impact};
+pub(crate) use results::input_of;
 
 /// Judges a history by itself, by what it claims.
 pub fn check(table: &Table) -> Report {

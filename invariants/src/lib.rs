@@ -14,6 +14,7 @@
 mod both_sides;
 mod cause;
 mod history;
+mod ledger;
 mod trace;
 mod verdict;
 mod watch;
@@ -24,3 +25,9 @@ pub use history::{Finding, Gravity, Impact, NEEDS_MORE_THAN_SENDS_AND_POLLS, Rep
 pub use trace::needs_broker_trace;
 pub use verdict::{Outcome, Verdict, Violation};
 pub use watch::{Expectations, Watch};
+
+/// For the project's other crates. Not covered by `docs/compatibility.md`.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::ledger::{Failure, Figures, Loss, Step, Unread, Wait, story, totals};
+}

@@ -6,6 +6,7 @@
 mod admin;
 mod consumers;
 mod converges_after_healing;
+mod fates;
 mod frequent;
 mod groups;
 mod holdup;
@@ -20,10 +21,11 @@ mod transactions;
 mod whereabouts;
 mod world;
 
-use evidence::{Acks, Entry};
+use evidence::Entry;
 
 use crate::{Clue, Expectations};
 pub(crate) use converges_after_healing::ConvergesAfterHealing;
+pub(crate) use fates::Fates;
 pub(crate) use frequent::Frequent;
 pub(crate) use storage::{COMPACTION, RETENTION};
 pub(crate) use whereabouts::whereabouts;
@@ -115,14 +117,13 @@ fn named(invariant: &str) -> Option<Box<dyn Invariant>> {
 }
 
 pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>> {
-    let unclean = expectations.claims.unclean_election;
-    let mut invariants: Vec<Box<dyn Invariant>> = vec![
+    vec![
         Box::<replication::OneLeaderAnEpoch>::default(),
         Box::<replication::EpochsNeverFall>::default(),
         Box::<replication::CommittedPrefixNeverChanges>::default(),
         Box::<replication::ReplicasAgree>::default(),
-        Box::new(replication::ElectedLeaderIsComplete::new(unclean)),
-        Box::new(replication::HighWatermarkWaitsForInSync::new(unclean)),
+        Box::<replication::ElectedLeaderIsComplete>::default(),
+        Box::<replication::HighWatermarkWaitsForInSync>::default(),
         Box::<replication::InSyncSetIsSane>::default(),
         Box::new(replication::LeadersCountWhatFollowersHave::new(expectations.flush_on_commit)),
         Box::<replication::ThrottlesSpareThoseInSync>::default(),
@@ -187,10 +188,6 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<storage::TieredStorageKeepsItsRecords>::default(),
         Box::<storage::TieredStorageSettles>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
-    ];
-    // With acks=0 there are no acknowledgements.
-    if expectations.claims.acks != Acks::None {
-        invariants.push(Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)));
-    }
-    invariants
+        Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)),
+    ]
 }

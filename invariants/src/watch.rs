@@ -1,18 +1,19 @@
 //! Runs all invariants: on the trace during a run, and on the history after it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+
 use std::time::Duration;
 
+use evidence::internal::Note;
 use evidence::{
     Acks, Annotation, Claims, Entry, Excuse, Excused, History, HistoryError, Key, NodeName, OperatorStep, Table, What,
 };
 use model::{BrokerId, Event, Offset, PartitionId, Time, TopicId};
 
 use crate::both_sides;
-use crate::history::{Calm, Case, SURVIVE, consumers_keep_up, groups_settle, judge, members_go_on};
+use crate::history::{Calm, Case, consumers_keep_up, groups_settle, judge, members_go_on};
 use crate::trace::{
-    COMPACTION, ConvergesAfterHealing, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
+    COMPACTION, ConvergesAfterHealing, Fates, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
 };
 use crate::{Clue, Clues, Outcome, Report, Verdict, Violation};
 
@@ -43,10 +44,11 @@ pub struct Watch {
     audiences: Vec<Vec<usize>>,
     convergence: Watched<ConvergesAfterHealing>,
     calm: Calm,
+    fates: Fates,
     topics: BTreeMap<String, TopicId>,
     /// Names of topics that were recreated or deleted.
     remade: BTreeSet<String>,
-    power_losses: u32,
+
     /// When the operator made the mistake that is not corrected yet.
     mistake_at: Option<Time>,
     excused_stops: Vec<Excused>,
@@ -58,6 +60,8 @@ pub struct Watch {
     backup: Option<Box<Watch>>,
     /// The invariants that are left out because the cluster is real. Empty for a simulated one.
     not_checked: Vec<&'static str>,
+    /// Those that are left out because of external clients.
+    needs_all_clients: Vec<&'static str>,
 }
 
 /// An invariant and its first violation.
@@ -98,9 +102,10 @@ impl Watch {
 
     /// For a run in which external clients, which emit no trace events, also produce and send admin requests.
     pub fn with_external_clients(expectations: Expectations) -> Watch {
-        let mut invariants = invariants(&expectations);
-        invariants.retain(|invariant| !invariant.needs_all_clients());
-        let mut watch = Watch::of(invariants, expectations);
+        let (left_out, checked): (Vec<_>, _) =
+            invariants(&expectations).into_iter().partition(|one| one.needs_all_clients());
+        let mut watch = Watch::of(checked, expectations);
+        watch.needs_all_clients = left_out.iter().map(|invariant| invariant.name()).collect();
         watch.world.has_external_clients = true;
         watch
     }
@@ -132,9 +137,11 @@ impl Watch {
             invariants,
             convergence: Watched::new(Box::default()),
             calm: Calm::default(),
+            fates: Fates::default(),
+            needs_all_clients: Vec::new(),
             topics: BTreeMap::new(),
             remade: BTreeSet::new(),
-            power_losses: 0,
+
             mistake_at: None,
             excused_stops: Vec::new(),
             avoided: Vec::new(),
@@ -244,18 +251,15 @@ impl Watch {
         if is_convergence_shown && !self.is_real() && self.convergence.look(entry, node, &self.world) {
             first = first.or_else(|| self.convergence.violation.clone());
         }
-        match &entry.what {
-            What::PowerLost if !NodeName::is_of_application(&entry.node.0) => self.power_losses += 1,
-            What::Witnessed(Event::TopicMade { topic, name }) => {
-                let known = self.world.topics_by_name().get(name);
-                if known.is_some_and(|known| known != topic) {
-                    self.remade.insert(name.clone());
-                }
-            }
-            _ => {}
+        if let What::Witnessed(Event::TopicMade { topic, name }) = &entry.what
+            && self.world.topics_by_name().get(name).is_some_and(|known| known != topic)
+        {
+            self.remade.insert(name.clone());
         }
         self.calm.observe(entry, node);
+        self.fates.observe(entry, node, &self.world);
         self.world.apply(entry, node);
+        self.fates.observe_log_starts(entry, &self.world);
         first
     }
 
@@ -321,6 +325,10 @@ impl Watch {
         let mut verdicts: Vec<Verdict> =
             self.invariants.iter().map(|watched| self.verdict(watched, &mut clues, &mut excused)).collect();
         verdicts.extend(self.not_checked.iter().copied().map(Verdict::not_checked));
+        let detail = "not checked: the trace lacks the requests of external clients";
+        verdicts.extend(
+            self.needs_all_clients.iter().map(|name| Verdict { detail: detail.into(), ..Verdict::not_checked(name) }),
+        );
         verdicts.extend((!self.is_real()).then(|| self.verdict(&self.convergence, &mut clues, &mut excused)));
         if let Some(detail) = describe_excuses(&self.excused_stops) {
             verdicts.push(Verdict { promise: NODES_KEEP_RUNNING, outcome: Outcome::Allowed, detail, at: None });
@@ -339,14 +347,12 @@ impl Watch {
                 &mut excused,
             ));
             clues.extend(case.clues(history));
-            let of_history = case.into_report().verdicts;
-            if of_history.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
-                excused.push(Excused::new(Excuse::Claims, None, None, Time::ZERO, self.world.now));
-            }
-            verdicts.extend(of_history);
+            excused.extend(case.excused.values().cloned());
+            verdicts.extend(case.into_report().verdicts);
         });
-        self.excuse_destroyed_records(&mut verdicts, &mut excused);
-        verdicts.push(groups_settle::judge(&self.calm, table, &mut clues));
+
+        let longer = self.world.orders.configured_duration("group.timeouts.added.ms").unwrap_or_default();
+        verdicts.push(groups_settle::judge(&self.calm, table, longer, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
@@ -365,20 +371,6 @@ impl Watch {
         let (id, node, replica) = logs.next().filter(|_| logs.next().is_none())?;
         let at = replica.damaged_at?;
         Some(Excused::new(Excuse::DamagedLog, Some(world.name(node).clone()), Some(world.words(id)), at, at))
-    }
-
-    /// The history checks skip these records: see [`Case::destroyed`].
-    fn excuse_destroyed_records(&self, verdicts: &mut [Verdict], excused: &mut Vec<Excused>) {
-        let of_partition = |id| {
-            let at = self.world.partition(id)?.destroyed_at?;
-            Some(Excused::new(Excuse::DestroyedRecords, None, Some(self.world.words(id)), at, at))
-        };
-        let destroyed: Vec<Excused> = self.world.partitions().filter_map(of_partition).collect();
-        let verdict = verdicts.iter_mut().find(|one| one.promise == SURVIVE.name && one.outcome != Outcome::Broken);
-        if let Some((verdict, detail)) = verdict.zip(describe_excuses(&destroyed)) {
-            (verdict.outcome, verdict.detail) = (Outcome::Allowed, detail);
-        }
-        excused.extend(destroyed);
     }
 
     /// Offset ranges of named topics that clients may miss: below the log start offset, or compacted away. Each kind is
@@ -421,7 +413,7 @@ impl Watch {
             None => claims.crash_budget = None,
             Some(outlived) => {
                 claims.min_insync_replicas = Some(outlived.saturating_add(1));
-                claims.crash_budget = Some(self.power_losses);
+                claims.crash_budget = Some(self.world.power_losses);
             }
         }
         claims
@@ -432,8 +424,29 @@ impl Watch {
     /// # Errors
     /// If the history is malformed.
     pub fn table(&self, history: &History) -> Result<Table, HistoryError> {
+        self.table_with_notes(history, Vec::new())
+    }
+
+    /// The same with the notes of its clients. Those from the trace are added.
+    #[doc(hidden)]
+    pub fn table_with_notes(&self, history: &History, notes: Vec<Note>) -> Result<Table, HistoryError> {
         let mut table = Table::of(history)?;
         table.claims = self.claims();
+        table.notes.extend(notes);
+        if self.is_real() || table.notes.iter().any(|note| matches!(note, Note::Traced { .. })) {
+            return Ok(table);
+        }
+        let names: BTreeMap<TopicId, String> = self.topics(&table).into_iter().map(|(name, id)| (id, name)).collect();
+        let keys = self.world.partitions().filter_map(|id| match names.get(&id.topic) {
+            Some(name) => Some((id, format!("{name}/{}", id.index))),
+            None => self.world.is_internal(id).then(|| (id, self.world.words(id))),
+        });
+        let unacknowledged = table.notes.iter().filter_map(|note| match note {
+            Note::Producer { client, acks: Acks::None, .. } => Some(client.as_str()),
+            _ => None,
+        });
+        let notes = self.fates.notes(&keys.collect(), &unacknowledged.collect::<Vec<_>>(), &self.world);
+        table.notes.extend(notes);
         Ok(table)
     }
 
@@ -447,40 +460,7 @@ impl Watch {
             let partition = PartitionId { topic: *topics.get(topic)?, index: index? };
             whereabouts(&self.world, partition, Offset(offset))
         };
-        let mut case = Case::new(table, &whereabouts);
-        if table.claims.unclean_election {
-            case.replaced = self.replaced_offsets(&topics);
-            let undeleted = self.world.partitions().filter_map(|id| {
-                let (name, _) = topics.iter().find(|(_, topic)| **topic == id.topic)?;
-                Some((Key::new(name, id.index), self.world.partition(id)?.undeleted.clone()))
-            });
-            case.undeleted = undeleted.collect();
-            let offsets = self.world.partitions().filter(|id| self.world.words(*id).starts_with("__consumer_offsets/"));
-            let lost = offsets.filter_map(|id| self.world.partition(id).filter(|state| state.has_given_up()));
-            case.groups_lost_at = lost.filter_map(|state| state.unclean_at).collect();
-        }
-        for (name, topic) in &topics {
-            for id in self.world.partitions().filter(|id| id.topic == *topic) {
-                let state = self.world.partition(id).filter(|state| !state.destroyed.is_empty());
-                case.destroyed.extend(state.map(|state| (Key::new(name, id.index), &state.destroyed)));
-            }
-        }
-        then(judge(case))
-    }
-
-    /// Empty if an internal topic had an unclean election, because a lost transaction or offset shows in other partitions.
-    fn replaced_offsets(&self, topics: &BTreeMap<String, TopicId>) -> BTreeMap<Key, Vec<Range<Offset>>> {
-        let mut replaced = BTreeMap::new();
-        for (id, state) in self.world.partitions().filter_map(|id| Some((id, self.world.partition(id)?))) {
-            match topics.iter().find(|(_, topic)| **topic == id.topic) {
-                Some((name, _)) => {
-                    _ = replaced.insert(Key::new(name, id.index), state.replaced.values().cloned().collect())
-                }
-                None if state.replaced.is_empty() => {}
-                None => return BTreeMap::new(),
-            }
-        }
-        replaced
+        then(judge(Case::new(table, &whereabouts)))
     }
 
     fn verdict<P: Invariant + ?Sized>(

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use evidence::{Annotation, Entry, Harm, History, Key, Table, What};
+use invariants::internal::Figures;
 use invariants::{Impact, Outcome, impact};
 use model::remote::RemoteEvent;
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
@@ -76,8 +77,11 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
         return format!("{}.", gravest.what);
     }
     let survive = run.verdicts.iter().find(|verdict| verdict.promise == "acknowledged records survive");
+    let scenario = &run.scenario;
+    let is_all_checked = !scenario.changes.iter().any(|change| change.loses_topic())
+        && !run.reached.contains(&scenarios::Reach::BackupRestored);
     let mut text = match survive.map(|verdict| verdict.outcome) {
-        Some(Outcome::Kept) if 0 < run.stats.acknowledged => {
+        Some(Outcome::Kept) if 0 < run.stats.acknowledged && is_all_checked => {
             format!("All {} acknowledged records survived.", run.stats.acknowledged)
         }
         _ => "No invariant was violated.".into(),
@@ -93,10 +97,12 @@ pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     // A history that cannot be judged is told by the run itself, as something that was missed.
     let impact = Table::of(history).map(|table| impact(&table)).unwrap_or_default();
     let analysis = Analysis { run };
-    let mut findings = analysis.losses(&impact);
-    findings.extend(analysis.duplicates(&impact));
-    findings.extend(analysis.violations(!findings.is_empty()));
-    findings.extend(analysis.expired(&impact));
+    let figures = Figures::of(history);
+    let mut findings = analysis.losses(&figures, &impact);
+    let is_lost = findings.iter().any(|loss| loss.allowed_by.is_none());
+    findings.extend(duplicates(&figures));
+    findings.extend(analysis.violations(is_lost));
+    findings.extend(analysis.expired(&figures));
     findings.extend(analysis.wait(&impact));
     findings
 }
@@ -109,11 +115,39 @@ pub(crate) struct Loss {
     pub(crate) to: Offset,
     /// The leader epoch that began without them: what was lost has an earlier one.
     pub(crate) epoch: LeaderEpoch,
-    /// What befell the leader that had them, which several losses may share.
-    end: Option<End>,
+    cause: Cause,
+}
+
+/// How a change of leader came to lose records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Cause {
+    /// The event that took the old leader out of service, which several losses may share, or else the election.
+    origin: u64,
     /// Words that follow "were lost when"; `THEM` stands for the records.
     how: String,
+    /// Where the records can still be seen: in the old leader's log, unless that lost them itself.
     event: u64,
+}
+
+impl Cause {
+    /// `new` began to lead at this time, in this event.
+    fn new(entries: &[Entry], old: &str, new: &str, (time, elected): (Time, u64)) -> Cause {
+        // What happened to the old leader before it last acknowledged a record is not why it was replaced.
+        let has_acknowledged = |one: &&Entry| {
+            one.index < elected && &*one.node.0 == old && matches!(one.what, What::Witnessed(Event::Acked { .. }))
+        };
+        let since = entries.iter().rfind(has_acknowledged).filter(|_| old != new).map_or(Time::ZERO, |one| one.time);
+        let end = end(entries, old, since, time);
+        let how = match (&end, old == new) {
+            (Some((_, ended)), true) => format!("{ended} and returned without THEM"),
+            (None, true) => format!("{new} became leader again without THEM"),
+            (Some((_, ended)), false) => format!("{ended} and {new} became leader without THEM"),
+            (None, false) => format!("{new} became leader without THEM"),
+        };
+        let origin = end.map_or(elected, |(index, _)| index);
+        let is_wiped = entries.iter().any(|one| one.index == origin && matches!(one.what, What::DiskHurt { .. }));
+        Cause { origin, how, event: if old == new || is_wiped { origin } else { elected } }
+    }
 }
 
 /// What took a node out of service: the entry, and the words for it.
@@ -144,23 +178,9 @@ pub(crate) fn losses(entries: &[Entry]) -> Vec<Loss> {
                     acknowledged.insert(*partition, losses.remove(last).to);
                 }
                 let Some(to) = acknowledged.get_mut(partition).filter(|to| log_end < *to) else { continue };
-                let end = end(entries, old, Time::ZERO, entry.time);
-                let how = match (&end, old == new) {
-                    (Some((_, ended)), true) => format!("{ended} and returned without THEM"),
-                    (None, true) => format!("{new} became leader again without THEM"),
-                    (Some((_, ended)), false) => format!("{ended} and {new} became leader without THEM"),
-                    (None, false) => format!("{new} became leader without THEM"),
-                };
-                // The moment at which the records can still be seen: in the old leader's log, unless that lost them itself.
-                let is_wiped = |index: u64| {
-                    entries.iter().any(|one| one.index == index && matches!(one.what, What::DiskHurt { .. }))
-                };
-                let event = match &end {
-                    Some((index, _)) if old == new || is_wiped(*index) => *index,
-                    _ => entry.index,
-                };
+                let cause = Cause::new(entries, old, new, (entry.time, entry.index));
                 let (partition, from, epoch) = (*partition, *log_end, *epoch);
-                losses.push(Loss { partition, from, to: *to, epoch, end, how, event });
+                losses.push(Loss { partition, from, to: *to, epoch, cause });
                 *to = *log_end;
                 unchanged.insert(partition);
             }
@@ -192,72 +212,104 @@ struct Analysis<'a> {
     run: &'a Run,
 }
 
-/// Losses with one cause: a crash may take records of many partitions.
+/// Lost records of one partition.
 struct Lost {
-    keys: Vec<String>,
+    key: String,
     amount: u64,
-    how: Option<String>,
-    event: Option<u64>,
+    was_acknowledged: bool,
+    allowed_by: Option<&'static str>,
+    cause: Option<Cause>,
 }
 
-impl Analysis<'_> {
-    fn losses(&self, impact: &Impact) -> Vec<Finding> {
-        let names = Names { nodes: Vec::new(), topics: self.run.topics.clone() };
-        let mut lost: BTreeMap<Option<u64>, Lost> = BTreeMap::new();
-        let mut reported = BTreeSet::new();
-        for loss in losses(&self.run.entries) {
-            let key = names.partition(loss.partition);
-            reported.insert(key.clone());
-            let cause = loss.end.map_or(loss.event, |(index, _)| index);
-            let found = lost.entry(Some(cause)).or_insert_with(|| Lost {
-                keys: Vec::new(),
-                amount: 0,
-                how: Some(loss.how),
-                event: Some(loss.event),
-            });
-            found.keys.push(key);
-            found.amount += u64::try_from(loss.to.0 - loss.from.0).unwrap_or(0);
-        }
-        if let Some(Annotation::Missing { records }) = self.run.entries.last().and_then(|last| last.what.annotation()) {
-            let (keys, counts): (Vec<String>, Vec<u64>) = records.into_iter().unzip();
-            reported.extend(keys.iter().cloned());
-            lost.insert(None, Lost { keys, amount: counts.iter().sum(), how: None, event: None });
-        }
-        // What no election explains, only clients tell.
-        for (key, offsets) in impact.lost.iter().filter(|(key, _)| !reported.contains(&*key.0)) {
-            let found =
-                lost.entry(None).or_insert_with(|| Lost { keys: Vec::new(), amount: 0, how: None, event: None });
-            found.keys.push(key.to_string());
-            found.amount += offsets.len() as u64;
-        }
-        let finding = |lost: Lost| {
-            let (records, were, them) =
-                if lost.amount == 1 { ("record", "was", "it") } else { ("records", "were", "them") };
-            let how = lost.how.map_or(String::new(), |how| format!(" when {}", how.replace("THEM", them)));
-            Finding {
-                kind: FindingKind::Lost,
-                what: format!("{} acknowledged {records} of {} {were} lost{how}", lost.amount, named(&lost.keys)),
-                amount: lost.amount,
-                allowed_by: impact.loss_allowed_by.map(str::to_owned),
-                event: lost.event,
-            }
-        };
-        let mut findings: Vec<Finding> = lost.into_values().map(finding).collect();
-        findings.sort_by_key(|finding| std::cmp::Reverse(finding.amount));
-        findings
+impl Lost {
+    /// Losses are reported together if this is equal: a crash may take records of many partitions.
+    fn kind(&self) -> impl Ord + use<> {
+        (self.cause.as_ref().map(|cause| cause.origin), self.was_acknowledged, self.allowed_by)
     }
 
-    fn duplicates(&self, impact: &Impact) -> Option<Finding> {
-        let amount: u64 = impact.duplicated.values().sum();
-        let keys: Vec<String> = impact.duplicated.keys().map(ToString::to_string).collect();
+    fn finding(alike: &[Lost]) -> Finding {
+        let Lost { was_acknowledged, allowed_by, cause, .. } = &alike[0];
+        let amount = alike.iter().map(|lost| lost.amount).sum();
+        let keys = Vec::from_iter(alike.iter().map(|lost| lost.key.clone()).collect::<BTreeSet<_>>());
+        let (records, were, them) = if amount == 1 { ("record", "was", "it") } else { ("records", "were", "them") };
+        let how = cause.as_ref().map_or(String::new(), |cause| format!(" when {}", cause.how.replace("THEM", them)));
+        let which = if *was_acknowledged { "acknowledged" } else { "unacknowledged" };
+        Finding {
+            kind: FindingKind::Lost,
+            what: format!("{amount} {which} {records} of {} {were} lost{how}", named(&keys)),
+            amount,
+            allowed_by: allowed_by.map(str::to_owned),
+            event: cause.as_ref().map(|cause| cause.event),
+        }
+    }
+}
+
+fn duplicates(figures: &Figures) -> impl Iterator<Item = Finding> {
+    figures.duplicated.iter().map(|(allowed_by, counts)| {
+        let amount: u64 = counts.values().sum();
+        let keys: Vec<String> = counts.keys().map(ToString::to_string).collect();
         let is = if amount == 1 { "record is" } else { "records are" };
-        (0 < amount).then(|| Finding {
+        Finding {
             kind: FindingKind::Duplicated,
             what: format!("{amount} {is} more than once in {}", named(&keys)),
             amount,
-            allowed_by: impact.duplicates_allowed_by.map(str::to_owned),
+            allowed_by: allowed_by.map(str::to_owned),
             event: None,
-        })
+        }
+    })
+}
+
+impl Analysis<'_> {
+    fn losses(&self, figures: &Figures, impact: &Impact) -> Vec<Finding> {
+        let mut lost = self.unaccounted_losses(figures, impact);
+        let reported: BTreeSet<String> = lost.iter().map(|lost| lost.key.clone()).collect();
+        lost.extend(figures.lost.iter().filter(|loss| !reported.contains(&*loss.key.0)).map(|loss| {
+            Lost {
+                key: loss.key.to_string(),
+                amount: loss.records,
+                was_acknowledged: loss.was_acknowledged,
+                allowed_by: loss.allowed_by,
+                cause: loss
+                    .election
+                    .as_ref()
+                    .map(|one| Cause::new(&self.run.entries, &one.old_leader, &one.new_leader, (one.at, one.event))),
+            }
+        }));
+        lost.sort_by_key(Lost::kind);
+        let mut findings: Vec<Finding> =
+            lost.chunk_by(|one, next| one.kind() == next.kind()).map(Lost::finding).collect();
+        findings.sort_by_key(|finding| (finding.allowed_by.is_some(), std::cmp::Reverse(finding.amount)));
+        findings
+    }
+
+    /// Counts offsets where the ledger lacks the records: those of external clients, and in runs that earlier releases saved.
+    fn unaccounted_losses(&self, figures: &Figures, impact: &Impact) -> Vec<Lost> {
+        let (entries, names) = (&self.run.entries, Names { nodes: Vec::new(), topics: self.run.topics.clone() });
+        let lost = |key, amount, cause| Lost {
+            key,
+            amount,
+            was_acknowledged: true,
+            allowed_by: impact.loss_allowed_by,
+            cause,
+        };
+        if let Some(Annotation::Missing { records }) = entries.last().and_then(|last| last.what.annotation()) {
+            let known = |key: &str| {
+                figures.lost.iter().filter(|loss| &*loss.key.0 == key).map(|loss| loss.records).sum::<u64>()
+            };
+            return records
+                .into_iter()
+                .filter(|(key, count)| known(key) < *count)
+                .map(|(key, count)| lost(key, count, None))
+                .collect();
+        }
+        let is_internal = |id: PartitionId| {
+            entries.iter().any(|entry| matches!(&entry.what, What::Witnessed(Event::TopicMade { topic, name }) if *topic == id.topic && name.starts_with("__")))
+        };
+        let of_topics = losses(entries).into_iter().filter(|loss| !is_internal(loss.partition));
+        let all = of_topics
+            .map(|loss| lost(names.partition(loss.partition), loss.to.0.abs_diff(loss.from.0), Some(loss.cause)));
+
+        all.filter(|lost| !figures.accounted.contains(&Key::from(lost.key.as_str()))).collect()
     }
 
     /// Invariants that no claim excuses. That records survive is told by the losses.
@@ -275,14 +327,14 @@ impl Analysis<'_> {
     }
 
     /// What the log deleted before anybody read it: it does not wait for its readers.
-    fn expired(&self, impact: &Impact) -> Option<Finding> {
-        let amount = impact.expired.values().map(|offsets| offsets.len() as u64).sum::<u64>();
+    fn expired(&self, figures: &Figures) -> Option<Finding> {
+        let amount = figures.expired.values().map(|offsets| offsets.len() as u64).sum::<u64>();
         if amount == 0 || self.run.scenario.consumers.is_empty() {
             return None;
         }
-        let keys: Vec<String> = impact.expired.keys().map(ToString::to_string).collect();
+        let keys: Vec<String> = figures.expired.keys().map(ToString::to_string).collect();
         let first = |(key, offsets): (&Key, &Vec<i64>)| Some((self.partition(key)?, *offsets.iter().min()?));
-        let first: BTreeMap<PartitionId, i64> = impact.expired.iter().filter_map(first).collect();
+        let first: BTreeMap<PartitionId, i64> = figures.expired.iter().filter_map(first).collect();
         let mut tiered = BTreeSet::new();
         let moved = self.run.entries.iter().find_map(|entry| {
             let (partition, to, reason) = match (&entry.what, entry.what.remote_event()) {

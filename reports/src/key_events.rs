@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::history::Kind as Operation;
-use evidence::{Entry, History, OperatorStep, Outcome, Table, What};
+use evidence::{Entry, OperatorStep, What};
+use invariants::internal::{Figures, Wait};
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
 use crate::describe::describe;
@@ -67,7 +67,7 @@ impl KeyEvent {
 }
 
 /// At most `limit` events in the order of time, and the number that was left out.
-pub(crate) fn key_events(run: &Run, history: &History, findings: &[Finding], limit: usize) -> (Vec<KeyEvent>, usize) {
+pub(crate) fn key_events(run: &Run, figures: &Figures, findings: &[Finding], limit: usize) -> (Vec<KeyEvent>, usize) {
     let names = Names::of(&run.entries, run.topics.clone());
     let mut collector = Collector::new(&names);
     run.entries.iter().for_each(|entry| collector.add(entry));
@@ -75,9 +75,7 @@ pub(crate) fn key_events(run: &Run, history: &History, findings: &[Finding], lim
     if let Some(entry) = run.first_bad().and_then(entry) {
         collector.push_described(entry, Kind::Violation, "violation: ");
     }
-    if let Ok(table) = Table::of(history) {
-        collector.add_producers(&table);
-    }
+    collector.add_producers(figures);
     let finding = findings.iter().find_map(|finding| finding.event);
     let focus = run.first_bad().or(finding).and_then(entry).map_or(Time::ZERO, |entry| entry.time);
     select(collector.events, focus, limit)
@@ -202,33 +200,18 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// The slowest acknowledgement, and the sends that got none.
-    fn add_producers(&mut self, table: &Table) {
-        let (mut waits, mut failures) = (Vec::new(), Vec::new());
-        for row in table.rows() {
-            let (Some(sent), Some(ended)) = (row.asked.time, row.told.and_then(|completion| completion.time)) else {
-                continue;
-            };
-            match (row.kind, row.outcome) {
-                (Operation::Send | Operation::Txn, Outcome::Ok) => waits.push((ended.since(sent), ended)),
-                (Operation::Send, Outcome::Fail | Outcome::Info) => failures.push(ended),
-                _ => {}
-            }
+    /// The slowest acknowledgement, and the first send that got none.
+    fn add_producers(&mut self, figures: &Figures) {
+        if let Some((slowest, median)) = figures.waits.last().zip(Wait::median(&figures.waits)) {
+            let (length, median) = (duration(slowest.length), duration(median));
+            self.push(
+                slowest.ended,
+                Kind::Producers,
+                format!("slowest acknowledgement: {length} after the record was due (median {median})"),
+            );
         }
-        waits.sort_unstable();
-        if let (Some((slowest, time)), Some((median, _))) = (waits.last(), waits.get(waits.len() / 2)) {
-            let (slowest, median) = (duration(*slowest), duration(*median));
-            let text = format!("slowest acknowledgement: a producer waited {slowest} (median {median})");
-            self.push(*time, Kind::Producers, text);
-        }
-        failures.sort_unstable();
-        match failures[..] {
-            [] => {}
-            [only] => self.push(only, Kind::Producers, "1 send fails or times out".into()),
-            [first, .., last] => {
-                let (count, within) = (failures.len(), duration(last.since(first)));
-                self.push(first, Kind::Producers, format!("{count} sends fail or time out over the next {within}"));
-            }
+        if let Some(first) = figures.failed.iter().map(|failure| failure.first).min() {
+            self.push(first, Kind::Producers, "the first send fails".into());
         }
     }
 

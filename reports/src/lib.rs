@@ -23,6 +23,7 @@ mod names;
 mod page;
 mod perfetto;
 mod queues;
+mod records;
 mod run;
 mod screen;
 mod snapshot;
@@ -37,6 +38,8 @@ pub use names::Names;
 pub use page::{comparison, comparison_extended, page, report, report_extended};
 pub use perfetto::perfetto;
 pub use queues::redelivered;
+#[doc(hidden)]
+pub use records::records_json;
 pub use run::{Run, Stats};
 pub use screen::{conclusion, overview};
 pub use snapshot::{CoordinatorStates, Snapshot, Subject};

@@ -120,6 +120,9 @@ fn article(
                 @if !further.is_empty() {
                     ul.findings { @for finding in further { li { (finding) "." (show(finding.event)) } } }
                 }
+                @if !view.records.is_empty() {
+                    ul.findings { @for (label, row) in &view.records { li { (label) ": " (row) } } }
+                }
                 @if ended_early(run) {
                     @let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
                     p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }

@@ -114,7 +114,18 @@ impl Run {
         };
         if self.verdicts.iter().any(is_known) {
             ": the scenario expects this violation"
-        } else if self.excuses().iter().any(|excuse| !matches!(excuse, Excuse::Claims | Excuse::UncleanElection)) {
+        } else if self.excuses().iter().any(|excuse| {
+            !matches!(
+                excuse,
+                Excuse::Claims
+                    | Excuse::UncleanElection
+                    | Excuse::NotReplicated
+                    | Excuse::NotAcknowledged
+                    | Excuse::NotSynced
+                    | Excuse::Retry
+                    | Excuse::OffsetReset
+            )
+        }) {
             ": what was violated is excused"
         } else if self.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
             ": the settings allow what was violated"

@@ -4,6 +4,7 @@
 use std::fmt::Write;
 
 use evidence::{Excuse, History};
+use invariants::internal::Figures;
 use invariants::{Outcome, Verdict};
 use scenarios::Reach;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
@@ -17,6 +18,7 @@ const COLUMNS: usize = 100;
 
 /// Events of an overview; with more, the output would not fit 30 lines.
 const EVENTS_MAX: usize = 10;
+const EVENTS_MIN: usize = 4;
 
 /// A conclusion explains this many findings, violations and missed expectations each, and counts the others.
 const EXPLAINED_MAX: usize = 3;
@@ -32,7 +34,10 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     let mut text = format!("{}\n{}, seed {}\n\n", shortened(&run.scenario.title), run.source, run.seed);
     // A failure needs the lines for its explanation.
     let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
-    let (events, left_out) = key_events(run, history, findings, limit);
+    let figures = Figures::of(history);
+    let records = records(&figures);
+    let (events, left_out) =
+        key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
     for event in &events {
         let line = format!("{:>8.3} s  {}", event.time.0 as f64 / 1e9, event.sentence());
         let _ = writeln!(text, "{}", shortened(&line));
@@ -43,7 +48,20 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     if !events.is_empty() {
         text.push('\n');
     }
-    text + &invariants(run) + &reached(run) + &totals(run)
+    text + &invariants(run) + &reached(run) + &records + &totals(run)
+}
+
+/// The first rows of each kind. The report has all.
+fn records(figures: &Figures) -> String {
+    let mut text = String::new();
+    for rows in crate::records::rows(figures).chunk_by(|one, next| one.0 == next.0) {
+        let shown = if rows.len() <= EXPLAINED_MAX { rows.len() } else { EXPLAINED_MAX - 1 };
+        rows[..shown].iter().for_each(|(label, row)| text += &(shortened(&format!("{label:10}{row}")) + "\n"));
+        if shown < rows.len() {
+            let _ = writeln!(text, "{:10}and {} more, which --json and --report list", "", rows.len() - shown);
+        }
+    }
+    text
 }
 
 /// Whether the run went as expected, why not, and the command that repeats it.

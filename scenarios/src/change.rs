@@ -116,7 +116,7 @@ struct ChangeFile {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     elect_preferred: Option<String>,
     /// Elects an out-of-sync replica for each partition of this topic that has no leader. Records that it lacks are
-    /// lost, so the claims must allow an unclean election.
+    /// lost, so the claims must not forbid an unclean election.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     elect_unclean: Option<String>,
     /// Deletes all committed records of this topic, in the partitions whose leader is reachable.

@@ -30,6 +30,7 @@ mod random;
 mod scenario;
 mod security;
 mod set;
+mod settings;
 mod shrink;
 mod streams;
 mod words;
@@ -56,7 +57,7 @@ pub use group::{Commits, Group, GroupProtocol};
 pub use log_dir_moves::LogDirMove;
 pub use old::Old;
 pub use quiet::Quiet;
-pub use random::{Profile, random, scenarios, with_exclusions};
+pub use random::{Generator, Profile, random, scenarios, with_exclusions};
 pub use scenario::{Format, Phase, Scenario, schema};
 pub use security::{SaslMechanism, Security, SecurityAction, SecurityChange};
 pub use set::Setting;
@@ -69,3 +70,10 @@ pub use workload::*;
 
 /// The earlier name of [`INVARIANTS`].
 pub const PROMISES: &[&str] = INVARIANTS;
+
+/// For the project's other crates. Not covered by `docs/compatibility.md`.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::random::variation::{vary, with_default_intervals};
+    pub use crate::settings::{default_values, node_configs, topics_with};
+}

@@ -72,7 +72,7 @@ impl ExtendedScenario {
         while result.as_ref().is_err_and(|error| quoted::unquote(tree.get_mut(), error, text)) {
             result = read(tree.clone());
         }
-        let scenario = result.map_err(|error| {
+        let mut scenario = result.map_err(|error| {
             let span = error.span().unwrap_or(0..0);
             let span = item_at_fault(read, &tree, &span, error.message()).unwrap_or(span);
             let mut message = error.message().to_owned();
@@ -83,6 +83,7 @@ impl ExtendedScenario {
             }
             refusal(file_name, text, span, &message)
         })?;
+        crate::settings::inherit(&mut scenario, tree.get_ref());
         match first_mistake(&scenario) {
             None => Ok(scenario),
             Some((path, mistake)) => Err(ScenarioError::new(file_name, text, locate(tree.get_ref(), &path), mistake)),

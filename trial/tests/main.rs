@@ -12,6 +12,7 @@ mod determinism;
 mod early_output;
 mod excuses;
 mod forks;
+mod ledger;
 mod links;
 mod liveness;
 mod misuse;

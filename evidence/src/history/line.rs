@@ -15,7 +15,8 @@ use super::{Outcome, Process, Table};
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Said {
     Operation,
-    Holes,
+    /// Holes, or a note.
+    Context,
 }
 
 /// A line: its draft, and where names and records get their numbers.
@@ -71,12 +72,13 @@ impl<'de> Visitor<'de> for Line<'_> {
                 }
                 Field::RebalanceLog => draft.rebalance_log = map.next_value::<Option<serde_json::Value>>()?,
                 Field::Holes => map.next_value_seed(Holes(table))?,
+                Field::Note => table.notes.push(map.next_value()?),
             }
         }
-        if seen & (1 << Field::Holes as u16) != 0 {
-            return match seen == 1 << Field::Holes as u16 {
-                true => Ok(Said::Holes),
-                false => Err(A::Error::custom("a line with holes cannot have other fields")),
+        if let Some(field) = [Field::Holes, Field::Note].into_iter().find(|field| seen & (1 << *field as u16) != 0) {
+            return match seen == 1 << field as u16 {
+                true => Ok(Said::Context),
+                false => Err(A::Error::custom(format_args!("a line with {} cannot have other fields", field.name()))),
             };
         }
         let (Some(index), Some(kind), Some(outcome), Some(_)) = (index, kind, draft.outcome, &draft.process) else {
@@ -112,10 +114,11 @@ enum Field {
     Error,
     RebalanceLog,
     Holes,
+    Note,
 }
 
 impl Field {
-    const ALL: [Field; 9] = [
+    const ALL: [Field; 10] = [
         Field::Index,
         Field::Time,
         Field::Process,
@@ -125,6 +128,7 @@ impl Field {
         Field::Error,
         Field::RebalanceLog,
         Field::Holes,
+        Field::Note,
     ];
 
     fn name(self) -> &'static str {
@@ -138,6 +142,7 @@ impl Field {
             Field::Error => "error",
             Field::RebalanceLog => "rebalance_log",
             Field::Holes => "holes",
+            Field::Note => "note",
         }
     }
 }

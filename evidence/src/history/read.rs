@@ -64,7 +64,9 @@ impl History {
         let mut operations = Vec::new();
         let table = read(source, None, |table, draft| operations.extend(table.operation(draft)))?;
         let holes = table.holes.iter().map(|(key, holes)| (table.keys.key(*key), holes.clone()));
-        Ok(History { operations, holes: holes.collect(), claims: table.claims })
+        let mut history = History { operations, holes: holes.collect(), claims: table.claims };
+        history.set_notes(&table.notes);
+        Ok(history)
     }
 }
 
@@ -90,7 +92,7 @@ fn read(
         let mut json = serde_json::Deserializer::from_str(text);
         let said = Line { draft: &mut draft, table: &mut table }.deserialize(&mut json);
         match said.and_then(|said| json.end().map(|()| said)) {
-            Ok(Said::Holes) => {}
+            Ok(Said::Context) => {}
             Ok(Said::Operation) => {
                 show(&table, &draft);
                 table.admit(&mut draft).map_err(|why| lines.refuse(why))?;

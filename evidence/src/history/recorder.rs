@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use model::Time;
 
+use super::note::Note;
 use super::{Action, History, Key, Operation, Outcome, Process};
 use crate::Claims;
 
@@ -15,6 +16,7 @@ pub struct Recorder(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     history: History,
+    notes: Vec<Note>,
     next_process: u64,
     pending: BTreeSet<u64>,
     ended: BTreeSet<u64>,
@@ -75,6 +77,16 @@ impl Recorder {
     /// Offsets `from..to` of `key` are known to hold no record for consumers.
     pub fn hole(&self, key: Key, from: i64, to: i64) {
         self.state().history.holes.entry(key).or_default().push((from, to));
+    }
+
+    #[doc(hidden)]
+    pub fn note(&self, note: Note) {
+        self.state().notes.push(note);
+    }
+
+    #[doc(hidden)]
+    pub fn take_notes(&self) -> Vec<Note> {
+        std::mem::take(&mut self.state().notes)
     }
 
     /// The history. Clones that write on begin a new one.

@@ -11,6 +11,7 @@ use model::Time;
 
 use super::draft::{Draft, Kind};
 use super::names::{NONE, Names, Records};
+use super::note::{Note, own_log};
 use super::{Action, History, HistoryError, MicroOperation, Outcome, Process};
 use crate::Claims;
 
@@ -32,6 +33,8 @@ pub struct Table {
     rebalances: BTreeMap<u32, serde_json::Value>,
     /// Stretches of offsets by key, ends exclusive, that are known to hold no record for consumers.
     pub holes: BTreeMap<u32, Vec<(i64, i64)>>,
+    #[doc(hidden)]
+    pub notes: Vec<Note>,
     states: Vec<State>,
     is_timed: bool,
     index: Option<u64>,
@@ -145,7 +148,7 @@ impl Table {
             draft.time = operation.time;
             draft.process = Some(operation.process.clone());
             draft.outcome = Some(operation.outcome);
-            draft.rebalance_log = operation.rebalance_log.clone();
+            draft.rebalance_log = own_log(operation.rebalance_log.as_ref()).cloned();
             table.draft(&operation.action, &mut draft);
             table.admit(&mut draft).map_err(|why| HistoryError::Operation { index: operation.index, why })?;
         }
@@ -153,6 +156,7 @@ impl Table {
             let key = table.keys.number(&key.0);
             table.holes.entry(key).or_default().extend(holes);
         }
+        table.notes = history.notes();
         table.finish();
         Ok(table)
     }
@@ -223,7 +227,7 @@ impl Table {
         let senders: Vec<_> = (0..self.records.len() as u32).map(|record| self.records.sender(record)).collect();
         let names = (&self.claims, &self.keys, &self.groups, &self.processes);
         let rows = (&self.rows, &self.answered, &self.lists, &self.details, &self.rebalances);
-        (names, rows, sends, reads, senders, &self.holes, self.is_timed)
+        (names, rows, sends, reads, senders, &self.holes, &self.notes, self.is_timed)
     }
 
     /// Takes a line into the columns.

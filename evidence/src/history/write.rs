@@ -1,4 +1,4 @@
-//! The text form of a history: JSON lines. First the claims, then one line an event, then the known holes.
+//! The text form of a history: JSON lines. First the claims, then one line an event, then notes and known holes.
 //!
 //! ```text
 //! {"history":1,"claims":{"acks":"all","idempotent":true,…}}
@@ -24,6 +24,10 @@ impl History {
         writeln!(sink)?;
         for operation in &self.operations {
             serde_json::to_writer(&mut sink, &operation_json(operation))?;
+            writeln!(sink)?;
+        }
+        for note in self.notes() {
+            serde_json::to_writer(&mut sink, &json!({ "note": note }))?;
             writeln!(sink)?;
         }
         if !self.holes.is_empty() {
@@ -53,7 +57,7 @@ fn operation_json(operation: &Operation) -> Json {
     if let Some(error) = &operation.error {
         line.insert("error".into(), error.as_str().into());
     }
-    if let Some(log) = &operation.rebalance_log {
+    if let Some(log) = super::note::own_log(operation.rebalance_log.as_ref()) {
         line.insert("rebalance_log".into(), log.clone());
     }
     Json::Object(line)

@@ -1,4 +1,4 @@
-//! The anomalies: their names, their invariants, and the claims that allow them.
+//! The anomalies: their names, their invariants, and the claims that allow them where their cause cannot be observed.
 //!
 //! | claim | what it allows |
 //! |---|---|
@@ -134,12 +134,6 @@ impl Anomaly {
         }
     }
 
-    /// Whether only the log of the partition that shows it can have caused it.
-    pub(crate) fn is_within_partition(self) -> bool {
-        let invariant = self.invariant().name;
-        [&SURVIVE, &DUPLICATE, &OFFSETS, &ORDER, &REAL_TIME, &ENDS, &DELETED].iter().any(|one| one.name == invariant)
-    }
-
     pub(crate) fn invariant(self) -> &'static Invariant {
         match self {
             Anomaly::LostWrite | Anomaly::Unseen => &SURVIVE,
@@ -196,8 +190,12 @@ impl Terms {
         }
     }
 
-    pub(crate) fn without_unclean_election(self) -> Terms {
-        Terms { unclean_election: false, ..self }
+    pub(crate) fn of_producer(self, acks: Acks, idempotent: bool) -> Terms {
+        Terms { acks, acks_all: acks == Acks::All, idempotent, ..self }
+    }
+
+    pub(crate) fn without_lost_commits(self) -> Terms {
+        Terms { unclean_election: false, beyond_crashes: false, ..self }
     }
 
     /// Whether committed records may be lost and their offsets reused.

@@ -9,11 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::history::Kind;
+use evidence::history::{Kind, Row};
 use evidence::{Annotation, Entry, Outcome, Table, What};
 use model::{Event, Time};
 
 use crate::Verdict;
+use crate::ledger::Ledger;
 use crate::trace::NodeId;
 
 const NAME: &str = "available again within a bound after healing";
@@ -156,7 +157,10 @@ impl Calm {
             history.rows().iter().flat_map(|row| [row.asked.time, row.told.and_then(|completion| completion.time)]);
         let windows = self.windows(times.flatten().max().unwrap_or(Time::ZERO).max(self.end));
         let mut longest: Option<(Duration, String)> = None;
-        let attempts = attempts(history);
+        let attempts = {
+            let ledger = Ledger::new(history);
+            attempts(history, |row| awaits_response(&ledger, row))
+        };
         let failing = failing(&attempts, bound / 4);
         for (key, attempts) in attempts {
             let key = history.keys.get(key);
@@ -185,9 +189,9 @@ impl Calm {
 }
 
 /// By key: the longest period of write attempts without an acknowledgement, with or without faults.
-pub(super) fn longest_waits(history: &Table, pause: Duration) -> BTreeMap<u32, (Time, Time)> {
+pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>, pause: Duration) -> BTreeMap<u32, (Time, Time)> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
-    let attempts = attempts(history);
+    let attempts = attempts(history, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
     let failing = failing(&attempts, pause);
     let longest = |attempts: Vec<Attempt>| {
         let spells = spells(&attempts, &failing, (Time::ZERO, end), pause);
@@ -207,10 +211,15 @@ struct Attempt {
     is_acknowledged: bool,
 }
 
+/// A send with `acks=0` succeeds whether or not its partition takes writes.
+fn awaits_response(ledger: &Ledger<'_>, row: &Row) -> bool {
+    ledger.client(row).terms.acks != evidence::Acks::None
+}
+
 /// By key.
-fn attempts(history: &Table) -> BTreeMap<u32, Vec<Attempt>> {
+fn attempts(history: &Table, counts: impl Fn(&Row) -> bool) -> BTreeMap<u32, Vec<Attempt>> {
     let mut attempts: BTreeMap<u32, Vec<Attempt>> = BTreeMap::new();
-    for row in history.rows().iter().filter(|row| matches!(row.kind, Kind::Send | Kind::Txn)) {
+    for row in history.rows().iter().filter(|row| matches!(row.kind, Kind::Send | Kind::Txn) && counts(row)) {
         let Some(asked) = row.asked.time else { continue };
         let answered = row.told.and_then(|completion| completion.time);
         let is_acknowledged = row.outcome == Outcome::Ok;

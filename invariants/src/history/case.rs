@@ -1,17 +1,18 @@
 //! A history under check, with its indexes and the findings so far.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
-use evidence::Key;
 use evidence::history::{Moment, Row, Sent, Table};
-use model::{Offset, Time};
-use rangemap::RangeSet;
+use evidence::{Excuse, Excused, Key};
+use model::Offset;
+
 use serde::Serialize;
 
 use super::anomaly::{Anomaly, Gravity, INVARIANTS, Invariant, Terms};
 use super::clues::Sighting;
 use super::logs::Logs;
+use crate::ledger::{Allowance, Ledger, Subject};
+use crate::watch::describe_excuses;
 use crate::{Outcome, Verdict};
 
 /// Findings listed per anomaly name; the rest are only counted.
@@ -60,22 +61,17 @@ pub(crate) struct Case<'a> {
     pub(crate) logs: Logs,
     pub(crate) terms: Terms,
     pub(crate) whereabouts: Whereabouts<'a>,
-    /// The offsets that unclean elections have replaced, for traced partitions. The claim excuses no others.
-    pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
-    /// The deleted offsets that they have brought back. A consumer that was out of range among them starts over.
-    pub(crate) undeleted: BTreeMap<Key, Vec<Range<Offset>>>,
-    /// The times of unclean elections that lost records of `__consumer_offsets`. Groups may then reuse generation ids.
-    pub(crate) groups_lost_at: Vec<Time>,
-    /// Offsets whose last copy a fault has destroyed, according to the trace. Consumers may miss them.
-    pub(crate) destroyed: BTreeMap<Key, &'a RangeSet<Offset>>,
+    pub(crate) ledger: Ledger<'a>,
+    /// By invariant, excuse and key.
+    pub(crate) excused: BTreeMap<(&'static str, Excuse, u32), Excused>,
     /// By invariant: its earliest violation.
     pub(super) earliest: BTreeMap<&'static str, Sighting>,
-    /// By key: the offsets of acknowledged records that are gone, where they are known.
-    pub(crate) lost: BTreeMap<u32, Vec<Option<i64>>>,
+    /// The acknowledged records that are gone, each with what allows that.
+    pub(crate) lost: Vec<(Sent, Option<Allowance>)>,
     /// By key: the offsets of acknowledged records that lie below the log's start, and were never read.
     pub(crate) expired: BTreeMap<u32, Vec<i64>>,
-    /// By key: how many records appear at several offsets.
-    pub(crate) duplicated: BTreeMap<u32, u64>,
+    /// The same for the records that appear at several offsets.
+    pub(crate) duplicated: Vec<(u32, Option<Allowance>)>,
     findings: Vec<Finding>,
     counts: BTreeMap<(&'static str, Gravity), u64>,
     tallies: BTreeMap<&'static str, Tally>,
@@ -93,20 +89,18 @@ struct Tally {
 
 impl<'a> Case<'a> {
     pub(crate) fn new(table: &'a Table, whereabouts: Whereabouts<'a>) -> Case<'a> {
-        let terms = Terms::of(&table.claims);
+        let (terms, ledger) = (Terms::of(&table.claims), Ledger::new(table));
         Case {
             table,
-            logs: Logs::new(table, terms),
+            logs: Logs::new(table, &ledger),
             terms,
             whereabouts,
-            replaced: BTreeMap::new(),
-            undeleted: BTreeMap::new(),
-            groups_lost_at: Vec::new(),
-            destroyed: BTreeMap::new(),
+            ledger,
+            excused: BTreeMap::new(),
             earliest: BTreeMap::new(),
-            lost: BTreeMap::new(),
+            lost: Vec::new(),
             expired: BTreeMap::new(),
-            duplicated: BTreeMap::new(),
+            duplicated: Vec::new(),
             findings: Vec::new(),
             counts: BTreeMap::new(),
             tallies: BTreeMap::new(),
@@ -123,24 +117,29 @@ impl<'a> Case<'a> {
 
     /// Records an anomaly. `tell` returns the lines that show it and its description.
     pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, describe: impl FnOnce(&Self) -> (Vec<u64>, String)) {
-        self.find_at(anomaly, key, &[], describe);
+        self.find_in(anomaly, key, Subject::default(), describe);
     }
 
-    /// The same for an anomaly of the records at these offsets, of which the first is the most suspect.
-    pub(crate) fn find_at(
+    /// The same for an anomaly that something in the ledger may explain. Returns that.
+    pub(crate) fn find_in(
         &mut self,
         anomaly: Anomaly,
         key: u32,
-        offsets: &[i64],
+        subject: Subject<'_>,
         describe: impl FnOnce(&Self) -> (Vec<u64>, String),
-    ) {
-        let terms = self.terms_at(anomaly, key, offsets);
-        let (name, invariant, verdict) = (anomaly.name(), anomaly.invariant().name, terms.gravity(anomaly));
+    ) -> Option<Allowance> {
+        let (verdict, allowance) = self.ledger.explain(anomaly, key, subject);
+        let (name, invariant) = (anomaly.name(), anomaly.invariant().name);
+        if let Some((excuse, at)) = allowance {
+            let new = || Excused::new(excuse, None, Some(self.table.keys.get(key).into()), at, at);
+            let excused = self.excused.entry((invariant, excuse, key)).or_insert_with(new);
+            (excused.from, excused.to) = (excused.from.min(at), excused.to.max(at));
+        }
         *self.tallies.entry(invariant).or_default().found.entry(verdict).or_default() += 1;
         let count = self.counts.entry((name, verdict)).or_default();
         *count += 1;
         if LISTED_MAX < *count {
-            return;
+            return allowance;
         }
         let (mut operations, why) = describe(self);
         operations.sort_unstable();
@@ -148,36 +147,12 @@ impl<'a> Case<'a> {
         if verdict == Gravity::Broken
             && self.earliest.get(invariant).is_none_or(|first| operations.last() < first.lines.last())
         {
-            let (offset, lines) = (offsets.first().copied().map(Offset), operations.clone());
+            let (offset, lines) = (subject.offsets.first().copied().map(Offset), operations.clone());
             self.earliest.insert(invariant, Sighting { anomaly, key: self.table.keys.key(key), offset, lines });
         }
         let key = self.table.keys.get(key).to_owned();
         self.findings.push(Finding { anomaly: name, verdict, key, operations, why, promise: invariant });
-    }
-
-    /// The claims, without that of unclean elections if none explains an anomaly at these offsets, or at any if none is given.
-    pub(crate) fn terms_at(&self, anomaly: Anomaly, key: u32, offsets: &[i64]) -> Terms {
-        if !anomaly.is_within_partition() || self.replaced.is_empty() {
-            return self.terms;
-        }
-        let explains =
-            |range: &Range<Offset>| offsets.is_empty() || offsets.iter().any(|at| range.contains(&Offset(*at)));
-        let key = self.table.keys.key(key);
-        let has_all = |range: &Range<Offset>| offsets.iter().all(|at| range.contains(&Offset(*at)));
-        if matches!(anomaly, Anomaly::NonmonotonicPoll { .. })
-            && self.undeleted.get(&key).into_iter().flatten().any(has_all)
-        {
-            return self.terms;
-        }
-        match self.replaced.get(&key) {
-            Some(replaced) if !replaced.iter().any(explains) => self.terms.without_unclean_election(),
-            _ => self.terms,
-        }
-    }
-
-    pub(crate) fn is_destroyed(&self, key: u32, offset: i64) -> bool {
-        !self.destroyed.is_empty()
-            && self.destroyed.get(&self.table.keys.key(key)).is_some_and(|all| all.contains(&Offset(offset)))
+        allowance
     }
 
     /// Whether `first` certainly precedes `second`: by time if every line has one, otherwise by index.
@@ -209,9 +184,9 @@ impl<'a> Case<'a> {
     }
 
     /// The record's offset, if certain. Without acks=all, an acknowledgement alone does not prove it.
-    pub(crate) fn certain_place(&self, sent: Sent) -> Option<i64> {
+    pub(crate) fn certain_place(&self, row: &Row, sent: Sent) -> Option<i64> {
         let place = self.logs.stands(sent);
-        place.filter(|&offset| self.terms.acks_all || self.logs.is_read_at(sent.record, offset))
+        place.filter(|&offset| self.ledger.client(row).terms.acks_all || self.logs.is_read_at(sent.record, offset))
     }
 
     /// The lines of these operations.
@@ -220,7 +195,7 @@ impl<'a> Case<'a> {
     }
 
     pub(crate) fn into_report(self) -> Report {
-        let Case { mut findings, counts, tallies, .. } = self;
+        let Case { mut findings, counts, tallies, excused, .. } = self;
         // Most severe first, then in the order found.
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
         let mut more = BTreeMap::new();
@@ -233,7 +208,14 @@ impl<'a> Case<'a> {
         let verdicts = INVARIANTS.iter().map(|invariant| {
             let tally = tallies.get(invariant.name).unwrap_or(&nothing);
             let own_findings = findings.iter().filter(|finding| finding.promise == invariant.name);
-            verdict(invariant, tally, &own_findings.collect::<Vec<_>>())
+            let mut verdict = verdict(invariant, tally, &own_findings.collect::<Vec<_>>());
+            let observed =
+                excused.iter().filter(|((name, excuse, _), _)| *name == invariant.name && *excuse != Excuse::Claims);
+            let observed: Vec<Excused> = observed.map(|(_, one)| one.clone()).collect();
+            if let Some(excuses) = describe_excuses(&observed).filter(|_| verdict.outcome == Outcome::Allowed) {
+                verdict.detail = format!("{excuses}: {}", verdict.detail);
+            }
+            verdict
         });
         Report { verdicts: verdicts.collect(), findings, more }
     }

@@ -12,6 +12,7 @@ use evidence::history::{Detail, Kind};
 
 use super::anomaly::{Anomaly, COMMITS};
 use super::case::Case;
+use crate::ledger::Subject;
 
 #[derive(Default)]
 struct Register {
@@ -99,7 +100,8 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
         if until.is_some_and(|until| begins <= until) {
             continue;
         }
-        case.find(Anomaly::CommitRegression, key, |case| {
+        let subject = Subject { operations: &[by, answer.operation], group: Some(group), ..Subject::default() };
+        case.find_in(Anomaly::CommitRegression, key, subject, |case| {
             let (group, key) = (case.table.groups.get(group), case.key(key));
             let returned = if answer.offset < 0 { "none".to_owned() } else { answer.offset.to_string() };
             let why =

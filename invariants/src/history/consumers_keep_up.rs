@@ -2,17 +2,18 @@
 //!
 //! Violated if a consumer polls for [`DELAY_MAX`] without getting a record that was acknowledged before, and gets it later. Only
 //! periods without faults, leader changes and admin requests are judged. Partitions with transactions are not, because an open
-//! transaction holds consumers back, and neither are runs in which an acknowledgement does not mean that the record is committed.
+//! transaction holds consumers back, and neither are records whose acknowledgement does not mean that they are committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::history::{Detail, Kind};
-use evidence::{Acks, Outcome, Table};
+use evidence::{Outcome, Table};
 use model::Time;
 
 use super::available_after_healing::Calm;
 use crate::Verdict;
+use crate::ledger::Ledger;
 
 const NAME: &str = "consumers keep up without faults";
 
@@ -104,7 +105,8 @@ fn commit_times(table: &Table) -> Vec<Option<Time>> {
     let in_transactions = table.rows().iter().filter(|row| row.kind == Kind::Txn).flat_map(|row| table.sends(row));
     let transactional: BTreeSet<u32> = in_transactions.map(|sent| table.records.key(sent.record)).collect();
     let acknowledged = table.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
-    for row in acknowledged.filter(|_| table.claims.acks == Acks::All) {
+    let ledger = Ledger::new(table);
+    for row in acknowledged.filter(|row| ledger.client(row).terms.acks_all) {
         for sent in table.sends(row).iter().filter(|sent| !transactional.contains(&table.records.key(sent.record))) {
             times[sent.record as usize] = row.told.and_then(|completion| completion.time);
         }

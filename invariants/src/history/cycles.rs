@@ -79,7 +79,7 @@ impl TransactionAccesses {
         let mut numbers = vec![NONE; table.rows().len()];
         let mut transactions = Vec::new();
         for (operation, row) in (0..).zip(table.rows()) {
-            let is_committed = row.kind == Kind::Txn && case.logs.is_proven(table, row, case.terms);
+            let is_committed = row.kind == Kind::Txn && case.logs.is_proven(table, row, case.ledger.client(row).terms);
             if is_committed && !table.sends(row).is_empty() {
                 numbers[operation as usize] = transactions.len() as u32;
                 transactions.push(operation);

@@ -14,6 +14,7 @@ use evidence::history::{Detail, Kind, Row};
 
 use super::anomaly::{Anomaly, DELETED};
 use super::case::Case;
+use crate::ledger::Subject;
 
 /// A successful deletion.
 #[derive(Clone, Copy)]
@@ -148,7 +149,8 @@ impl Deletions {
 }
 
 fn back(case: &mut Case<'_>, key: u32, gone: Deletion, operation: u32, what: &str) {
-    case.find(Anomaly::DeletedRead, key, |case| {
+    let subject = Subject { offsets: &[gone.below - 1], operations: &[operation], ..Subject::default() };
+    case.find_in(Anomaly::DeletedRead, key, subject, |case| {
         let why = format!("{what} after everything below offset {} had been deleted", gone.below);
         (case.lines([gone.operation, operation]), why)
     });

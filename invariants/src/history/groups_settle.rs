@@ -46,7 +46,8 @@ impl Member {
     }
 }
 
-pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
+/// `longer` is by how much the timeouts of groups exceed the simulator's defaults.
+pub(crate) fn judge(calm: &Calm, table: &Table, longer: Duration, clues: &mut Clues) -> Verdict {
     let members = members(table);
     let mut unrest: Vec<Time> = calm.unrest().to_vec();
     unrest.extend(members.iter().flat_map(|(_, member)| member.joined.iter().copied().chain([member.last])));
@@ -55,8 +56,8 @@ pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
     for (from, to) in calm.windows(calm.end()) {
         let within = unrest.iter().copied().filter(|time| from < *time && *time < to);
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
-        for stretch in bounds.windows(2).filter(|stretch| SETTLED < stretch[1] - stretch[0]) {
-            let (settled, end) = (stretch[0] + SETTLED, stretch[1]);
+        for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer < stretch[1] - stretch[0]) {
+            let (settled, end) = (stretch[0] + SETTLED + longer, stretch[1]);
             for group in members.iter().filter_map(|(_, member)| member.group).collect::<BTreeSet<u32>>() {
                 let present = || {
                     members.iter().filter(|(_, one)| one.group == Some(group) && one.first < settled && end <= one.last)
@@ -127,7 +128,7 @@ fn unowned<'a>(
         Some((_, since, _)) => Clue::Abandoned { group: group.into(), since, seen: end },
         None => Clue::Assignment { group: Some(group.into()), seen: end },
     };
-    Some((format!("{key} had no owner in group {group} {rest} s after the last disturbance: {last}"), clue))
+    Some((format!("{key} had no owner in group {group} at least {rest} s after the last disturbance: {last}"), clue))
 }
 
 /// A key's last owner, when its ownership ended, and whether it gave the key up rather than went silent.

@@ -35,13 +35,20 @@ pub fn impact(table: &Table) -> Impact {
     let case = judge(super::Case::new(table, &|_, _| None));
     let key = |number: &u32| table.keys.key(*number);
     let terms = Terms::of(&table.claims);
+    let (mut lost, mut duplicated) = (BTreeMap::<Key, Vec<_>>::new(), BTreeMap::new());
+    for (sent, _) in &case.lost {
+        lost.entry(key(&table.records.key(sent.record))).or_default().push(sent.offset());
+    }
+    for (record, _) in &case.duplicated {
+        *duplicated.entry(key(&table.records.key(*record))).or_default() += 1;
+    }
     Impact {
-        lost: case.lost.iter().map(|(number, offsets)| (key(number), offsets.clone())).collect(),
+        lost,
         loss_allowed_by: terms.loss_allowed_by(),
         expired: case.expired.iter().map(|(number, offsets)| (key(number), offsets.clone())).collect(),
-        duplicated: case.duplicated.iter().map(|(number, count)| (key(number), *count)).collect(),
+        duplicated,
         duplicates_allowed_by: terms.duplicates_allowed_by(),
-        unwritable: available_after_healing::longest_waits(table, PAUSE)
+        unwritable: available_after_healing::longest_waits(table, &case.ledger, PAUSE)
             .into_iter()
             .map(|(number, wait)| (key(&number), wait))
             .collect(),

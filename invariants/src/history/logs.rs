@@ -11,6 +11,7 @@ use evidence::Outcome;
 use evidence::history::{Detail, Kind, NONE, Row, Sent, Table};
 
 use super::anomaly::Terms;
+use crate::ledger::Ledger;
 
 /// A key uses a dense vector if its offset range is at most this many times its number of observations.
 const SPREAD_MAX: u64 = 8;
@@ -68,7 +69,7 @@ struct Span {
 }
 
 impl Logs {
-    pub(crate) fn new(table: &Table, terms: Terms) -> Logs {
+    pub(crate) fn new(table: &Table, ledger: &Ledger<'_>) -> Logs {
         let records = table.records.len();
         let mut logs = Logs {
             logs: (0..table.keys.len()).map(|_| Log::default()).collect(),
@@ -91,7 +92,7 @@ impl Logs {
         }
         logs.elsewhere = logs.moved.iter().map(|&(record, offset, _)| (record, offset)).collect();
         for (operation, row) in (0..).zip(table.rows()) {
-            if logs.is_proven(table, row, terms) {
+            if logs.is_proven(table, row, ledger.client(row).terms) {
                 for sent in table.sends(row) {
                     if let Some(offset) = sent.offset() {
                         logs.stand(table.records.key(sent.record), offset, sent.record, operation);
@@ -340,6 +341,12 @@ impl Log {
         let begin = self.offsets.below(from, self.records.len());
         let found = (begin..self.records.len()).find(|&at| self.ranks[at] < self.ranks[at + 1]);
         found.map(|at| self.offsets.get(at))
+    }
+
+    /// The observed offsets of `from..to`, also those that are gone by now, each with its first record.
+    pub(crate) fn known_in(&self, from: i64, to: i64) -> impl Iterator<Item = (i64, u32)> {
+        let [from, to] = [from, to].map(|offset| self.offsets.below(offset, self.records.len()));
+        (from..to).filter(|&at| self.records[at] != NONE).map(|at| (self.offsets.get(at), self.records[at]))
     }
 
     /// The first record seen at `offset`.

@@ -2,6 +2,7 @@
 //!
 //! - `lost-write`: a record was never read, although a consumer read up to or past its offset. Its send returned `ok`,
 //!   or another record of its transaction was read, which proves the commit.
+//!   Whether or not it was read: the ledger shows that it was discarded, or the final read lacks it.
 //! - `unseen`: no consumer got that far, but one should have. Either a lookup returned an end offset beyond the record,
 //!   and after that the last poll of a consumer positioned before it was empty; or a lookup after the acknowledgement
 //!   returned an end offset below it. An empty poll alone proves nothing, because clients prefetch. An unknown offset
@@ -21,6 +22,7 @@ use evidence::history::{Detail, Kind, Moment, Row, Sent};
 use super::anomaly::{Anomaly, SURVIVE, WHOLE};
 use super::case::Case;
 use super::sessions::{Rest, transactional};
+use crate::ledger::Subject;
 
 /// What is known about one key's end offset.
 #[derive(Clone, Default)]
@@ -49,6 +51,10 @@ enum Fate {
     Unseen { lookup: u32, reader: Option<u32>, end: i64 },
     /// A lookup returned an end offset at or below it.
     Cut { lookup: u32, end: i64 },
+    /// The trace shows that it has left the log, or never reached it.
+    Discarded,
+    /// A consumer may have read it, but the read at the end of the run did not.
+    Vanished,
     /// It is legally missing.
     Gone,
     /// No consumer tried to read it.
@@ -145,7 +151,7 @@ fn fate(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<Moment>) -> Fa
             None => Fate::Unread,
         };
     };
-    if log.is_gone(offset) || case.is_destroyed(key, offset) {
+    if log.is_gone(offset) {
         return Fate::Gone;
     }
     if let Some((highest, reader)) = log.highest.filter(|(highest, _)| offset <= *highest) {
@@ -169,17 +175,46 @@ pub(super) fn is_gone(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<
     matches!(fate(case, ends, sent, since), Fate::Lost { .. } | Fate::Unseen { .. } | Fate::Cut { .. })
 }
 
+/// What became of an acknowledged record. None if it has survived.
+fn final_fate(case: &Case<'_>, ends: &[Ends], row: &Row, sent: Sent) -> Option<Fate> {
+    let (ledger, log) = (&case.ledger, case.logs.of(case.table.records.key(sent.record)));
+    let (read_at, is_in_final_read) = (case.logs.place(sent.record), ledger.is_in_final_read(row, sent));
+    if is_in_final_read == Some(true) {
+        return None;
+    }
+    // Another attempt may have written a copy that has lasted.
+    let has_other_copy = read_at.is_some() && read_at != sent.offset();
+    if !has_other_copy
+        && (ledger.discarded(row, sent).is_some() || is_in_final_read.is_some() && ledger.is_dropped(row, sent))
+    {
+        return Some(Fate::Discarded);
+    }
+    let may_be_deleted = match [sent.offset(), read_at] {
+        [None, None] => 0 < log.start || log.has_hole_after(None),
+        offsets => offsets.into_iter().flatten().any(|offset| log.is_gone(offset)),
+    };
+    match (read_at, is_in_final_read) {
+        (Some(_), Some(_)) if !may_be_deleted => Some(Fate::Vanished),
+        (Some(_), _) => None,
+        (None, Some(_)) if may_be_deleted => Some(Fate::Gone),
+        (None, None) if ledger.is_cut_short(row, sent) => Some(Fate::Unread),
+        (None, _) => Some(match fate(case, ends, sent, row.told) {
+            Fate::Unread if is_in_final_read.is_some() => Fate::Vanished,
+            fate => fate,
+        }),
+    }
+}
+
 fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     let (mut seen, mut missing) = (None, Vec::new());
     // In an indeterminate send, only records that got an offset count.
     let is_ok_or_has_offset = |sent: &&Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
     for &sent in case.table.sends(row).iter().filter(is_ok_or_has_offset) {
-        if case.logs.place(sent.record).is_some() {
+        let Some(fate) = final_fate(case, ends, row, sent) else {
             case.judged(&SURVIVE, 1);
             seen = seen.or(case.logs.reader(sent.record));
             continue;
-        }
-        let fate = fate(case, ends, sent, row.told);
+        };
         match fate {
             Fate::Gone => {
                 case.judged(&SURVIVE, 1);
@@ -190,7 +225,7 @@ fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
                 }
             }
             Fate::Unread => case.unjudged(&SURVIVE, 1),
-            Fate::Lost { .. } | Fate::Unseen { .. } | Fate::Cut { .. } => {
+            Fate::Discarded | Fate::Vanished | Fate::Lost { .. } | Fate::Unseen { .. } | Fate::Cut { .. } => {
                 case.judged(&SURVIVE, 1);
                 gone(case, operation, sent, &fate);
                 missing.push(sent);
@@ -229,11 +264,11 @@ fn in_doubt(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
 
 fn gone(case: &mut Case<'_>, operation: u32, sent: Sent, fate: &Fate) {
     let key = case.table.records.key(sent.record);
-    case.lost.entry(key).or_default().push(sent.offset());
-    let anomaly = if matches!(fate, Fate::Lost { .. }) { Anomaly::LostWrite } else { Anomaly::Unseen };
-    // A lost marker also takes the earlier records of its transaction, and hides all later ones.
-    let offset = sent.offset().filter(|_| case.row(operation).kind != Kind::Txn && matches!(fate, Fate::Lost { .. }));
-    case.find_at(anomaly, key, offset.as_slice(), |case| {
+    let anomaly =
+        if matches!(fate, Fate::Unseen { .. } | Fate::Cut { .. }) { Anomaly::Unseen } else { Anomaly::LostWrite };
+    let offset = sent.offset();
+    let subject = Subject { offsets: offset.as_slice(), records: &[sent.record], ..Subject::default() };
+    let allowance = case.find_in(anomaly, key, subject, |case| {
         let (value, name) = (case.value(sent.record), case.key(key));
         let place = sent.offset().map_or("an unknown offset".into(), |offset| format!("offset {offset}"));
         let (others, what) = match *fate {
@@ -250,11 +285,13 @@ fn gone(case: &mut Case<'_>, operation: u32, sent: Sent, fate: &Fate) {
             Fate::Cut { lookup, end } => {
                 (vec![lookup], format!("was never read: a later lookup returned end offset {end}"))
             }
+            Fate::Discarded => (Vec::new(), "is lost: the log went on without it".into()),
+            Fate::Vanished => (Vec::new(), "is lost: the final read did not get it".into()),
             Fate::Gone | Fate::Unread => (Vec::new(), String::new()),
         };
         let whereabouts = sent.offset().and_then(|offset| (case.whereabouts)(&case.table.keys.key(key), offset));
         let whereabouts = whereabouts.map_or(String::new(), |text| format!("; {text}"));
-        let excuse = case.terms_at(anomaly, key, offset.as_slice()).excuse();
+        let excuse = case.ledger.unobserved_terms(key, Some(sent.record)).excuse();
         let excuse = excuse.map_or(String::new(), |excuse| format!(" ({excuse})"));
         let is_in_doubt = matches!(case.row(operation), row if row.kind == Kind::Txn && row.outcome != Outcome::Ok);
         let said = if is_in_doubt { "committed" } else { "acknowledged" };
@@ -263,12 +300,14 @@ fn gone(case: &mut Case<'_>, operation: u32, sent: Sent, fate: &Fate) {
         lines.extend(others.iter().map(|&other| case.row(other).last_line()));
         (lines, why)
     });
+    case.lost.push((sent, allowance));
 }
 
 fn torn(case: &mut Case<'_>, operation: u32, seen: u32, missing: &[Sent]) {
     let Some(first) = missing.first() else { return };
     let key = case.table.records.key(first.record);
-    case.find(Anomaly::TornTransaction, key, |case| {
+    let records: Vec<u32> = missing.iter().map(|sent| sent.record).collect();
+    case.find_in(Anomaly::TornTransaction, key, Subject { records: &records, ..Subject::default() }, |case| {
         let all = case.table.sends(case.row(operation)).len();
         let names: Vec<_> = missing
             .iter()

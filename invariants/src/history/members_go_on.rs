@@ -2,7 +2,8 @@
 //!
 //! Violated if a member starts reading a newly assigned key below the committed offset, or skips records above it, and
 //! no concurrent commit explains that. Checked only in simulations, where members never seek. Not checked for a
-//! recreated topic, whose offsets were deleted, or if the claims allow the loss of committed records.
+//! recreated topic, whose offsets were deleted, or on a real cluster whose claims allow the loss of committed records.
+//! The ledger excuses a commit that was lost, and a committed offset that was out of range.
 //!
 //! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older
 //! offset is also excused if a fault has damaged the only copy of `__consumer_offsets` between the commit and the lookup.
@@ -23,7 +24,7 @@ const NAME: &str = "a member goes on where its group had committed";
 
 /// Where a member started reading a newly assigned key.
 struct Beginning {
-    process: u32,
+    poll: u32,
     group: u32,
     key: u32,
     offset: i64,
@@ -79,15 +80,36 @@ pub(crate) fn judge(
         let topic = case.key(beginning.key).rsplit_once('/').map_or("", |(topic, _)| topic);
         // The last commit that had certainly completed.
         let last = commits.iter().filter(|commit| commit.to < beginning.from).max_by_key(|commit| commit.from);
-        let Some(last) = last.filter(|_| !remade.contains(topic) && !case.terms.may_vanish()) else { continue };
-        judged += 1;
-        let mut may_hold = commits.iter().filter(|commit| commit.from <= beginning.to && last.from <= commit.to);
-        let log = case.logs.of(beginning.key);
-        let explains = |commit: &Commit| {
-            commit.offset <= beginning.offset && log.first_existing(commit.offset, beginning.offset).is_none()
+        let Some(last) =
+            last.filter(|_| !remade.contains(topic) && !case.ledger.unobserved_terms(beginning.key, None).may_vanish())
+        else {
+            continue;
         };
-        if broken.is_none() && !may_hold.any(explains) {
+        judged += 1;
+        let may_hold = commits.iter().filter(|commit| commit.from <= beginning.to && last.from <= commit.to);
+        let poll = case.row(beginning.poll);
+        let explains = |commit: &Commit| {
+            commit.offset <= beginning.offset
+                && case.skipped(poll, beginning.key, commit.offset - 1, beginning.offset).is_none()
+        };
+        if broken.is_none() && !may_hold.clone().any(explains) {
             let (group, key) = (case.table.groups.get(beginning.group), case.key(beginning.key));
+            let during = Time(last.from)..Time(beginning.to);
+            let out_of_range = |&Commit { offset, .. }: &Commit| {
+                let reset = case.ledger.reset(poll, beginning.key, offset).filter(|_| offset < beginning.offset);
+                reset.or_else(|| {
+                    case.ledger.replaced(beginning.key, during.end, |one| {
+                        !one.offsets.is_empty() && (one.offsets.start..=one.offsets.end).contains(&offset)
+                            || one.undeleted.contains(&offset)
+                    })
+                })
+            };
+            if let Some((excuse, at)) =
+                case.ledger.lost_offsets(group, &during).or_else(|| may_hold.clone().find_map(out_of_range))
+            {
+                allowed.push(Excused::new(excuse, None, Some(key.into()), at, during.end));
+                continue;
+            }
             let mut gaps = groups[&beginning.group].gaps.iter();
             if let Some(gap) =
                 gaps.find(|gap| retention <= Time(gap.end).since(Time(last.from)) && gap.end <= beginning.to)
@@ -107,7 +129,7 @@ pub(crate) fn judge(
                 allowed.push(Excused::new(damage.excuse, node, log, damage.from, Time(beginning.to)));
                 continue;
             }
-            let (process, offset) = (case.table.process(beginning.process), beginning.offset);
+            let (process, offset) = (case.table.process(poll.process), beginning.offset);
             clues.insert(
                 NAME,
                 Clue::CommittedOffset { group: group.into(), key: Key(key.into()), seen: Time(beginning.to) },
@@ -146,7 +168,7 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap
     let table = case.table;
     let mut members = vec![Member::default(); table.process_count()];
     let (mut beginnings, mut groups) = (Vec::new(), BTreeMap::<u32, Activity>::new());
-    for row in table.answered().iter().map(|&operation| table.row(operation)) {
+    for (operation, row) in table.answered().iter().map(|&operation| (operation, table.row(operation))) {
         let (Some(completion), process) = (row.told, row.process) else { continue };
         let member = &mut members[process as usize];
         match (row.kind, table.detail(row)) {
@@ -155,7 +177,7 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap
                     let Some(first) = reads.first() else { continue };
                     let Some((group, from)) = member.given.remove(&key) else { continue };
                     let to = case.when(completion);
-                    beginnings.push(Beginning { process, group, key, offset: first.offset, from, to });
+                    beginnings.push(Beginning { poll: operation, group, key, offset: first.offset, from, to });
                 }
                 member.polled = case.when(row.asked);
                 if !member.has.is_empty() {

@@ -3,8 +3,8 @@
 //! `double-ownership`: one generation assigns a key to two processes at once; or a later generation has reassigned a
 //! key, and the unaware old owner still commits for it successfully. A process owns a key from `assigned` until it is
 //! revoked or lost, a later assignment omits it, or the process ends with `crash` or `info`. A fenced member may still
-//! report an earlier generation, as long as it cannot commit. After an unclean election that lost records of
-//! `__consumer_offsets`, a group's earlier generation ids are not checked: a sleeping member may still report one.
+//! report an earlier generation, as long as it cannot commit. After a group's partition of
+//! `__consumer_offsets` has lost records, its generation ids repeat. That excuses a conflict with an id from before.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,7 @@ use evidence::history::{Detail, Kind, Row};
 
 use super::anomaly::{Anomaly, OWNER};
 use super::case::Case;
+use crate::ledger::Subject;
 
 /// A process's ownership of a key.
 #[derive(Clone, Copy)]
@@ -29,10 +30,8 @@ struct Holds {
     by_process: BTreeMap<u32, BTreeSet<(u32, u32)>>,
     /// Processes that end at the current time. Their clients may continue at once as new processes.
     ending: BTreeSet<u32>,
-    /// Each group's highest generation.
-    highest: BTreeMap<u32, i64>,
-    /// What that was when the groups last started over.
-    reused: BTreeMap<u32, i64>,
+    /// The first assignment of each new highest generation, by group. A sleeping member may report an old one much later.
+    reached: BTreeMap<(u32, i64), u32>,
 }
 
 /// An operation that changes or depends on ownership.
@@ -57,12 +56,8 @@ pub(super) fn judge(case: &mut Case<'_>) {
     }
     turns.sort_unstable();
     let mut holds = Holds::default();
-    let mut previous = 0;
+
     for moment in turns.chunk_by(|a, b| a.when == b.when) {
-        let since = std::mem::replace(&mut previous, moment[0].when)..moment[0].when;
-        if table.is_timed() && case.groups_lost_at.iter().any(|at| since.contains(&at.0)) {
-            holds = Holds { reused: holds.highest.clone(), highest: holds.highest, ..Holds::default() };
-        }
         // Simultaneous events have no known order, so assume that releases come first.
         moment.iter().for_each(|turn| holds.let_go(case, *turn));
         let ends = |turn: &&Turn| matches!(case.row(turn.operation), row if row.outcome == Outcome::Info || row.kind == Kind::Crash);
@@ -100,6 +95,10 @@ impl Holds {
         }
     }
 
+    fn reached(&self, group: u32, generation: i64) -> Option<u32> {
+        self.reached.range((group, generation)..=(group, i64::MAX)).next().map(|(_, operation)| *operation)
+    }
+
     fn remove(&mut self, process: u32, place: (u32, u32)) {
         if let Some(owners) = self.owners.get_mut(&place) {
             owners.remove(&process);
@@ -118,10 +117,10 @@ fn take(case: &mut Case<'_>, holds: &mut Holds, turn: Turn) {
         return;
     };
     let (process, group, generation) = (row.process, *group, *generation);
-    if holds.reused.get(&group).is_some_and(|reused| generation <= *reused) {
-        return;
+    let reached = holds.reached(group, generation).unwrap_or(turn.operation);
+    if reached == turn.operation {
+        holds.reached.insert((group, generation), reached);
     }
-    holds.highest.entry(group).and_modify(|highest| *highest = generation.max(*highest)).or_insert(generation);
     let keys: BTreeSet<u32> = keys.iter().copied().collect();
     // A later assignment may be complete or incremental. Assume that it is complete.
     let held = holds.by_process.get(&process).into_iter().flatten().copied();
@@ -141,7 +140,7 @@ fn take(case: &mut Case<'_>, holds: &mut Holds, turn: Turn) {
         let is_other = |other: u32| other != process && !ending.contains(&other) && !ending.contains(&process);
         let others = owners.iter().filter(|(other, hold)| is_other(**other) && hold.generation == generation);
         for first in others.map(|(_, hold)| hold.operation) {
-            both_hold(case, group, key, generation, [first, turn.operation]);
+            both_hold(case, group, key, generation, [reached, first, turn.operation]);
         }
     }
 }
@@ -159,13 +158,15 @@ fn commit(case: &mut Case<'_>, holds: &Holds, turn: Turn) {
         let Some(own) = owners.get(&row.process) else { continue };
         let newer = owners.values().find(|other| own.generation < other.generation && other.since < begun);
         if let Some(&newer) = newer {
-            stale_commit(case, key, *own, newer, turn.operation);
+            let reached = holds.reached(*group, own.generation).unwrap_or(own.operation);
+            stale_commit(case, (*group, key), [*own, newer], [reached, turn.operation]);
         }
     }
 }
 
-fn both_hold(case: &mut Case<'_>, group: u32, key: u32, generation: i64, [first, second]: [u32; 2]) {
-    case.find(Anomaly::DoubleOwnership, key, |case| {
+fn both_hold(case: &mut Case<'_>, group: u32, key: u32, generation: i64, [reached, first, second]: [u32; 3]) {
+    let subject = Subject { operations: &[reached, first, second], group: Some(group), ..Subject::default() };
+    case.find_in(Anomaly::DoubleOwnership, key, subject, |case| {
         let (group, key) = (case.table.groups.get(group), case.key(key));
         let [one, other] = [first, second].map(|operation| case.table.process(case.row(operation).process).to_string());
         let why = format!(
@@ -175,8 +176,9 @@ fn both_hold(case: &mut Case<'_>, group: u32, key: u32, generation: i64, [first,
     });
 }
 
-fn stale_commit(case: &mut Case<'_>, key: u32, own: Hold, newer: Hold, commit: u32) {
-    case.find(Anomaly::DoubleOwnership, key, |case| {
+fn stale_commit(case: &mut Case<'_>, (group, key): (u32, u32), [own, newer]: [Hold; 2], [reached, commit]: [u32; 2]) {
+    let subject = Subject { operations: &[reached, commit], group: Some(group), ..Subject::default() };
+    case.find_in(Anomaly::DoubleOwnership, key, subject, |case| {
         let process = case.table.process(case.row(commit).process);
         let other = case.table.process(case.row(newer.operation).process);
         let why = format!(

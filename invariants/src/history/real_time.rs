@@ -15,6 +15,7 @@ use evidence::{Acks, Outcome};
 use super::anomaly::{Anomaly, ENDS, REAL_TIME};
 use super::case::Case;
 use super::sessions::{SessionResults, transactional};
+use crate::ledger::Subject;
 
 /// An operation with a place in the log's order.
 #[derive(Clone, Copy)]
@@ -25,6 +26,13 @@ struct Item {
     /// `u64::MAX` if there was no response.
     ends: u64,
     operation: u32,
+}
+
+impl Item {
+    /// The last offset that it shows to exist.
+    fn offset(self) -> i64 {
+        (self.place.saturating_sub(1) / 2) as i64
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -62,12 +70,12 @@ fn items(case: &Case<'_>) -> Vec<Vec<Item>> {
         match (row.kind, table.detail(row), ends) {
             (Kind::Send | Kind::Txn, ..) if row.outcome != Outcome::Fail => {
                 for &sent in table.sends(row) {
-                    if let Some(offset) = case.certain_place(sent) {
+                    if let Some(offset) = case.certain_place(row, sent) {
+                        let terms = case.ledger.client(row).terms;
                         // With acks=0 the client completes the send itself, which says nothing about the log. Without
                         // idempotence, the copy that was read may be later than the acknowledged one.
-                        let ends =
-                            if sent.offset().is_some() { completion } else { ends.filter(|_| case.terms.idempotent) };
-                        let ends = ends.filter(|_| case.terms.acks != Acks::None).map_or(u64::MAX, |ends| ends.0);
+                        let ends = if sent.offset().is_some() { completion } else { ends.filter(|_| terms.idempotent) };
+                        let ends = ends.filter(|_| terms.acks != Acks::None).map_or(u64::MAX, |ends| ends.0);
                         let what = What::Append(sent.record);
                         let place = 2 * offset as u64 + 1;
                         let item = Item { place, what, begins: begins.0, ends, operation };
@@ -150,7 +158,8 @@ fn sweep(case: &mut Case<'_>, key: u32, items: &[Item], is_stable: bool, session
 /// Reports that `item` completed before the start of `later`, an append with a lower offset.
 fn out_of_order(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
     let What::Append(record) = later.what else { return };
-    case.find(Anomaly::RealtimeOrder, key, |case| {
+    let subject = Subject { offsets: &[later.offset(), item.offset()], ..Subject::default() };
+    case.find_in(Anomaly::RealtimeOrder, key, subject, |case| {
         let (name, below, offset) = (case.key(key), case.value(record), later.place / 2);
         let why = match item.what {
             What::Append(first) => format!(
@@ -171,8 +180,17 @@ fn out_of_order(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
 
 /// Reports that `item` completed before the start of `later`, a lookup whose end offset is behind it.
 fn stale(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
-    let by_acknowledgement = matches!(item.what, What::Append(_));
-    case.find(Anomaly::StaleRead { by_acknowledgement }, key, |case| {
+    let record = match item.what {
+        What::Append(record) => Some(record),
+        What::LookUp | What::Read => None,
+    };
+    let subject = Subject {
+        offsets: &[item.offset()],
+        records: record.as_slice(),
+        operations: &[later.operation],
+        ..Subject::default()
+    };
+    case.find_in(Anomaly::StaleRead { by_acknowledgement: record.is_some() }, key, subject, |case| {
         let (name, end, place) = (case.key(key), later.place / 2, item.place / 2);
         let known = match item.what {
             What::Append(record) => format!("{} had been acknowledged at offset {place}", case.value(record)),

@@ -13,13 +13,14 @@
 use std::collections::BTreeMap;
 
 use evidence::history::{Kind, Moment};
-use evidence::{Outcome, Value};
+use evidence::{Outcome, Table, Value};
 use serde::Deserialize;
 
 use super::anomaly::{Anomaly, RESULTS};
 use super::case::Case;
 use super::loss::{self, Ends};
 use super::sessions::Rest;
+use crate::ledger::Subject;
 
 #[derive(Deserialize)]
 struct Made {
@@ -58,7 +59,7 @@ pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
             match committed {
                 [] if asked.iter().all(|&record| is_nowhere(case, &ends, record, decided_by(&whole, input))) => {
                     case.judged(&RESULTS, 1);
-                    missing(case, by, *source, input);
+                    missing(case, by, *source, input, asked);
                 }
                 [] => case.unjudged(&RESULTS, 1),
                 [_] => case.judged(&RESULTS, 1),
@@ -75,16 +76,18 @@ fn results(case: &Case<'_>) -> Results {
     let table = case.table;
     let mut results = Results::new();
     for record in 0..table.records.len() as u32 {
-        if !table.records.is_json(record) {
-            continue;
-        }
-        let Value::Json(text) = table.records.told(record) else { continue };
-        let Ok(Made { by, of: (key, offset) }) = serde_json::from_str(&text) else { continue };
-        if let Some(source) = table.keys.find(&key) {
+        if let Some((by, source, offset)) = input_of(table, record) {
             results.entry((by, source)).or_default().entry(offset).or_default().push(record);
         }
     }
     results
+}
+
+/// For a result: its pipeline, and the key and the offset of its input.
+pub(crate) fn input_of(table: &Table, record: u32) -> Option<(String, u32, i64)> {
+    let Value::Json(text) = table.records.is_json(record).then(|| table.records.told(record))? else { return None };
+    let Made { by, of: (key, offset) } = serde_json::from_str(&text).ok()?;
+    Some((by, table.keys.find(&key)?, offset))
 }
 
 fn is_committed(case: &Case<'_>, record: u32) -> bool {
@@ -117,7 +120,10 @@ fn is_nowhere(case: &Case<'_>, ends: &[Ends], record: u32, since: Option<Moment>
 }
 
 fn twice(case: &mut Case<'_>, by: &str, source: u32, input: i64, results: [u32; 2]) {
-    case.find(Anomaly::ResultTwice, source, |case| {
+    let operations: Vec<u32> = results.iter().filter_map(|&record| case.table.records.sender(record)).collect();
+    let subject =
+        Subject { offsets: &[input], records: &results, operations: &operations, group: case.table.groups.find(by) };
+    case.find_in(Anomaly::ResultTwice, source, subject, |case| {
         let table = case.table;
         let place = |record: u32| {
             let key = case.key(table.records.key(record));
@@ -129,12 +135,14 @@ fn twice(case: &mut Case<'_>, by: &str, source: u32, input: i64, results: [u32; 
             place(results[0]),
             place(results[1])
         );
-        (case.lines(results.iter().filter_map(|&record| table.records.sender(record))), why)
+        (case.lines(operations.iter().copied()), why)
     });
 }
 
-fn missing(case: &mut Case<'_>, by: &str, source: u32, input: i64) {
-    case.find(Anomaly::ResultMissing, source, |case| {
+fn missing(case: &mut Case<'_>, by: &str, source: u32, input: i64, attempts: &[u32]) {
+    let subject =
+        Subject { offsets: &[input], records: attempts, group: case.table.groups.find(by), ..Subject::default() };
+    case.find_in(Anomaly::ResultMissing, source, subject, |case| {
         let log = case.logs.of(source);
         let witness = log.at(input).and_then(|record| case.logs.reader(record).or(case.table.records.sender(record)));
         let why = format!(

@@ -21,6 +21,8 @@ use evidence::history::{Detail, Kind, NONE, Row, Sent};
 
 use super::anomaly::{Anomaly, ENDS, ORDER};
 use super::case::Case;
+use super::logs::is_refused;
+use crate::ledger::{Subject, period};
 
 /// A consumer whose last poll was empty.
 pub(super) struct Rest {
@@ -165,7 +167,7 @@ fn polls(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
             before = Some(here[key as usize].offset);
         } else if let Some((last, since)) = place.read {
             steps += 1;
-            let follows = |last: i64| last < first.offset && case.skipped(key, last, first.offset).is_none();
+            let follows = |last: i64| last < first.offset && case.skipped(row, key, last, first.offset).is_none();
             if !follows(last) && !place.perhaps.is_some_and(follows) {
                 between(case, row, key, (last, since), (first.offset, operation), in_group);
             }
@@ -175,7 +177,7 @@ fn polls(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
                 steps += 1;
                 if read.offset <= last {
                     backwards(case, Anomaly::IntNonmonotonicPoll, row, key, last, (read.offset, operation));
-                } else if let Some(skipped) = case.skipped(key, last, read.offset) {
+                } else if let Some(skipped) = case.skipped(row, key, last, read.offset) {
                     passed_over(case, Anomaly::IntPollSkip, row, key, skipped, (last, None), (read.offset, operation));
                 }
             }
@@ -212,7 +214,8 @@ fn polls(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
 fn between(case: &mut Case<'_>, row: &Row, key: u32, last: (i64, u32), next: (i64, u32), in_group: bool) {
     if next.0 <= last.0 {
         let anomaly = Anomaly::NonmonotonicPoll { in_group };
-        case.find_at(anomaly, key, &[next.0, last.0], |case| {
+        let subject = Subject { offsets: &[next.0, last.0], operations: &[next.1], ..Subject::default() };
+        case.find_in(anomaly, key, subject, |case| {
             let process = case.table.process(row.process);
             let (last, since) = last;
             let why = format!(
@@ -222,13 +225,14 @@ fn between(case: &mut Case<'_>, row: &Row, key: u32, last: (i64, u32), next: (i6
             );
             (vec![case.row(since).last_line(), row.last_line()], why)
         });
-    } else if let Some(skipped) = case.skipped(key, last.0, next.0) {
+    } else if let Some(skipped) = case.skipped(row, key, last.0, next.0) {
         passed_over(case, Anomaly::PollSkip { in_group }, row, key, skipped, (last.0, Some(last.1)), next);
     }
 }
 
 fn backwards(case: &mut Case<'_>, anomaly: Anomaly, row: &Row, key: u32, last: i64, next: (i64, u32)) {
-    case.find_at(anomaly, key, &[next.0, last], |case| {
+    let subject = Subject { offsets: &[next.0, last], operations: &[next.1], ..Subject::default() };
+    case.find_in(anomaly, key, subject, |case| {
         let process = case.table.process(row.process);
         let why = format!("process {process} read offset {} of {} right after offset {last}", next.0, case.key(key));
         (vec![row.last_line()], why)
@@ -244,7 +248,8 @@ fn passed_over(
     last: (i64, Option<u32>),
     next: (i64, u32),
 ) {
-    case.find(anomaly, key, |case| {
+    let subject = Subject { offsets: &[skipped, last.0], operations: &[next.1], ..Subject::default() };
+    case.find_in(anomaly, key, subject, |case| {
         let process = case.table.process(row.process);
         let stands = case.logs.of(key).at(skipped);
         let value = stands.map_or(String::new(), |record| format!(", which holds {}", case.value(record)));
@@ -280,7 +285,7 @@ fn sends(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
             steps += 1;
             if offset <= last {
                 sent_backwards(case, Anomaly::IntNonmonotonicSend, row, *sent, (last, None), offset);
-            } else if is_done(sent) && case.skipped(key, last, offset).is_some() {
+            } else if is_done(sent) && case.skipped(row, key, last, offset).is_some() {
                 case.find(Anomaly::IntSendSkip, key, |case| {
                     let process = case.table.process(row.process);
                     let why = format!(
@@ -299,8 +304,9 @@ fn sends(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
                 }
             }
             let read = place.highest.filter(|(highest, reader)| offset < *highest && *reader != operation);
-            if let Some((highest, reader)) = read.filter(|_| case.certain_place(*sent).is_some()) {
-                case.find_at(Anomaly::RealtimeOrder, key, &[offset, highest], |case| {
+            if let Some((highest, reader)) = read.filter(|_| case.certain_place(row, *sent).is_some()) {
+                let subject = Subject { offsets: &[offset, highest], ..Subject::default() };
+                case.find_in(Anomaly::RealtimeOrder, key, subject, |case| {
                     let process = case.table.process(row.process);
                     let (value, key) = (case.value(sent.record), case.key(key));
                     let why = format!(
@@ -335,7 +341,12 @@ fn sent_backwards(
     offset: i64,
 ) {
     let key = case.table.records.key(sent.record);
-    case.find_at(anomaly, key, &[offset, last], |case| {
+    let earlier = case.table.sends(since.map_or(row, |since| case.row(since))).iter();
+    let earlier =
+        earlier.filter(|one| case.table.records.key(one.record) == key && case.logs.stands(**one) == Some(last));
+    let records: Vec<u32> = earlier.chain([&sent]).map(|one| one.record).collect();
+    let subject = Subject { offsets: &[offset, last], records: &records, ..Subject::default() };
+    case.find_in(anomaly, key, subject, |case| {
         let (process, value, key) = (case.table.process(row.process), case.value(sent.record), case.key(key));
         let why = format!(
             "process {process} sent {value} to {key} after the record at offset {last}, but it was written at offset \
@@ -392,7 +403,14 @@ impl LookUp {
     }
 
     fn find(&self, case: &mut Case<'_>, by: u32, by_acknowledgement: bool, why: impl FnOnce(String, &str) -> String) {
-        case.find(Anomaly::StaleRead { by_acknowledgement }, self.key, |case| {
+        let record = case.table.sends(case.row(by)).first().map(|sent| sent.record).filter(|_| by_acknowledgement);
+        let subject = Subject {
+            offsets: &[self.end, self.start],
+            records: record.as_slice(),
+            operations: &[self.operation],
+            ..Subject::default()
+        };
+        case.find_in(Anomaly::StaleRead { by_acknowledgement }, self.key, subject, |case| {
             let row = case.row(self.operation);
             let process = case.table.process(row.process).to_string();
             (vec![case.row(by).last_line(), row.asked.index, row.last_line()], why(process, case.key(self.key)))
@@ -404,7 +422,7 @@ impl LookUp {
 fn committed(case: &mut Case<'_>, place: Option<&Place>, operation: u32, key: u32, offset: i64) {
     let Some((last, since)) = place.and_then(|place| place.read) else { return };
     let last = last.max(place.and_then(|place| place.perhaps).unwrap_or(last));
-    if let Some(skipped) = case.skipped(key, last, offset) {
+    if let Some(skipped) = case.skipped(case.row(operation), key, last, offset) {
         case.find(Anomaly::CommittedTooFar, key, |case| {
             let row = case.row(operation);
             let (process, key) = (case.table.process(row.process), case.key(key));
@@ -418,9 +436,19 @@ fn committed(case: &mut Case<'_>, place: Option<&Place>, operation: u32, key: u3
 }
 
 impl Case<'_> {
-    /// The first offset strictly between `last` and `next` that is known to hold a record.
-    fn skipped(&self, key: u32, last: i64, next: i64) -> Option<i64> {
-        let after = |last: &i64| self.logs.of(key).first_existing(last.saturating_add(1), next);
-        std::iter::successors(after(&last), after).find(|&offset| !self.is_destroyed(key, offset))
+    /// The first offset strictly between `last` and `next` that is known to hold a record when `row` completes.
+    pub(super) fn skipped(&self, row: &Row, key: u32, last: i64, next: i64) -> Option<i64> {
+        let (log, from) = (self.logs.of(key), last.saturating_add(1));
+        if next <= from {
+            return None;
+        }
+        let is_intact = |offset: &i64| self.ledger.destroyed_at(key, *offset).is_none();
+        // Retention excuses a skip only if it came first.
+        if let Some(start) = self.ledger.only_deleted_below(key, period(row).end) {
+            let written = log.known_in(from.max(start), next).filter(|(_, record)| !is_refused(self.table, *record));
+            return written.map(|(offset, _)| offset).find(is_intact);
+        }
+        let after = |last: &i64| log.first_existing(last.saturating_add(1), next);
+        std::iter::successors(after(&last), after).find(is_intact)
     }
 }

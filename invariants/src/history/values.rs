@@ -14,6 +14,7 @@ use evidence::history::Kind;
 
 use super::anomaly::{Anomaly, DUPLICATE, INVENTED, OFFSETS, ORDER, REFUSED, WHOLE};
 use super::case::Case;
+use crate::ledger::Subject;
 
 pub(super) fn judge(case: &mut Case<'_>) {
     let reads = case.table.read_count() as u64;
@@ -37,7 +38,8 @@ fn one_record_an_offset(case: &mut Case<'_>) {
         contests.entry((key, offset)).or_default().entry(record).or_insert(operation);
     }
     for ((key, offset), others) in contests {
-        case.find_at(Anomaly::InconsistentOffset, key, &[offset], |case| {
+        let subject = Subject { offsets: &[offset], ..Subject::default() };
+        case.find_in(Anomaly::InconsistentOffset, key, subject, |case| {
             let first = case.logs.of(key).at(offset);
             let witness = first.and_then(|first| case.logs.reader(first).or(case.table.records.sender(first)));
             let names: Vec<_> =
@@ -60,9 +62,10 @@ fn one_offset_a_record(case: &mut Case<'_>) -> Moved {
     }
     for (&record, others) in &moved {
         let key = case.table.records.key(record);
-        *case.duplicated.entry(key).or_default() += 1;
+
         let offsets: Vec<i64> = others.keys().copied().chain(case.logs.place(record)).collect();
-        case.find_at(Anomaly::Duplicate, key, &offsets, |case| {
+        let subject = Subject { offsets: &offsets, records: &[record], ..Subject::default() };
+        let allowance = case.find_in(Anomaly::Duplicate, key, subject, |case| {
             let places: Vec<_> =
                 case.logs.place(record).into_iter().chain(others.keys().copied()).map(|at| at.to_string()).collect();
             let sent = case.table.records.sender(record).map(|sender| case.row(sender).asked.index);
@@ -72,6 +75,7 @@ fn one_offset_a_record(case: &mut Case<'_>) -> Moved {
             let why = format!("{value} appears {} times in {key}, at offsets {}", places.len(), places.join(", "));
             (lines.collect(), why)
         });
+        case.duplicated.push((record, allowance));
     }
     moved
 }
@@ -89,7 +93,8 @@ fn acknowledged_offsets(case: &mut Case<'_>, moved: &Moved) {
                 continue;
             }
             let key = case.table.records.key(sent.record);
-            case.find_at(Anomaly::AcknowledgedElsewhere, key, &[place, offset], |case| {
+            let subject = Subject { offsets: &[place, offset], records: &[sent.record], ..Subject::default() };
+            case.find_in(Anomaly::AcknowledgedElsewhere, key, subject, |case| {
                 let reader = case.logs.reader(sent.record).unwrap_or(operation);
                 let (value, key) = (case.value(sent.record), case.key(key));
                 let why =
@@ -137,7 +142,8 @@ fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
         });
     }
     if sent.outcome == Outcome::Fail {
-        case.find(Anomaly::AbortedRead { in_transaction: sent.kind == Kind::Txn }, key, |case| {
+        let subject = Subject { records: &[record], ..Subject::default() };
+        case.find_in(Anomaly::AbortedRead { in_transaction: sent.kind == Kind::Txn }, key, subject, |case| {
             let (value, offset) = (case.value(record), case.logs.place(record).unwrap_or_default());
             let what = if sent.kind == Kind::Txn { "belongs to a failed transaction" } else { "was rejected" };
             let why = format!("{value} {what}, but was read at offset {offset} of {}", case.key(key));

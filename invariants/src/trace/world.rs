@@ -15,6 +15,7 @@
 //! faults      what the simulator has done to each node
 //! destroyed   the records of which a fault has left no copy
 //! electable   the replicas that a correct controller can elect
+//! elections   whether a new leader may lack committed records
 //! excuses     which excuse covers a failed check
 //! kept        the logs on disk at the end
 //! ```
@@ -23,6 +24,7 @@ mod apply;
 mod clues;
 mod destroyed;
 mod electable;
+mod elections;
 mod excuses;
 mod faults;
 mod kept;
@@ -66,6 +68,9 @@ impl NodeId {
 pub(crate) struct World {
     unclean_election: bool,
     pub(crate) flush_on_commit: bool,
+    /// Without it: how many power losses of servers no committed record may be lost in. None for any number.
+    power_losses_max: Option<u32>,
+    pub(crate) power_losses: u32,
     /// Clients that emit no trace events may change any topic.
     pub(crate) has_external_clients: bool,
     /// The same, but only topics of their own.
@@ -126,7 +131,12 @@ struct Known {
 
 impl World {
     pub(crate) fn new(Expectations { claims, flush_on_commit, .. }: &Expectations) -> World {
-        World { unclean_election: claims.unclean_election, flush_on_commit: *flush_on_commit, ..World::default() }
+        World {
+            unclean_election: claims.unclean_election,
+            flush_on_commit: *flush_on_commit,
+            power_losses_max: claims.crash_budget.filter(|_| !flush_on_commit),
+            ..World::default()
+        }
     }
 
     /// The id of a node, assigned on first use.

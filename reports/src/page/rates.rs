@@ -1,7 +1,8 @@
 //! How fast clients were served: records acknowledged and read in each second, and how long acknowledgements took.
 
-use evidence::history::{Kind, Row};
-use evidence::{Entry, Outcome, Table};
+use evidence::Entry;
+use invariants::internal::{Figures, Wait};
+use model::Time;
 use serde::Serialize;
 
 /// Points of a curve; more would not be seen.
@@ -19,7 +20,7 @@ pub(super) struct Rates {
     acknowledged: Vec<f64>,
     /// None once the faults are over: then consumers read whatever is left, as fast as they can.
     read: Vec<Option<f64>>,
-    /// Milliseconds from a send to its acknowledgement; none: nothing was acknowledged.
+    /// Milliseconds from when a record was due to its acknowledgement; none: nothing was acknowledged.
     median: Vec<Option<f64>>,
     slowest: Vec<Option<f64>>,
 }
@@ -28,35 +29,25 @@ pub(super) struct Rates {
 struct Bin {
     acknowledged: u64,
     read: u64,
-    waits: Vec<u64>,
+    waits: Vec<Wait>,
 }
 
 impl Rates {
     /// None for a run without length. `until` is when the faults are over, in microseconds.
-    pub(super) fn of(table: &Table, entries: &[Entry], end_ms: u64, until: u64) -> Option<Rates> {
+    pub(super) fn of(figures: &Figures, entries: &[Entry], end_ms: u64, until: u64) -> Option<Rates> {
         let step = STEPS_MS.into_iter().find(|step| end_ms / step <= POINTS).unwrap_or(end_ms / POINTS + 1);
         let mut bins = vec![Bin::default(); usize::try_from(end_ms / step).ok()? + 1];
-        for row in table.rows().iter().filter(|row| row.outcome == Outcome::Ok) {
-            let Some((asked, completed)) = times(row) else { continue };
-            let Some(bin) = bins.get_mut(usize::try_from(completed / 1_000 / step).ok()?) else { continue };
-            match row.kind {
-                Kind::Send | Kind::Txn => {
-                    bin.acknowledged += table.sends(row).len() as u64;
-                    bin.waits.push(completed - asked);
-                }
-                Kind::Poll => bin.read += table.lists(row).map(|(_, reads)| reads.len() as u64).sum::<u64>(),
-                _ => {}
-            }
-        }
+        let last = bins.len() - 1;
+        let place = |time: Time| usize::try_from(super::micros(time) / 1_000 / step).unwrap_or(last).min(last);
+        figures.acknowledgements.iter().for_each(|(time, records)| bins[place(*time)].acknowledged += records);
+        figures.waits.iter().for_each(|wait| bins[place(wait.ended)].waits.push(*wait));
         // The history has no polls of share consumers.
-        for (time, records) in crate::queues::deliveries(entries) {
-            if let Some(bin) = bins.get_mut(usize::try_from(super::micros(time) / 1_000 / step).ok()?) {
-                bin.read += records;
-            }
+        for (time, records) in figures.reads.iter().copied().chain(crate::queues::deliveries(entries)) {
+            bins[place(time)].read += records;
         }
-        bins.iter_mut().for_each(|bin| bin.waits.sort_unstable());
         let each_second = |count: u64| (count * 1_000) as f64 / step as f64;
-        let milliseconds = |wait: Option<&u64>| wait.map(|wait| (*wait as f64 / 10.0).round() / 100.0);
+        let milliseconds =
+            |wait: Option<std::time::Duration>| wait.map(|wait| (wait.as_micros() as f64 / 10.0).round() / 100.0);
         Some(Rates {
             step: step as f64 / 1_000.0,
             acknowledged: bins.iter().map(|bin| each_second(bin.acknowledged)).collect(),
@@ -64,21 +55,16 @@ impl Rates {
                 .zip(&bins)
                 .map(|(place, bin)| (place * step * 1_000 < until).then(|| each_second(bin.read)))
                 .collect(),
-            median: bins.iter().map(|bin| milliseconds(bin.waits.get(bin.waits.len() / 2))).collect(),
-            slowest: bins.iter().map(|bin| milliseconds(bin.waits.last())).collect(),
+            median: bins.iter().map(|bin| milliseconds(Wait::median(&bin.waits))).collect(),
+            slowest: bins.iter().map(|bin| milliseconds(bin.waits.last().map(|wait| wait.length))).collect(),
         })
     }
-}
-
-/// When an operation was asked and told, in microseconds.
-fn times(row: &Row) -> Option<(u64, u64)> {
-    Some((super::micros(row.asked.time?), super::micros(row.told?.time?)))
 }
 
 #[cfg(test)]
 mod tests {
     use evidence::{NodeName, What};
-    use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareStep, Time, TopicId};
+    use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareStep, TopicId};
 
     use super::*;
 
@@ -90,7 +76,7 @@ mod tests {
         let share = ShareEvent { group: "workers".into(), leader_epoch: LeaderEpoch(0), state_epoch: 0, now, step };
         let event = Event::Share { partition: PartitionId { topic: TopicId(1), index: 0 }, share: share.into() };
         let entry = Entry { index: 0, time: now, node: NodeName("broker 1".into()), what: What::Witnessed(event) };
-        let rates = Rates::of(&Table::default(), &[entry], 100, u64::MAX).unwrap();
+        let rates = Rates::of(&Figures::default(), &[entry], 100, u64::MAX).unwrap();
         assert_eq!(rates.read, [Some(0.0), Some(60.0), Some(0.0)]);
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct View {
     pub(super) opens_at: Option<u64>,
     #[serde(skip)]
     pub(super) omitted: Vec<String>,
+    #[serde(skip)]
+    pub(super) records: Vec<(&'static str, String)>,
 }
 
 #[derive(Serialize)]
@@ -101,6 +103,7 @@ impl View {
         let healed = healed.map(|entry| entry.time);
         let mut omitted = Vec::new();
         let healed = micros(healed.unwrap_or(end));
+        let figures = invariants::internal::Figures::of(history);
         // Without times nothing can be drawn.
         let table = Table::of(history).ok().filter(Table::is_timed);
         let (mut partitions, ids) = partitions(run, &names, &mut omitted);
@@ -119,7 +122,8 @@ impl View {
             faults: faults(&run.entries, end),
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
-            rates: table.and_then(|table| Rates::of(&table, &run.entries, micros(end) / 1_000, healed)),
+            records: crate::records::rows(&figures),
+            rates: table.and_then(|_| Rates::of(&figures, &run.entries, micros(end) / 1_000, healed)),
             queues: queues(&run.entries, &names, &mut omitted),
             opens_at,
             nodes: names.nodes,

@@ -13,6 +13,8 @@ use crate::fault::{FaultKind, NodeFault, OperatorFault, Reconfigure, Roll};
 use crate::parse::{Step, locate};
 use crate::scenario::Scenario;
 
+const IN_SYNC_MIN: &str = "min.insync.replicas";
+
 pub(super) fn check(scenario: &ExtendedScenario) -> Checked {
     let first_error = problems(scenario).into_iter().find(|(severity, _)| *severity == Severity::Error);
     first_error.map_or(Ok(()), |(_, found)| Err(found))
@@ -49,6 +51,12 @@ fn problems(scenario: &ExtendedScenario) -> Vec<(Severity, Found)> {
         {
             let path = path!["faults", place, fault.kind.key(), "with"];
             problems.extend(problems_of(&mut config.clone(), &path, with));
+            if with.contains_key(IN_SYNC_MIN) && !scenario.topics.is_empty() {
+                let message =
+                    format!("{IN_SYNC_MIN} has no effect on the scenario's topics here: each is created with its own");
+                let mistake = Mistake::new(message, "change it with `alter_topic` under [[changes]]");
+                problems.push((Severity::Warning, ([path, vec![Step::Name(IN_SYNC_MIN.into())]].concat(), mistake)));
+            }
         }
     }
     problems

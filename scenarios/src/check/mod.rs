@@ -131,7 +131,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     if matches!(change.kind, ChangeKind::ElectUnclean(_))
         && ([OFFSETS_TOPIC, STATE_TOPIC].contains(&topic) && !scenario.workers.is_empty()
             || crate::streams::may_be_internal(scenario, topic))
-        && scenario.claims.unclean_election == Some(true)
+        && scenario.claims.unclean_election != Some(false)
     {
         return Ok(());
     }
@@ -144,9 +144,9 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         let help = "keep this one, or give the others a topic of their own";
         return wrong(here(key), format!("topic \"{topic}\" is deleted, and also has other changes"), help);
     }
-    if matches!(change.kind, ChangeKind::ElectUnclean(_)) && scenario.claims.unclean_election != Some(true) {
+    if matches!(change.kind, ChangeKind::ElectUnclean(_)) && scenario.claims.unclean_election == Some(false) {
         let message = format!("records of \"{topic}\" may be lost, and the claims do not allow it");
-        return wrong(here(key), message, "write unclean_election = true under [claims], or leave this change out");
+        return wrong(here(key), message, "remove unclean_election from [claims], or leave this change out");
     }
     if let ChangeKind::Reassign(reassign) = &change.kind {
         reassign.to.iter().try_for_each(|broker| is_broker(scenario, here(key), *broker))?;

@@ -35,6 +35,8 @@
 //!   log_dir_moves     replicas move between log directories
 //!   traffic           fewer records between faults
 //!   steady            the profile of that name, which uses none of the above but `old`
+//! users               the profile of that name: scenario files as people write them
+//! variation           changes to a scenario that must not hide its bug
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
 //! permanently.
@@ -48,6 +50,7 @@ mod cluster;
 mod compression;
 mod coordinators;
 mod damaged_files;
+mod dice;
 mod disks;
 mod exclusions;
 mod extra_consumers;
@@ -87,17 +90,18 @@ mod topic_recreation;
 mod traffic;
 mod unclean_election;
 mod unregistration;
+mod users;
+pub(crate) mod variation;
 mod voters;
 mod workers;
 
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use proptest::strategy::{BoxedStrategy, ValueTree};
-use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use proptest::strategy::BoxedStrategy;
 
 pub use self::exclusions::with_exclusions;
-pub use self::profile::Profile;
+pub use self::profile::{Generator, Profile};
 use crate::change::{AlterTopic, Change, ChangeKind};
 use crate::cluster::{Cluster, ConfigValue, RELEASE, Topic};
 use crate::expect::{Claims, Expect};
@@ -138,12 +142,7 @@ impl ExtendedScenario {
 
 /// The value of a strategy for a seed. Each label has a random stream of its own.
 fn sample<S: Strategy>(seed: u64, label: &[u8; 8], strategy: S) -> S::Value {
-    let mut key = [0; 32];
-    key[..8].copy_from_slice(&seed.to_le_bytes());
-    key[8..16].copy_from_slice(label);
-    let chance = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
-    let mut runner = TestRunner::new_with_rng(Config { failure_persistence: None, ..Config::default() }, chance);
-    strategy.new_tree(&mut runner).unwrap_or_else(|reason| panic!("a strategy rejected its value: {reason}")).current()
+    dice::Dice::new(seed, label).draw(strategy)
 }
 
 /// Scenarios of a profile, for property tests of one's own: `proptest! { fn holds(scenario in scenarios(Profile::Standard)) { … } }`.
@@ -291,6 +290,8 @@ fn quiet(profile: Profile) -> impl Strategy<Value = Quiet> {
 mod tests {
     use std::collections::BTreeSet;
     use std::time::Duration;
+
+    use proptest::test_runner::Config;
 
     use super::*;
     use crate::fault::{Fault, FaultKind, NodeFault};

@@ -1,5 +1,6 @@
 //! Profiles: what a random scenario may hold.
 
+use crate::extended::ExtendedScenario;
 use crate::words::{WordError, nearest};
 
 /// What a random scenario may hold.
@@ -51,18 +52,70 @@ impl std::str::FromStr for Profile {
     type Err = WordError;
 
     fn from_str(text: &str) -> Result<Profile, WordError> {
-        let names = || Profile::ALL.iter().map(|profile| profile.name());
-        Profile::ALL.iter().find(|profile| profile.name() == text).copied().ok_or_else(|| {
-            let help = match nearest(text, names()) {
-                Some(meant) => format!("did you mean \"{meant}\"?"),
-                None => format!("write one of: {}", names().collect::<Vec<_>>().join(", ")),
-            };
-            WordError::new(format!("there is no profile \"{text}\""), help)
-        })
+        named(Profile::ALL, Profile::name, text)
     }
 }
 
+fn named<T: Copy>(all: &[T], name: fn(T) -> &'static str, text: &str) -> Result<T, WordError> {
+    let names = || all.iter().copied().map(name);
+    all.iter().copied().find(|one| name(*one) == text).ok_or_else(|| {
+        let help = match nearest(text, names()) {
+            Some(meant) => format!("did you mean \"{meant}\"?"),
+            None => format!("write one of: {}", names().collect::<Vec<_>>().join(", ")),
+        };
+        WordError::new(format!("there is no profile \"{text}\""), help)
+    })
+}
+
 impl std::fmt::Display for Profile {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+/// Every profile of `trial fuzz`: a [`Profile`], or one that was added after that type was released.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Generator {
+    Profile(Profile),
+    /// Settings that people choose and the other profiles avoid, also those that lose records.
+    Users,
+}
+
+impl Generator {
+    /// The scenario of a seed, with that seed pinned.
+    pub fn scenario(self, seed: u64) -> ExtendedScenario {
+        match self {
+            Generator::Profile(profile) => ExtendedScenario::random(seed, profile),
+            Generator::Users => super::users::scenario(seed),
+        }
+    }
+
+    /// The word for it on command lines.
+    pub fn name(self) -> &'static str {
+        match self {
+            Generator::Profile(profile) => profile.name(),
+            Generator::Users => "users",
+        }
+    }
+}
+
+impl From<Profile> for Generator {
+    fn from(profile: Profile) -> Generator {
+        Generator::Profile(profile)
+    }
+}
+
+impl std::str::FromStr for Generator {
+    type Err = WordError;
+
+    fn from_str(text: &str) -> Result<Generator, WordError> {
+        let all: Vec<Generator> = Profile::ALL.iter().copied().map(Generator::from).chain([Generator::Users]).collect();
+        named(&all, Generator::name, text)
+    }
+}
+
+impl std::fmt::Display for Generator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.pad(self.name())
     }

@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use scenarios::{ExtendedScenario, Profile, catalogue};
+use scenarios::{ExtendedScenario, Generator, catalogue};
 use sim::{Stream, Streams};
 
 use crate::replay::without_expectations;
@@ -34,7 +34,7 @@ const PAIRED_MAX: usize = 24;
 type Feature = (u32, u32);
 
 pub(crate) struct GuidedSearch {
-    profile: Profile,
+    profile: Generator,
     stream: Stream,
     /// Seeds that reached new coverage in an earlier campaign.
     first: Vec<u64>,
@@ -62,7 +62,7 @@ struct CorpusEntry {
 
 impl GuidedSearch {
     /// `first` are seeds that reached something new, in their order; `part` is which of several searches this is.
-    pub(crate) fn new(profile: Profile, first: Vec<u64>, part: u64) -> GuidedSearch {
+    pub(crate) fn new(profile: Generator, first: Vec<u64>, part: u64) -> GuidedSearch {
         let mut stream = Streams::new(part).stream("guide");
         let (kept, points, features) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         let catalogue = catalogue().iter().filter_map(|file| file.extended().ok());
@@ -87,7 +87,7 @@ impl GuidedSearch {
     /// What to run next, and with which seed.
     pub(crate) fn next(&mut self) -> (ExtendedScenario, u64) {
         if let Some(seed) = self.first.pop() {
-            return (ExtendedScenario::random(seed, self.profile), seed);
+            return (self.profile.scenario(seed), seed);
         }
         self.is_catalogues_turn = !self.is_catalogues_turn;
         if self.is_catalogues_turn {
@@ -132,7 +132,7 @@ impl GuidedSearch {
 
     fn generate(&mut self) -> ExtendedScenario {
         self.fresh += 1;
-        ExtendedScenario::random(self.fresh, self.profile)
+        self.profile.scenario(self.fresh)
     }
 
     /// The one with the rarest feature, unless it was changed often.

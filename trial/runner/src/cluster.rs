@@ -4,15 +4,17 @@
 //! `controller 4`, …. A node's name is its host name too, and each listens on port 9092.
 
 pub mod security;
+mod settings;
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use model::{BrokerId, ClusterId, Endpoint};
 use scenarios::{Cluster, ConfigValue, Fault, FaultKind, NodeFault, OperatorFault, Reconfigure, Roll, Scenario};
-use server::keys::TopicSetting;
+
 use server::{Config, Listener, Voter};
+
+pub(crate) use self::settings::{UNCLEAN_ELECTION, configuration, convergence_max, session_timeout, topic_settings};
 
 /// The port of every node of a simulated cluster.
 const PORT: u16 = 9092;
@@ -95,66 +97,6 @@ pub(crate) fn log_directory(number: u32) -> String {
 /// Where a node listens after a change of address. A second change takes it back.
 pub(crate) fn other_address(endpoint: &Endpoint) -> Endpoint {
     Endpoint { port: if endpoint.port == PORT { PORT + 1 } else { PORT }, ..endpoint.clone() }
-}
-
-/// What holds for a topic that says nothing itself, of what the trial asks about.
-pub(crate) fn topic_settings(cluster: &Cluster) -> BTreeMap<String, String> {
-    let Some(plan) = plans(cluster).into_iter().next() else { return BTreeMap::new() };
-    let of =
-        |name: &str| TopicSetting::of_topic(name).map(|setting| plan.config.topic_defaults.get(setting).to_owned());
-    let asked = [
-        "cleanup.policy",
-        "file.delete.delay.ms",
-        "min.compaction.lag.ms",
-        "retention.bytes",
-        "retention.ms",
-        "segment.bytes",
-        "segment.index.bytes",
-        "segment.ms",
-    ];
-    // A rare path gives a log another segment size.
-    let is_known = |name: &&str| !cluster.buggify || *name != "segment.bytes";
-    asked.into_iter().filter(is_known).filter_map(|name| Some((name.to_owned(), of(name)?))).collect()
-}
-
-/// What every broker goes by, of what the trial asks about.
-pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
-    let Some(Plan { config, .. }) = plans(cluster).into_iter().next() else { return BTreeMap::new() };
-    let mut asked = vec![
-        ("log.retention.check.interval.ms", config.retention_check_interval.as_millis()),
-        ("log.cleaner.backoff.ms", config.cleaner_backoff.as_millis()),
-        ("transactional.id.expiration.ms", config.transactions.id_expiration.as_millis()),
-    ];
-    let members_max = config.groups.size_max.min(config.groups.consumer_size_max);
-    if members_max < Config::default().groups.size_max {
-        asked.push(("group.max.size", members_max as u128));
-    }
-    if config.groups.offsets_retention != Config::default().groups.offsets_retention {
-        asked.push(("offsets.retention.minutes", (config.groups.offsets_retention.as_secs() / 60).into()));
-    }
-    if config.groups.replication_factor.is_none() {
-        asked.push(("offsets.topic.replication.factor", 0));
-    }
-    if config.cleaner_bytes_per_second_max != Config::default().cleaner_bytes_per_second_max {
-        asked.push(("log.cleaner.io.max.bytes.per.second", config.cleaner_bytes_per_second_max.into()));
-    }
-    let timeouts = |config: &Config| {
-        [
-            ("broker.session.timeout.ms", config.broker_session_timeout),
-            ("controller.quorum.election.timeout.ms", config.quorum_election_timeout),
-            ("controller.quorum.fetch.timeout.ms", config.quorum_fetch_timeout),
-            ("replica.fetch.wait.max.ms", config.replica_fetch_wait_max),
-            ("replica.lag.time.max.ms", config.replica_lag_time_max),
-            ("request.timeout.ms", config.request_timeout),
-        ]
-    };
-    let changed = timeouts(&config).into_iter().filter(|timeout| !timeouts(&Config::default()).contains(timeout));
-    asked.extend(changed.map(|(key, timeout)| (key, timeout.as_millis())));
-    if config.auto_leader_rebalance {
-        let every = u128::from(config.leader_imbalance_check_interval.as_secs());
-        asked.push(("leader.imbalance.check.interval.seconds", every));
-    }
-    asked.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).collect()
 }
 
 /// The listener for external clients.

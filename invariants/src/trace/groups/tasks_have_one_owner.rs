@@ -16,8 +16,6 @@ pub(crate) struct TasksHaveOneOwner {
     members: BTreeMap<NodeId, Member>,
     /// By the two members, the lower one first.
     overlaps: BTreeMap<[NodeId; 2], Overlap>,
-    /// When each node last lost power, if logs are not synced before a response.
-    lost_power: BTreeMap<NodeId, Time>,
     restored_at: Option<Time>,
     judged: u64,
 }
@@ -91,7 +89,6 @@ impl TasksHaveOneOwner {
                     let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
                     excuses(Excuse::DamagedLog, replica.damaged_at)
                         || excuses(Excuse::RolledBackDisk, replica.rolled_back_at.or(self.restored_at))
-                        || excuses(Excuse::Claims, self.lost_power.get(&node).copied())
                 })
         })
     }
@@ -109,7 +106,7 @@ impl Invariant for TasksHaveOneOwner {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Operator(OperatorStep::BackupRestored) => self.restored_at = Some(entry.time),
-            What::PowerLost if !before.flush_on_commit => _ = self.lost_power.insert(node, entry.time),
+
             What::Witnessed(Event::BecameLeader { partition, .. }) if before.is_internal(*partition) => {
                 self.members.values_mut().for_each(|member| member.sent = None);
             }

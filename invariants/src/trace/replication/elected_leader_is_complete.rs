@@ -2,21 +2,23 @@
 //!
 //! Violated if a leader of epoch e begins with a log that ends before, or differs from, what leaders of epochs *before*
 //! e committed. A broker that learns late that it was elected may lack what later epochs committed: it is a zombie
-//! already, and legal. Where the claims allow an unclean election the loss is counted instead.
+//! already, and legal. After an allowed unclean election, or the loss of the last unsynced copy, the loss is counted instead.
+//! Also violated if an unclean election passes over a live replica that the controller can know to be complete.
 //!
 //! A disk that is put back from a snapshot of the broker's last run cannot be told from one after a crash, so that broker may be
 //! elected once for each partition. It must hand over before anything committed is lost, which other invariants judge.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, Excuse, OperatorStep, What};
-use model::{Event, LeaderEpoch, Offset, PartitionId};
+use evidence::{Effect, Entry, Excuse, OperatorStep, What};
+use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::{Excusable, Invariant, NodeId, World};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct ElectedLeaderIsComplete {
-    unclean_election: bool,
+    /// The brokers that are unfenced in the metadata of each node.
+    unfenced: BTreeSet<(NodeId, BrokerId)>,
     judged: u64,
     unclean: u64,
     lost: i64,
@@ -27,9 +29,35 @@ pub(crate) struct ElectedLeaderIsComplete {
 }
 
 impl ElectedLeaderIsComplete {
-    pub(crate) fn new(unclean_election: bool) -> ElectedLeaderIsComplete {
-        let (saved_in_this_run, put_back) = Default::default();
-        ElectedLeaderIsComplete { unclean_election, judged: 0, unclean: 0, lost: 0, saved_in_this_run, put_back }
+    /// Checks a leader from outside the in-sync set, which `node` is the first to apply.
+    fn elected_uncleanly(
+        &self,
+        partition: PartitionId,
+        leader: BrokerId,
+        node: NodeId,
+        world: &World,
+    ) -> Result<(), String> {
+        if world.is_complete(partition, leader) || world.high_watermark(partition) == Offset::ZERO {
+            return Ok(());
+        }
+        // A broker in a controlled shutdown is unfenced, but cannot be elected.
+        let is_live = |&(broker, other): &(BrokerId, NodeId)| {
+            self.unfenced.contains(&(node, broker))
+                && world.faults.is_up(other)
+                && !world.faults.is_active(Effect::Process, other)
+        };
+        if !world.allows_unclean_election(partition) {
+            return Err(format!(
+                "{partition}: broker {leader} is elected without all committed records, but no unclean election is allowed"
+            ));
+        }
+        match world.electable(partition).find(is_live) {
+            None => Ok(()),
+            Some((complete, _)) => Err(format!(
+                "{partition}: an unclean election chooses broker {leader}, although broker {complete} is live, \
+                 eligible and has every committed record"
+            )),
+        }
     }
 
     fn elected(
@@ -49,13 +77,8 @@ impl ElectedLeaderIsComplete {
         if required <= log_end && conflict.is_none() {
             return Ok(());
         }
-        // The claim does not cover a clean election of an intact replica.
-        let may_be_unclean = !state.has_earlier_state || state.elected_uncleanly.range(..=epoch).next().is_some();
-        let may_have_lost_data = !world.flush_on_commit
-            || world.troubled.contains_key(&(partition, node))
-            || world.replica(partition, node).is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
-        if self.unclean_election && partition != PartitionId::METADATA && (may_be_unclean || may_have_lost_data) {
-            world.excuses_since(Excuse::UncleanElection, Some(node), Some(partition), Some(world.now));
+        if let Some(excuse) = world.excuse_of_leader(partition, epoch, node) {
+            world.excuses_since(excuse, Some(node), Some(partition), Some(world.now));
             self.unclean += 1;
             self.lost += required.0 - conflict.map_or(log_end, |(ours, _)| ours.base).0;
             return Ok(());
@@ -86,8 +109,28 @@ impl Invariant for ElectedLeaderIsComplete {
                 Ok(())
             }
             What::NodeStarted => {
+                self.unfenced.retain(|(of, _)| *of != node);
                 self.saved_in_this_run.remove(&node);
                 Ok(())
+            }
+            What::Witnessed(Event::BrokerUnfenced { broker }) => {
+                self.unfenced.insert((node, broker));
+                Ok(())
+            }
+            What::Witnessed(
+                Event::BrokerFenced { broker }
+                | Event::BrokerRegistered { broker, .. }
+                | Event::BrokerUnregistered { broker, .. },
+            ) => {
+                self.unfenced.remove(&(node, broker));
+                Ok(())
+            }
+            What::Witnessed(Event::PartitionChanged { partition, leader: Some(leader), partition_epoch, .. }) => {
+                let newest = before.partition(partition).and_then(|state| state.newest());
+                let is_unclean = newest.is_some_and(|newest| {
+                    newest.partition_epoch < partition_epoch && !newest.members.contains(&leader)
+                });
+                if is_unclean { self.elected_uncleanly(partition, leader, node, before) } else { Ok(()) }
             }
             What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_this_run.contains(&node) => {
                 self.put_back.insert(node, BTreeSet::new());
@@ -117,7 +160,7 @@ impl Invariant for ElectedLeaderIsComplete {
         let (unclean, lost) = (self.unclean, self.lost);
         (0 < unclean).then(|| {
             let elections = if unclean == 1 { "election" } else { "elections" };
-            format!("{unclean} unclean {elections} lost {lost} committed offsets")
+            format!("{unclean} {elections} lost {lost} committed offsets")
         })
     }
 }

@@ -16,17 +16,12 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 use crate::trace::world::InSyncState;
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct HighWatermarkWaitsForInSync {
-    unclean_election: bool,
     judged: u64,
 }
 
 impl HighWatermarkWaitsForInSync {
-    pub(crate) fn new(unclean_election: bool) -> HighWatermarkWaitsForInSync {
-        HighWatermarkWaitsForInSync { unclean_election, judged: 0 }
-    }
-
     fn advanced(
         &mut self,
         partition: PartitionId,
@@ -124,12 +119,13 @@ impl Invariant for HighWatermarkWaitsForInSync {
                 let Some(newest) = newest.filter(|newest| newest.partition_epoch < *partition_epoch) else {
                     return Ok(());
                 };
-                let is_unclean =
-                    self.unclean_election && leader.is_some_and(|leader| !newest.members.contains(&leader));
+                let is_unclean = before.allows_unclean_election(*partition)
+                    && leader.is_some_and(|leader| !newest.members.contains(&leader));
                 self.joins(*partition, newest, in_sync, before).unless(|| {
                     let since = is_unclean.then_some(entry.time);
                     before.excuses_since(Excuse::UncleanElection, None, Some(*partition), since)
-                        || before.excuses(Excuse::UncleanElection, node, *partition)
+                        || before.has_two_histories(*partition)
+                            && before.excuses(Excuse::UncleanElection, node, *partition)
                 })
             }
             _ => Ok(()),

@@ -33,8 +33,7 @@ pub(crate) struct FatalErrorsHaveACause {
     written: BTreeSet<(NodeId, PartitionId)>,
     /// Partitions of which a replica may have lost its producer state.
     reset: BTreeSet<PartitionId>,
-    /// When each node last lost power, if logs are not synced before a response.
-    lost_power: BTreeMap<NodeId, Time>,
+
     restored_at: Option<Time>,
     first: Option<(String, Clue)>,
     judged: u64,
@@ -54,7 +53,6 @@ impl FatalErrorsHaveACause {
                     let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
                     excuses(Excuse::DamagedLog, replica.damaged_at)
                         || excuses(Excuse::RolledBackDisk, replica.rolled_back_at.or(self.restored_at))
-                        || excuses(Excuse::Claims, self.lost_power.get(&node).copied())
                 })
         };
         let is_used = |id: &PartitionId| match kind {
@@ -110,10 +108,7 @@ impl Invariant for FatalErrorsHaveACause {
                 self.restored_at = Some(entry.time);
                 return Ok(());
             }
-            What::PowerLost if !before.flush_on_commit => {
-                self.lost_power.insert(node, entry.time);
-                return Ok(());
-            }
+
             _ => return Ok(()),
         };
         match *event {

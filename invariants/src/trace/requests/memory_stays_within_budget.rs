@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -56,6 +56,9 @@ impl Invariant for MemoryStaysWithinBudget {
                         "{} used {peak} bytes of memory, but its budget is {budget}",
                         before.name(node)
                     ));
+                }
+                if budget.max(process.judged_peak) < peak {
+                    before.excuses_since(Excuse::ProducerState, Some(node), None, growth.map(|(at, _)| at));
                 }
                 process.judged_peak = peak;
             }

@@ -3,7 +3,7 @@
 //! Violated if a scan of all ACLs gives the other decision for every state that the broker has had between the request
 //! and its response. The controller authorizes a forwarded request again (KIP-590), so its newer ACLs may deny one.
 
-use evidence::{Entry, Probe, Seen};
+use evidence::{Entry, Excuse, Probe, Seen};
 use model::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
 use model::{Acl, PatternType, Permission, ResourceType};
 
@@ -41,7 +41,7 @@ impl Invariant for AccessFollowsTheAcls {
         "access follows the ACLs"
     }
 
-    fn observe(&mut self, entry: &Entry, _: NodeId, _: &World) -> Result<(), String> {
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let Some(Probe { user, broker, sent, seen: Seen::Access { request, operation, resource, name, is_allowed } }) =
             self.history.observe(entry)
         else {
@@ -57,6 +57,7 @@ impl Invariant for AccessFollowsTheAcls {
             !is_allowed
                 && FORWARDED.contains(&&**request)
                 && self.history.since(&None, *sent).any(|policy| !decide(&policy.acls()))
+                && before.excuses_since(Excuse::NewerAcls, Some(node), None, Some(*sent))
         };
         if states.clone().any(|acls| decide(&acls) == *is_allowed) || is_denied_by_controller() {
             return Ok(());

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use evidence::{Entry, Harm, OperatorStep, Order, What};
-use model::{Event, LeaderEpoch, Offset, PartitionId, TopicId};
+use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, TopicId};
 
 use super::super::shadow::Batch;
-use super::partition::add;
+use super::partition::{Replacement, add};
 use super::transactions::Written;
 use super::{Cut, CutWhy, InSyncState, Known, NodeId, Partition, Replica, World};
 
@@ -33,6 +33,7 @@ impl World {
             }
             What::NodeCrashed | What::NodeStopped { .. } => self.life_ended(node),
             What::PowerLost => {
+                self.power_losses += u32::from(self.broker(node).is_some());
                 self.life_ended(node);
                 self.replicas_of(node).for_each(|replica| replica.lost_power = true);
             }
@@ -164,18 +165,8 @@ impl World {
                 self.replica_mut(PartitionId::METADATA, node).leads_no_more();
             }
             Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, ref in_sync } => {
-                let allowed_at = self.unclean_election.then_some(entry.time);
-                let state = self.partition_mut(partition);
-                if state.newest.as_ref().is_none_or(|newest| newest.partition_epoch < partition_epoch) {
-                    let before = state.newest.as_ref().zip(leader);
-                    if before.is_some_and(|(before, leader)| !before.members.contains(&leader)) {
-                        state.elected_uncleanly.insert(leader_epoch);
-                        state.unclean_at = state.unclean_at.or(allowed_at);
-                    }
-                    let members = in_sync.iter().copied().collect();
-                    state.has_earlier_state = state.newest.is_some();
-                    state.newest = Some(InSyncState { leader_epoch, partition_epoch, members });
-                }
+                let members = in_sync.iter().copied().collect();
+                self.partition_changed(partition, leader, InSyncState { leader_epoch, partition_epoch, members });
             }
             Event::ReplicaPlaced { partition, in_sync_min, .. } => {
                 self.replica_mut(partition, node).in_sync_min = in_sync_min as usize;
@@ -423,17 +414,42 @@ impl World {
         self.known_mut(partition).both_mut(node).1
     }
 
+    fn partition_changed(&mut self, partition: PartitionId, leader: Option<BrokerId>, new: InSyncState) {
+        let before = self.partition_mut(partition).newest.clone();
+        if before.as_ref().is_some_and(|before| new.partition_epoch <= before.partition_epoch) {
+            return;
+        }
+        let joins = |broker: &BrokerId| before.as_ref().is_some_and(|before| !before.members.contains(broker));
+        if before.as_ref().is_some_and(|before| before.leader_epoch == new.leader_epoch) && leader.is_some() {
+            for broker in new.members.iter().filter(|broker| joins(broker)) {
+                if let Some(node) = self.node_of(*broker).filter(|_| self.is_complete(partition, *broker)) {
+                    self.replica_mut(partition, node).has_lost_unsynced = false;
+                }
+            }
+        }
+        let (is_allowed, now) = (self.allows_unclean_election(partition), self.now);
+        let state = self.partition_mut(partition);
+        state.may_be_unclean |=
+            is_allowed && before.as_ref().is_some_and(|before| before.leader_epoch < new.leader_epoch);
+        if is_allowed && leader.as_ref().is_some_and(joins) {
+            state.elected_uncleanly.insert(new.leader_epoch);
+            state.unclean_at.get_or_insert(now);
+        }
+        (state.has_earlier_state, state.newest) = (before.is_some(), Some(new));
+    }
+
     fn became_leader(&mut self, node: NodeId, partition: PartitionId, epoch: LeaderEpoch, log_end: Offset) {
-        let (is_unclean_allowed, now) = (self.unclean_election, self.now);
+        let (excuse, now) = (self.excuse_of_leader(partition, epoch, node), self.now);
         let known = self.known_mut(partition);
         let start_max = known.replicas.iter().flatten().map(|replica| replica.start).max().unwrap_or(Offset::ZERO);
         let (state, replica) = known.both_mut(node);
         replica.leading = Some(epoch);
         replica.leading_from = log_end;
         replica.following = None;
-        if !is_unclean_allowed {
-            return;
+        if state.newest().is_none_or(|newest| newest.leader_epoch <= epoch) {
+            (state.may_be_unclean, replica.has_lost_unsynced) = (false, false);
         }
+        let Some(excuse) = excuse else { return };
         let last_unclean = state.unclean_epoch;
         state.begins(epoch);
         let required = state.committed_before(epoch);
@@ -441,11 +457,11 @@ impl World {
             replica.log.conflict(&state.canonical, Offset::ZERO, required).map_or(log_end, |(ours, _)| ours.base);
         let end = agreed.min(log_end).min(required);
         if end < required || last_unclean != state.unclean_epoch {
-            state.undeleted.extend(Some(replica.start..start_max).filter(|range| !range.is_empty()));
             // After an earlier loss, producers have sent their open batches again with new sequence numbers. This
             // leader's uncommitted records may be the originals.
             let restored_end = if state.has_given_up() { log_end } else { Offset::ZERO };
-            state.replaced.entry(epoch).or_insert(end..state.high_watermark.max(restored_end));
+            let (offsets, undeleted) = (end..state.high_watermark.max(restored_end), replica.start..start_max);
+            state.replaced.entry(epoch).or_insert(Replacement { offsets, undeleted, at: now, until: now, excuse });
         }
         if end < required {
             state.unclean_at.get_or_insert(now);
@@ -462,6 +478,7 @@ impl World {
         replica.compacting.drain(..).for_each(|(batch, kept)| state.note_compacted(batch, kept));
         let replica = self.replica_mut(partition, node);
         let from = replica.end;
+        let is_synced_kept = replica.on_disk.is_some_and(|on_disk| on_disk <= log_end);
         let uncertain_from = replica.lost_power.then(|| replica.cut_unsafely.take()).flatten();
         let certain = uncertain_from.map_or(log_end, |cut| cut.min(log_end));
         replica.log.cut(certain);
@@ -472,6 +489,7 @@ impl World {
         // Recovery ends with a sync.
         replica.on_disk = Some(log_end).filter(|_| !replica.is_hurt);
         replica.reached_safely = replica.reached_safely.max(log_end);
+        replica.has_lost_unsynced |= replica.lost_power && certain < from && is_synced_kept;
         replica.lost_power = false;
         if log_end < from {
             let why = CutWhy::Recovery;
@@ -488,7 +506,9 @@ impl World {
                 state.high_watermark < to || replica.log.conflict(&state.canonical, Offset::ZERO, to).is_some();
             if is_lost && replica.leading == Some(epoch) {
                 state.loss_epoch = state.unclean_epoch;
-                state.replaced.range_mut(epoch.next()..).for_each(|(_, offsets)| offsets.end = to.max(offsets.end));
+                for (_, later) in state.replaced.range_mut(epoch.next()..) {
+                    (later.offsets.end, later.until) = (to.max(later.offsets.end), entry.time);
+                }
             }
             return;
         }

@@ -15,7 +15,11 @@ impl World {
             Excuse::DamagedLog => replica.filter(|replica| replica.is_hurt).and_then(|replica| replica.damaged_at),
             Excuse::DiskFault => self.troubled.get(&(partition, node)).copied(),
             Excuse::RolledBackDisk => replica.and_then(|replica| replica.rolled_back_at),
-            Excuse::UncleanElection => self.partition(partition).and_then(|state| state.unclean_at),
+            Excuse::UncleanElection => {
+                return self.partition(partition).is_some_and(|state| {
+                    self.excuses_since(state.loss_excuse(), Some(node), Some(partition), state.unclean_at)
+                });
+            }
             Excuse::DeletedTopic => self.removed.get(&partition.topic).copied(),
             Excuse::WrongClock => self.faults.first(Effect::Clock, node),
             Excuse::ProgramTopic => self.is_of_a_program(partition).then_some(self.now),

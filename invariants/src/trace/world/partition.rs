@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use evidence::Excuse;
 use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Time};
 use rangemap::RangeSet;
 
@@ -28,17 +29,16 @@ pub(crate) struct Partition {
     pub(crate) advances: Vec<(Time, Offset)>,
     /// How far the leader of each epoch moved the high watermark.
     pub(super) committed_by: BTreeMap<LeaderEpoch, Offset>,
-    /// Epochs whose leader came from outside the in-sync set.
+    /// Epochs whose leader came from outside the in-sync set, and was allowed to.
     pub(crate) elected_uncleanly: BTreeSet<LeaderEpoch>,
     /// The epoch of the last allowed unclean election whose leader has started. Later writes in older epochs are lost.
     pub(super) unclean_epoch: Option<LeaderEpoch>,
     /// The epoch of the last such election that lost records committed before or after it.
     pub(super) loss_epoch: Option<LeaderEpoch>,
-    /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack,
-    /// and those that it brings back after an earlier loss.
-    pub(crate) replaced: BTreeMap<LeaderEpoch, Range<Offset>>,
-    /// The offsets that such a leader still had, although another replica had deleted them.
-    pub(crate) undeleted: Vec<Range<Offset>>,
+    /// By the epoch of each leader that was allowed to lack committed records.
+    pub(crate) replaced: BTreeMap<LeaderEpoch, Replacement>,
+    /// An unclean election was allowed when a leader that has not started yet was elected.
+    pub(super) may_be_unclean: bool,
     /// When the first allowed unclean election was.
     pub(crate) unclean_at: Option<Time>,
     pub(super) electable: Electable,
@@ -55,6 +55,19 @@ pub(crate) struct Partition {
     /// Offsets of acknowledged records of which a fault has left no copy, and when that first happened.
     pub(crate) destroyed: RangeSet<Offset>,
     pub(crate) destroyed_at: Option<Time>,
+}
+
+/// What a leader that may lack committed records changes in the log.
+#[derive(Clone, Debug)]
+pub(crate) struct Replacement {
+    /// Those that earlier epochs have committed and it may lack, and those that it brings back after an earlier loss.
+    pub(crate) offsets: Range<Offset>,
+    /// Those that it still had, although another replica had deleted them.
+    pub(crate) undeleted: Range<Offset>,
+    pub(crate) at: Time,
+    /// The last commit of an earlier leader, if that is later.
+    pub(crate) until: Time,
+    pub(crate) excuse: Excuse,
 }
 
 /// The in-sync set according to the metadata.
@@ -142,6 +155,16 @@ impl Partition {
     /// Whether an allowed unclean election lost records committed before or after it.
     pub(crate) fn has_given_up(&self) -> bool {
         self.loss_epoch.is_some()
+    }
+
+    /// Whether the winner of an allowed unclean election has not started yet.
+    pub(crate) fn awaits_unclean_leader(&self) -> bool {
+        self.unclean_epoch < self.elected_uncleanly.last().copied()
+    }
+
+    /// What has allowed the last loss of committed records.
+    pub(crate) fn loss_excuse(&self) -> Excuse {
+        self.replaced.values().next_back().map_or(Excuse::UncleanElection, |last| last.excuse)
     }
 
     /// The newest in-sync set that any node has applied.

@@ -29,7 +29,7 @@ use model::Bug;
 use parking_lot::Mutex;
 use runner::files::write_file;
 use runner::{Finished, Options, Reason};
-use scenarios::{ExtendedScenario, Profile};
+use scenarios::{ExtendedScenario, Generator};
 
 pub use self::findings::Findings;
 use self::findings::{SeedResult, ShrunkFailure};
@@ -63,7 +63,7 @@ pub struct Settings<'a> {
     pub seeds: Option<u64>,
     pub time: Option<Duration>,
     pub shard: Shard,
-    pub profile: Profile,
+    pub profile: Generator,
     pub out: &'a Location,
     pub points: Option<&'a Path>,
     pub plant: Option<Bug>,
@@ -95,8 +95,8 @@ pub enum Event<'a> {
     UploadFailed(miette::Report),
 }
 
-pub fn parse_profile(text: &str) -> Result<Profile, String> {
-    text.parse::<Profile>().map_err(|error| format!("{error}: {}", error.help))
+pub fn parse_profile(text: &str) -> Result<Generator, String> {
+    text.parse::<Generator>().map_err(|error| format!("{error}: {}", error.help))
 }
 
 /// The seeds by which an earlier fuzz reached something new, in their order.
@@ -251,7 +251,7 @@ impl<'a> Fuzz<'a> {
     }
 
     fn scenario(&self, generated: &Generated) -> ExtendedScenario {
-        generated.changed.clone().unwrap_or_else(|| ExtendedScenario::random(generated.seed, self.settings.profile))
+        generated.changed.clone().unwrap_or_else(|| self.settings.profile.scenario(generated.seed))
     }
 
     fn job(&self, generated: &Generated) -> Job {
@@ -300,7 +300,7 @@ impl<'a> Fuzz<'a> {
     }
 
     fn one_real(&self, seed: u64, real: &RealRuns<'_>, report: &dyn Fn(Event)) -> miette::Result<()> {
-        let scenario = runner::real::possible_part(ExtendedScenario::random(seed, self.settings.profile));
+        let scenario = runner::real::possible_part(self.settings.profile.scenario(seed));
         let file = self.settings.out.folder.join(format!("seed-{seed}")).join(state::GENERATED_FILE);
         let finished = (real.run)(&scenario, seed, &file)?;
         let response = Response::Completed(Box::new(RunResult::of(&finished)));

@@ -20,7 +20,7 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use runner::Reason;
 use runner::files::{read_text, write_file};
-use scenarios::Profile;
+use scenarios::Generator;
 use serde::{Deserialize, Serialize};
 
 use super::findings::{Findings, SeedResult, ShrunkFailure};
@@ -145,7 +145,7 @@ impl State {
 impl Header {
     /// Of a fuzz by this program.
     pub(crate) fn new(
-        profile: Profile,
+        profile: Generator,
         plant: Option<Bug>,
         guided: bool,
         on: Option<String>,

@@ -33,7 +33,7 @@ pub fn table(places: &[Location], points: Option<&Path>, is_listed: impl Fn(bool
         let profile = parse_profile(saved.header.profile()).map_err(|error| miette!("{error}"))?;
         for outcome in saved.runs.values() {
             runs += 1;
-            count(&mut words, &ExtendedScenario::random(outcome.seed, profile), |row| &mut row.0)?;
+            count(&mut words, &profile.scenario(outcome.seed), |row| &mut row.0)?;
             outcome.reached.iter().for_each(|point| _ = first.entry(point.clone()).or_insert(outcome.seed));
         }
     }

@@ -5,6 +5,7 @@
 
 mod store;
 mod together;
+mod variations;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -36,6 +37,8 @@ pub struct Settings<'a> {
     pub guided: bool,
     pub corpus: Option<&'a Path>,
     pub known: Option<&'a Path>,
+    /// The seeds of the variations in which each stored scenario must show its bug too.
+    pub variations: Range<u64>,
     pub pin: Option<&'a Path>,
     pub store: Option<&'a Path>,
     pub shrink_for: Duration,
@@ -187,7 +190,7 @@ impl<'a> Hunt<'a> {
         let bug = hunted.bug;
         let mut wall = Duration::ZERO;
         let mut guide =
-            self.settings.guided.then(|| GuidedSearch::new(Profile::Standard, self.corpus.clone(), hunted.from));
+            self.settings.guided.then(|| GuidedSearch::new(Profile::Standard.into(), self.corpus.clone(), hunted.from));
         while !hunted.is_over() {
             let seed = hunted.from.saturating_add(hunted.seeds);
             let (scenario, seed) = match (&mut guide, self.stored.get(&bug)) {
@@ -211,6 +214,13 @@ impl<'a> Hunt<'a> {
             }
             hunted.seeds += 1;
             hunted.wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
+            self.hunted.lock()[place] = hunted.clone();
+        }
+        if hunted.found
+            && let Some(scenario) = self.stored.get(&bug)
+            && !self.survives_variations(&mut worker, &hunted, scenario)?
+        {
+            (hunted.found, hunted.promise, hunted.of) = (false, None, hunted.seeds);
             self.hunted.lock()[place] = hunted.clone();
         }
         Ok(hunted)

@@ -25,7 +25,7 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use runner::{Branch, Finished, Options, Reason};
 use rustix::time::{ClockId, clock_gettime};
-use scenarios::{ExtendedScenario, Happened, Profile};
+use scenarios::{ExtendedScenario, Generator, Happened};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -196,7 +196,7 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
 fn work(job: &Job) -> miette::Result<RunResult> {
     let scenario = match &job.what {
         ScenarioSource::Random(profile) => {
-            ExtendedScenario::random(job.seed, profile.parse::<Profile>().map_err(|error| miette!("{error}"))?)
+            profile.parse::<Generator>().map_err(|error| miette!("{error}"))?.scenario(job.seed)
         }
         ScenarioSource::File(text) => ExtendedScenario::parse(&job.source, text)?,
     };

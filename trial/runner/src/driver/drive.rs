@@ -46,7 +46,7 @@ impl Workload {
         monitor.watch_truncations(&nodes);
 
         let log = AdminLog::new(world, recorder);
-        log.completed(log.requested(Order::Configure { settings: cluster::configuration(&scenario.cluster) }));
+        log.completed(log.requested(Order::Configure { settings: cluster::configuration(scenario) }));
         for topic in &scenario.topics {
             log.completed(log.requested(admin_log::create_topic(topic, scenario)));
         }
@@ -66,7 +66,6 @@ impl Workload {
             surges.clone(),
         );
 
-        let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
         let context = WorkloadContext {
             bootstrap,
             recorder: recorder.clone(),
@@ -76,7 +75,8 @@ impl Workload {
             written: Written::new(scenario),
             surges,
             streams: StreamsGroups::new(scenario),
-            compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
+            compacted: Arc::new(scenarios::internal::topics_with(scenario, "cleanup.policy", "compact")),
+            session_timeout: cluster::session_timeout(scenario),
         };
         let mut starter = Starter {
             nodes: &mut nodes,

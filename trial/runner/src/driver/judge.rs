@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::history::Kind;
-use evidence::{Excuse, Excused, History, MicroOperation, Outcome, Table};
-use invariants::{Clue, Verdict, Watch};
+use evidence::internal::Note;
+use evidence::{Excuse, Excused, History, Recorder, Table};
+use invariants::internal::totals;
+use invariants::{Clue, Outcome, Verdict, Watch};
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
-use scenarios::{Change, ExtendedScenario, Reach, Scenario};
+use scenarios::{ExtendedScenario, Reach, Scenario};
 
 use super::monitor::Observations;
 use super::{Clients, Options, Progress};
 use crate::results::records::Records;
 use crate::results::{Finished, bounds};
 use crate::workload::clients::Processes;
+use crate::workload::tasks;
 
 /// `wall` is the real time that the run took.
 pub(super) fn judge(
@@ -22,7 +24,7 @@ pub(super) fn judge(
     options: &Options,
     clients: Clients,
     outcome: sim::Outcome<(Progress, Observations)>,
-    mut history: History,
+    recorder: Recorder,
     wall: Duration,
 ) -> Finished {
     let (progress, observations) = outcome.value;
@@ -45,11 +47,30 @@ pub(super) fn judge(
 
     let topic_names = invariants.names_of_topics();
     topics.iter().for_each(|(name, info)| invariants.name_topic(name, info.id));
-    restores.into_iter().for_each(|(backup, restored)| history.forget_rolled_back(backup, restored));
-    let of_applications = if scenario.applications.is_empty() { BTreeSet::new() } else { history.topics_of_others() };
-    of_applications.iter().for_each(|topic| history.forget_topic(topic));
-    excuse_intended_losses(&mut history, scenario, clients, &invariants);
-    let mut table = tabulate(&invariants, &history, &mut missed);
+    let mut notes = recorder.take_notes();
+    notes.extend(tasks::NODES.map(|name| Note::Probe { client: name.into() }));
+    notes.extend(last_reader.map(|process| Note::FinalRead { process: evidence::Process::Number(process) }));
+    let mut history = recorder.into_history();
+    for (key, from, to) in invariants.holes() {
+        history.holes.entry(key).or_default().push((from, to));
+    }
+    for (backup, restored) in restores {
+        omit(Excuse::RolledBackDisk, &mut history, &mut notes, |history| history.forget_rolled_back(backup, restored));
+    }
+    history.claims = invariants.claims();
+    let has_others = !scenario.applications.is_empty() || matches!(clients, Clients::External { .. });
+    let of_applications = if has_others { history.topics_of_others() } else { BTreeSet::new() };
+    for topic in &of_applications {
+        omit(Excuse::ApplicationTopic, &mut history, &mut notes, |history| history.forget_topic(topic));
+    }
+    let mut before_deletions = Vec::new();
+    for (at, topic) in lost_topics(scenario) {
+        let deleted = workload.map_or(Time::ZERO, |(start, _)| start + at);
+        before_deletions.extend(violations_before(deleted, &history, &notes, &invariants));
+        omit(Excuse::DeletedTopic, &mut history, &mut notes, |history| history.forget_topic(topic));
+    }
+    let mut table = tabulate(&invariants, &history, &notes, &mut missed);
+    let mut figures = totals(&table);
 
     let processes = |of: &[Processes]| of.iter().map(|one| one.lock().clone()).collect::<Vec<_>>();
     let consumers = processes(&readers.any);
@@ -61,7 +82,7 @@ pub(super) fn judge(
     }
     reached.judge_history(&table, last_reader, &processes(&readers.of_all));
 
-    let sent = count_records(&history, Kind::Send);
+    let sent = figures.acknowledged + figures.unacknowledged;
     if let Some((start, end)) = workload {
         missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end, sent));
     }
@@ -72,16 +93,23 @@ pub(super) fn judge(
         invariants.lower_acks(external.claims.acks);
         history.claims = invariants.claims();
         history.merge(external.operations);
-        table = tabulate(&invariants, &history, &mut missed);
+        table = tabulate(&invariants, &history, &notes, &mut missed);
+        figures = totals(&table);
     }
 
     let (mut verdicts, clues, mut excuses) = invariants.finish_with_excuses(&history, &table);
+    history.set_notes(&table.notes);
+    for earlier in before_deletions {
+        if let Some(verdict) = verdicts.iter_mut().find(|verdict| verdict.promise == earlier.promise) {
+            *verdict = earlier;
+        }
+    }
     if let Clients::Simulated(_, code) = clients {
         verdicts.extend(code.judge(&outcome.entries, records.as_ref()));
     }
     let forgotten =
         |excuse, topic: &str| Excused::new(excuse, None, Some(topic.into()), Time::ZERO, outcome.world_time);
-    excuses.extend(lost_topics(scenario).map(|topic| forgotten(Excuse::DeletedTopic, topic)));
+    excuses.extend(lost_topics(scenario).map(|(_, topic)| forgotten(Excuse::DeletedTopic, topic)));
     excuses.extend(of_applications.iter().map(|topic| forgotten(Excuse::ApplicationTopic, topic)));
     branch.excuses = excuses;
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
@@ -101,8 +129,8 @@ pub(super) fn judge(
             simulated: outcome.world_time.since(Time::ZERO),
             wall,
             events: outcome.events,
-            acknowledged: count_records(&history, Kind::Send) + count_transactional_sends(&history),
-            consumed: count_records(&history, Kind::Poll),
+            acknowledged: figures.acknowledged,
+            consumed: figures.consumed,
         },
     };
     Finished {
@@ -118,28 +146,49 @@ pub(super) fn judge(
     }
 }
 
-fn tabulate(invariants: &Watch, history: &History, missed: &mut Vec<String>) -> Table {
-    invariants.table(history).unwrap_or_else(|error| {
+fn tabulate(invariants: &Watch, history: &History, notes: &[Note], missed: &mut Vec<String>) -> Table {
+    invariants.table_with_notes(history, notes.to_vec()).unwrap_or_else(|error| {
         missed.push(format!("the client history is invalid and cannot be checked: {error}"));
         Table::new(history.claims.clone())
     })
 }
 
-/// Edits the history so that intended losses do not count, here or when `trial check` judges its export.
-fn excuse_intended_losses(history: &mut History, scenario: &Scenario, clients: Clients, invariants: &Watch) {
-    if let Clients::External { .. } = clients {
-        history.forget_topics_of_others();
-    }
-    lost_topics(scenario).for_each(|topic| history.forget_topic(topic));
-    history.claims = invariants.claims();
-    for (key, from, to) in invariants.holes() {
-        history.holes.entry(key).or_default().push((from, to));
-    }
+/// Takes records that cannot be judged out of the history. A note keeps them in the figures, and says so.
+fn omit(excuse: Excuse, history: &mut History, notes: &mut Vec<Note>, remove: impl FnOnce(&mut History)) {
+    let count = |history: &History| {
+        let mut table = Table::of(history).unwrap_or_default();
+        table.notes.clone_from(notes);
+        totals(&table)
+    };
+    let before = count(history);
+    remove(history);
+    let after = count(history);
+    notes.push(Note::Omitted {
+        excuse,
+        acknowledged: before.acknowledged.saturating_sub(after.acknowledged),
+        consumed: before.consumed.saturating_sub(after.consumed),
+    });
+}
+
+/// Judges the history as if the run had ended at `end`.
+fn violations_before(end: Time, history: &History, notes: &[Note], invariants: &Watch) -> Vec<Verdict> {
+    let operations = history.operations.iter().take_while(|line| line.time < Some(end)).cloned().collect();
+    let earlier = History { claims: history.claims.clone(), operations, holes: history.holes.clone() };
+    // Without the final read, only a trace can show that a record is lost.
+    let is_certain =
+        |verdict: &Verdict| verdict.outcome == Outcome::Broken && verdict.promise != "acknowledged records survive";
+    invariants::check(&tabulate(invariants, &earlier, notes, &mut Vec::new()))
+        .verdicts
+        .into_iter()
+        .filter(is_certain)
+        .collect()
 }
 
 /// A deleted topic lost its records on request, and the name of a recreated one stands for two topics.
-fn lost_topics(scenario: &Scenario) -> impl Iterator<Item = &str> {
-    scenario.changes.iter().filter(|change| change.loses_topic()).filter_map(Change::topic)
+/// Returns the earliest time of each deletion, in order.
+fn lost_topics(scenario: &Scenario) -> impl Iterator<Item = (Duration, &str)> {
+    let deletions = scenario.changes.iter().filter(|change| change.loses_topic());
+    deletions.filter_map(|change| Some((change.at.from, change.topic()?))).collect::<BTreeSet<_>>().into_iter()
 }
 
 /// Replaces the topic ids of the trace by topic names.
@@ -153,25 +202,6 @@ fn with_topic_names(mut verdicts: Vec<Verdict>, topics: &BTreeMap<TopicId, Strin
         }
     }
     verdicts
-}
-
-/// The number of records in the successful operations of one kind.
-fn count_records(history: &History, kind: Kind) -> u64 {
-    let records = successful(history, kind).map(|micro| match micro {
-        MicroOperation::Send { .. } => 1,
-        MicroOperation::Poll => 0,
-        MicroOperation::Polled(records) => records.values().map(Vec::len).sum::<usize>() as u64,
-    });
-    records.sum()
-}
-
-fn count_transactional_sends(history: &History) -> u64 {
-    successful(history, Kind::Txn).filter(|micro| matches!(micro, MicroOperation::Send { .. })).count() as u64
-}
-
-fn successful(history: &History, kind: Kind) -> impl Iterator<Item = &MicroOperation> {
-    let lines = history.operations.iter().filter(move |line| line.outcome == Outcome::Ok && line.action.kind() == kind);
-    lines.flat_map(|line| line.action.micro_operations())
 }
 
 fn replay_command(options: &Options, clients: Clients, seed: u64) -> String {

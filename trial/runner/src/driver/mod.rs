@@ -9,7 +9,7 @@
 //! The first three run inside the simulation. The `monitor` checks each trace event meanwhile, and the first violation
 //! of an invariant ends them.
 
-mod claims;
+pub(crate) mod claims;
 mod degraded;
 pub mod drive;
 mod forks;
@@ -217,7 +217,7 @@ pub fn simulate_on(
             .execute(steps)
     });
     let outcome = result.unwrap_or_else(|failure| salvage(failure, new_monitor()));
-    let mut finished = judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed());
+    let mut finished = judge::judge(scenario, options, clients, outcome, recorder, started.elapsed());
     if let Some(real) = real {
         let Finished { run, history, last_reader, .. } = &mut finished;
         // The audit judges the topics of external clients.

@@ -58,7 +58,12 @@ impl Monitor {
         clients: Clients,
         real: Option<&RealCluster>,
     ) -> Monitor {
-        let expectations = claims::expectations(scenario);
+        let mut expectations =
+            if real.is_some() { claims::expectations(scenario) } else { claims::traced_expectations(scenario) };
+        if let Clients::Simulated(..) = clients {
+            // The scenario's own consumers all have this level.
+            expectations.claims.isolation = evidence::Isolation::ReadCommitted;
+        }
         let mut invariants = match clients {
             _ if real.is_some() => Watch::of_real_cluster(expectations),
             Clients::Simulated(..) if scenario.applications.is_empty() => Watch::new(expectations),

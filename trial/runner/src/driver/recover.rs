@@ -18,7 +18,7 @@ use super::Simulation;
 use super::degraded::{self, Conditions};
 use super::drive::Workload;
 use super::setup;
-use crate::cluster::CONVERGENCE_DEFAULT;
+use crate::cluster::convergence_max;
 use crate::faults::{intact_records, operator, restart_if_failed};
 use crate::nodes::stored_logs;
 use crate::workload::clients::{Finishing, IN_FLIGHT_MAX, READING_MAX, Stage, Unfinished};
@@ -216,8 +216,4 @@ async fn read_everything(simulation: &mut Simulation, workload: &mut Workload) {
 fn deleted_topics(scenario: &Scenario) -> BTreeSet<&str> {
     let deletions = scenario.changes.iter().filter(|change| matches!(change.kind, ChangeKind::DeleteTopic(_)));
     deletions.filter_map(Change::topic).collect()
-}
-
-fn convergence_max(scenario: &Scenario) -> Duration {
-    scenario.quiet.within.map_or(CONVERGENCE_DEFAULT, |span| span.0)
 }

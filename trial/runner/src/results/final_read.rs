@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Action, Annotation, Entry, History, Key, MicroOperation, NodeName, Operation, Process, Table};
 use invariants::Outcome;
+use invariants::internal::Figures;
 use reports::Run;
 use scenarios::{Change, Scenario};
 
@@ -28,7 +29,11 @@ pub(crate) fn judge(run: &mut Run, history: &History, last_reader: Option<u64>) 
         let (node, what) = (NodeName("world".into()), Annotation::Missing { records }.into());
         run.entries.push(Entry { index: index + 1, time, node, what });
     }
-    let is_allowed = Table::of(history).is_ok_and(|table| invariants::impact(&table).loss_allowed_by.is_some());
+    // The ledger has judged those that cannot have been deleted, each by its own producer's settings.
+    let losses = Figures::of(history).lost.into_iter().filter(|loss| loss.was_acknowledged);
+    let is_judged = count <= losses.map(|loss| loss.records).sum();
+    let is_allowed =
+        is_judged || Table::of(history).is_ok_and(|table| invariants::impact(&table).loss_allowed_by.is_some());
     if let Some(verdict) = run.verdicts.iter_mut().find(|verdict| verdict.promise == "acknowledged records survive") {
         verdict.outcome = verdict.outcome.max(if is_allowed { Outcome::Allowed } else { Outcome::Broken });
         verdict.detail = format!("the final read lacks {count} of them");

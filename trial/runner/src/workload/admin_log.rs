@@ -46,7 +46,8 @@ impl AdminLog {
 
 /// The request that creates this topic, with the settings that apply to it.
 pub(crate) fn create_topic(topic: &Topic, scenario: &Scenario) -> Order {
-    let settings = cluster::topic_settings(&scenario.cluster);
+    let mut settings = cluster::topic_settings(scenario);
+    settings.insert("min.insync.replicas".into(), topic.min_insync_replicas.to_string());
     Order::MakeTopic {
         topic: topic.name.clone(),
         partitions: i32::try_from(topic.partitions).unwrap_or(i32::MAX),

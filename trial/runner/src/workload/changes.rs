@@ -48,6 +48,7 @@ impl Changes {
             cluster::plans(&scenario.cluster).into_iter().map(|plan| (plan.id, plan.config.listener)).collect();
         let replicas = scenario.topics.iter().map(|topic| topic.replicas).max().unwrap_or(1);
         let replicas = i16::try_from(replicas).unwrap_or(i16::MAX);
+        let session_timeout = cluster::session_timeout(scenario);
         for (place, change) in (1..).zip(&scenario.changes) {
             let name = format!("administrator {place}");
             let mut stream = world.stream(&format!("changes/{place}"));
@@ -83,6 +84,7 @@ impl Changes {
                         admin: &admin,
                         admin_log: &admin_log,
                         listeners: &listeners,
+                        session_timeout,
                         replicas,
                         last_error: &last_error,
                         wrong_responses: &own.wrong_responses,
@@ -157,6 +159,7 @@ struct Administrator<'a> {
     admin: &'a Admin<SimHost>,
     admin_log: &'a AdminLog,
     listeners: &'a BTreeMap<BrokerId, Endpoint>,
+    session_timeout: Duration,
     /// The replication factor for topics that the scenario does not declare.
     replicas: i16,
     /// What came of the last attempt.
@@ -199,7 +202,7 @@ impl Administrator<'_> {
             ChangeKind::ElectPreferred(name) => self.elect(name, Election::Preferred).await,
             ChangeKind::ElectUnclean(name) => self.elect(name, Election::Unclean).await,
             ChangeKind::Inspect(name) => inspect(admin, name).await,
-            ChangeKind::ExtremeRequests(name) => extremes::send(host, self.config, name).await,
+            ChangeKind::ExtremeRequests(name) => extremes::send(host, self.config, name, self.session_timeout).await,
             ChangeKind::RunProgram(seed) => self.run_program(*seed).await,
             ChangeKind::AddVoter(node) => {
                 let node = BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));

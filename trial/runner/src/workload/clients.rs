@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use evidence::internal::Note;
 use futures_util::future::LocalBoxFuture;
 use invariants::Clue;
 use model::Time;
 use parking_lot::Mutex;
-use scenarios::{ExtendedScenario, Sleep};
+use scenarios::{ExtendedScenario, ReadFrom, Sleep};
 use sim::{SimHost, Stream};
 
 use super::WorkloadContext;
@@ -136,6 +137,24 @@ impl Starter<'_> {
     {
         self.nodes.start_client(instance.role, &instance.name, instance.status, program);
         self.nodes.roles().len() - 1
+    }
+
+    /// Tells the ledger what an instance is to read.
+    pub(super) fn declare_reader(
+        &self,
+        instance: &Instance,
+        group: Option<&String>,
+        topics: &[String],
+        from: ReadFrom,
+    ) {
+        // A consumer without a group always resets to the earliest offset.
+        let resets_to_latest = group.is_some() && from == ReadFrom::Latest;
+        self.context.recorder.note(Note::Consumer {
+            client: instance.name.clone(),
+            group: group.cloned(),
+            topics: topics.to_vec(),
+            resets_to_latest,
+        });
     }
 
     pub(super) fn workload_ends(&self) -> Time {

@@ -41,6 +41,7 @@ impl Kind for Consumers {
         let groups = Arc::new(starter.scenario.groups.clone());
         for instance in starter.instances("consumer") {
             let (plan, from, to) = (&starter.scenario.consumers[instance.table], instance.from, instance.to);
+            starter.declare_reader(&instance, plan.group.as_ref(), &plan.topics, plan.from);
             let is_first = plan.group.as_ref().is_none_or(|group| !of_groups.contains_key(group));
             let processes =
                 plan.group.clone().map(|group| of_groups.entry(group).or_default().clone()).unwrap_or_default();

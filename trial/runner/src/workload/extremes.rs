@@ -21,7 +21,7 @@ const NAME_BYTES_MAX: usize = i16::MAX as usize;
 const MEMBERSHIP: Duration = Duration::from_secs(5);
 const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(crate) async fn send(host: &SimHost, config: &ClientConfig, topic: &str) {
+pub(crate) async fn send(host: &SimHost, config: &ClientConfig, topic: &str, session_timeout: Duration) {
     let longest = "x".repeat(NAME_BYTES_MAX);
     let admin = Admin::new(host.clone(), config.clone());
     let offsets = BTreeMap::from([(TopicPartition::new(topic, 0), GroupOffset::new(Offset::ZERO))]);
@@ -33,7 +33,7 @@ pub(crate) async fn send(host: &SimHost, config: &ClientConfig, topic: &str) {
     }
 
     let consumer = ConsumerConfig::new(ClientConfig { client_id: longest, ..config.clone() });
-    let group = group_config("extreme-requests", GroupProtocol::Classic);
+    let group = group_config("extreme-requests", GroupProtocol::Classic, session_timeout);
     let mut member = GroupConsumer::new(host.clone(), consumer, group, &[topic.to_owned()]);
     let deadline = host.now() + MEMBERSHIP;
     while host.now() < deadline {

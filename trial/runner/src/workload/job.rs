@@ -172,7 +172,12 @@ impl Job {
     async fn read(&self, host: &impl ClientHost, group: &str, protocol: GroupProtocol) {
         let topics = std::slice::from_ref(&self.plan.topic);
         let config = ConsumerConfig::new(self.context.client(host));
-        let consumer = GroupConsumer::new(host.clone(), config, group_config(group, protocol), topics);
+        let consumer = GroupConsumer::new(
+            host.clone(),
+            config,
+            group_config(group, protocol, self.context.session_timeout),
+            topics,
+        );
         let mut member = Member::new(host.clone(), self.identity(), group, &self.context.all_of(topics), consumer);
         let (deadline, mut has_read) = (host.now() + READING_MAX, false);
         while host.now() < deadline {

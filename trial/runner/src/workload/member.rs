@@ -16,8 +16,6 @@ use scenarios::{Commits, Range, ReadFrom};
 use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
 use super::{ClientHost, Identity, REQUEST_TIMEOUT, key_of, polled, sleep_until};
 
-/// Patience that fits faults of seconds.
-const SESSION: Duration = Duration::from_secs(3);
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 /// Its heartbeats go on meanwhile.
@@ -47,7 +45,8 @@ impl ConsumerTask {
         sleep_until(&host, self.from).await;
         let auto_commit = (commits == Commits::ByItself).then_some(HEARTBEAT);
         let instance = is_static.then(|| host.name().replace(' ', "-"));
-        let config = GroupConfig { auto_commit, instance, ..group_config(name, protocol) };
+        let config =
+            GroupConfig { auto_commit, instance, ..group_config(name, protocol, self.context.session_timeout) };
         let out_of_range = match self.plan.from {
             ReadFrom::Earliest => OutOfRange::Earliest,
             // Its check allows no other one here.
@@ -104,14 +103,14 @@ impl ConsumerTask {
 }
 
 /// How a member of a group behaves that does not commit by itself.
-pub(super) fn group_config(name: &str, protocol: scenarios::GroupProtocol) -> GroupConfig {
+pub(super) fn group_config(name: &str, protocol: scenarios::GroupProtocol, session_timeout: Duration) -> GroupConfig {
     GroupConfig {
         protocol: match protocol {
             scenarios::GroupProtocol::Classic => GroupProtocol::Classic(vec![Assignor::Range]),
             scenarios::GroupProtocol::Cooperative => GroupProtocol::Classic(vec![Assignor::CooperativeSticky]),
             scenarios::GroupProtocol::Consumer => GroupProtocol::Consumer(None),
         },
-        session_timeout: SESSION,
+        session_timeout,
         heartbeat_interval: HEARTBEAT,
         poll_interval_max: POLL_INTERVAL_MAX,
         auto_commit: None,

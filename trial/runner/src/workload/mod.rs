@@ -24,11 +24,12 @@ pub(crate) mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use client::{ClientConfig, Polled, Record, TopicInfo, TopicPartition};
-use evidence::{Action, Key, MicroOperation, Recorder, Value, What};
+use evidence::internal::Note;
+use evidence::{Action, Key, MicroOperation, Process, Recorder, Value, What};
 use host::Host;
 use model::{Endpoint, Time};
 use parking_lot::Mutex;
@@ -83,6 +84,8 @@ pub struct WorkloadContext {
     pub(crate) probes: Arc<AtomicI64>,
     /// Topics that take only records with keys, sooner or later.
     pub(crate) compacted: Arc<BTreeSet<String>>,
+    /// Of the members of classic groups.
+    pub(crate) session_timeout: Duration,
     pub(crate) written: written::Written,
     pub(crate) surges: surges::Surges,
     pub(crate) streams: streams::StreamsGroups,
@@ -135,13 +138,15 @@ pub(crate) struct Identity {
     recorder: Recorder,
     status: ClientStatus,
     process: u64,
+    /// The history has a note of which client the process is.
+    is_named: AtomicBool,
 }
 
 impl Identity {
     pub(crate) fn new(recorder: &Recorder, status: ClientStatus) -> Identity {
         let process = recorder.process();
         status.is(process);
-        Identity { recorder: recorder.clone(), status, process }
+        Identity { recorder: recorder.clone(), status, process, is_named: AtomicBool::new(false) }
     }
 
     pub(crate) fn process(&self) -> u64 {
@@ -149,6 +154,9 @@ impl Identity {
     }
 
     pub(crate) fn invoke(&self, host: &impl ClientHost, action: Action) {
+        if !self.is_named.swap(true, Ordering::Relaxed) {
+            self.recorder.note(Note::Process { process: Process::Number(self.process), client: host.name().into() });
+        }
         self.recorder.invoke(host.world_time(), self.process, action);
     }
 
@@ -163,7 +171,7 @@ impl Identity {
     /// The outcome is unknown, so the client continues as a new process.
     pub(crate) fn info(&mut self, host: &impl ClientHost, action: Action, error: impl Into<String>) {
         self.recorder.info(host.world_time(), self.process, action, error);
-        self.process = self.recorder.process();
+        (self.process, self.is_named) = (self.recorder.process(), AtomicBool::new(false));
         self.status.is(self.process);
     }
 

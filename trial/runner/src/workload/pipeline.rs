@@ -61,6 +61,12 @@ impl Kind for Pipelines {
         let mut by_name: BTreeMap<String, Shared> = BTreeMap::new();
         for instance in starter.instances("pipeline") {
             let plan = &starter.scenario.pipelines[instance.table];
+            starter.declare_reader(
+                &instance,
+                Some(&plan.name),
+                std::slice::from_ref(&plan.from),
+                scenarios::ReadFrom::Earliest,
+            );
             let shared = by_name.entry(plan.name.clone()).or_default();
             if !plan.shares_id || !shared.ends.contains_key(&instance.table) {
                 shared.ids += 1;
@@ -286,7 +292,7 @@ impl PipelineTask {
     fn join<H: ClientHost>(&self, host: &H) -> GroupConsumer<H> {
         let reading =
             ConsumerConfig { out_of_range: OutOfRange::Earliest, ..ConsumerConfig::new(self.context.client(host)) };
-        let group = group_config(&self.plan.name, self.plan.protocol.unwrap_or_default());
+        let group = group_config(&self.plan.name, self.plan.protocol.unwrap_or_default(), self.context.session_timeout);
         self.context.streams.join(host, reading, group, std::slice::from_ref(&self.plan.from))
     }
 

@@ -1,6 +1,6 @@
 //! A producer: numbered records at a steady rate, now and then several at once.
 //!
-//! It waits for its answers before it goes on, as long as its client tries; what was due meanwhile is left out. So a key's records
+//! It waits for its answers before it goes on, as long as its client tries; what was due meanwhile is left out, and counted. So a key's records
 //! have one order, which readers must see.
 
 use std::sync::Arc;
@@ -9,15 +9,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::{Compression, Message, ProducerConfig, RecordHeader, SendError, partition_of_key};
-use evidence::{Action, Key, MicroOperation};
+use evidence::internal::Note;
+use evidence::{Action, Key, MicroOperation, Process};
 use futures_util::future::join_all;
 use host::buggify;
 use model::Time;
+use parking_lot::Mutex;
 use scenarios::{Acks, Codec};
 use sim::Stream;
 
 use super::clients::{Finishing, IN_FLIGHT_MAX, Kind, Stage, Starter, Unfinished};
 use super::{ClientHost, Identity, WorkloadContext, sleep_until};
+use crate::driver::claims;
 use crate::nodes::ClientStatus;
 use crate::workload::old_producer::OldProducer;
 
@@ -43,6 +46,9 @@ pub(super) const NUMBER: &str = "number";
 /// After this a record is given up: longer than an election, shorter than a run.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A timer fires up to this late, which is no delay of the cluster.
+const TIMER_SLACK: Duration = Duration::from_micros(100);
+
 /// Values of one producer lie above its number times this.
 pub(crate) const VALUES_MAX: i64 = 1_000_000_000;
 
@@ -56,7 +62,11 @@ impl Kind for Producers {
         for (number, instance) in (1..).zip(starter.instances("producer")) {
             let plan = starter.scenario.producers[instance.table].clone();
             let end = starter.windows.of(plan.during.as_deref()).end;
+            let claims = if starter.nodes.real.is_some() { claims::of_real_producer } else { claims::of_producer };
+            let (acks, idempotent) = claims(starter.scenario, &plan);
+            starter.context.recorder.note(Note::Producer { client: instance.name.clone(), acks, idempotent });
             let task = ProducerTask {
+                next_due: Arc::new(Mutex::new(instance.from)),
                 context: starter.context.clone(),
                 number,
                 old: super::old_producer::old_producer(starter.scenario, number).filter(|_| plan.idempotent),
@@ -94,6 +104,8 @@ struct ProducerTask {
     stream: Stream,
     /// Outlives the process, so that no value comes twice.
     counter: Arc<AtomicU64>,
+    /// When the first record was due that is neither sent nor counted as left out.
+    next_due: Arc<Mutex<Time>>,
     status: ClientStatus,
 }
 
@@ -118,6 +130,7 @@ impl ProducerTask {
         }
         let interval = self.plan.rate.interval();
         let mut due = self.from.max(host.world_time());
+        self.leave_out(&host, due.min(self.to));
         while due < self.to {
             sleep_until(&host, due).await;
             let sent = host.world_time();
@@ -125,11 +138,17 @@ impl ProducerTask {
             let records: Vec<Chosen> = (0..count).map(|_| self.choose(&host)).collect();
             let asked = records.iter().map(|record| MicroOperation::send(&record.key, record.value)).collect();
             identity.invoke(&host, Action::Send(asked));
+            self.note_delay(&identity, sent, count);
             let mut answers = Vec::new();
             for record in &records {
                 // With a key the client chooses the partition, and must choose as we did.
                 let partition = record.message.key.is_none().then_some(record.partition);
-                answers.push(producer.send(&topic, partition, record.message.clone()));
+                answers.push(producer.send_observed(
+                    &topic,
+                    partition,
+                    record.message.clone(),
+                    Some(Box::new(self.on_retry(record))),
+                ));
                 if self.is_pipelined() {
                     host.sleep(PIPELINE_GAP).await;
                 }
@@ -137,15 +156,65 @@ impl ProducerTask {
             let answers = join_all(answers).await;
             answer(&mut identity, &host, &records, answers);
             let count = u32::try_from(count).unwrap_or(1);
-            due = (due + interval * count).max(host.world_time());
+            due = host.world_time().max(*self.next_due.lock());
             if let Some(until) = self.context.surges.pause_until(sent, count, due) {
                 let is_surge = self.context.surges.next_before(&host, until.min(self.to)).await;
                 // Otherwise every fault would come at the same time after a request.
                 let delay = if is_surge { self.stream.duration(Duration::ZERO..interval) } else { Duration::ZERO };
                 due = due.max(host.world_time() + delay);
+                *self.next_due.lock() = due;
             }
         }
+        self.leave_out(&host, self.to);
         Ok(())
+    }
+
+    /// Skips the records that have been due for a whole interval at `now`. Returns when the first was due, and their number.
+    fn skip_overdue(&self, now: Time) -> (Time, u64) {
+        let (mut next_due, interval_ns) = (self.next_due.lock(), self.interval_ns());
+        let (due, count) = (*next_due, now.min(self.to).0.saturating_sub(next_due.0) / interval_ns);
+        next_due.0 += count * interval_ns;
+        (due, count)
+    }
+
+    /// With surges, only the lower rate is certain to be due.
+    fn interval_ns(&self) -> u64 {
+        let interval = self.plan.rate.interval().max(self.context.surges.interval().unwrap_or_default());
+        u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX).max(1)
+    }
+
+    fn leave_out(&self, host: &impl ClientHost, until: Time) {
+        if let (_, count @ 1..) = self.skip_overdue(until) {
+            self.context.recorder.note(Note::Unsent { client: host.name().into(), count });
+        }
+    }
+
+    /// Accounts for `count` records that are sent `now`.
+    fn note_delay(&self, identity: &Identity, now: Time, count: u64) {
+        let ((due, unsent), interval_ns) = (self.skip_overdue(now), self.interval_ns());
+        let last_due = if self.context.surges.interval().is_some() { now } else { *self.next_due.lock() };
+        *self.next_due.lock() = last_due + self.plan.rate.interval() * count as u32;
+        if 0 < unsent || due + TIMER_SLACK < now {
+            self.context.recorder.note(Note::Late {
+                process: Process::Number(identity.process()),
+                due,
+                interval_ns,
+                unsent,
+            });
+        }
+    }
+
+    fn on_retry(&self, record: &Chosen) -> impl Fn(SendError) + Send + Sync + 'static {
+        let (recorder, key, value) = (self.context.recorder.clone(), record.key.clone(), record.value);
+        move |error| {
+            let in_doubt = matches!(error, SendError::InDoubt(_));
+            recorder.note(Note::Retry {
+                key: key.to_string(),
+                value: value.into(),
+                error: error.to_string(),
+                in_doubt,
+            });
+        }
     }
 
     fn config(&self, host: &impl ClientHost) -> ProducerConfig {

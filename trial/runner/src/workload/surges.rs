@@ -51,6 +51,11 @@ impl Surges {
         self.0.as_ref().map(|_| Time::ZERO + time.since(Time::ZERO + LEAD))
     }
 
+    /// The time from one record to the next between surges, if the run has any.
+    pub(crate) fn interval(&self) -> Option<Duration> {
+        self.0.as_ref().map(|shared| shared.interval)
+    }
+
     /// Begins a surge, or prolongs the current one.
     pub(crate) fn begin(&self, now: Time) {
         let Some(shared) = &self.0 else { return };

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{AcknowledgeType, Admin, Delivery, Polled, ShareConfig, ShareConsumer};
+use evidence::internal::Note;
 use model::{Event, Offset, PartitionId, Time};
 use scenarios::{Chance, Isolation, ReadFrom, Worker};
 use sim::{Stream, Streams};
@@ -29,6 +30,12 @@ impl Kind for Workers {
         let (mut members, mut is_configured) = (Vec::new(), BTreeMap::new());
         for mut instance in starter.instances("worker") {
             let plan = &starter.scenario.workers[instance.table];
+            starter.declare_reader(
+                &instance,
+                Some(&plan.group),
+                std::slice::from_ref(&plan.topic),
+                scenarios::ReadFrom::Earliest,
+            );
             let task = WorkerTask {
                 context: starter.context.clone(),
                 plan: plan.clone(),
@@ -148,7 +155,16 @@ impl<'a, H: ClientHost> Shift<'a, H> {
             records: some.iter().map(|delivery| delivery.record.clone()).collect(),
             high_watermark: Offset::ZERO,
         });
-        self.task.context.written.compare(self.host, &polled.collect::<Vec<_>>());
+        let polled: Vec<Polled> = polled.collect();
+        self.task.context.written.compare(self.host, &polled);
+        for Polled { partition, records, .. } in polled {
+            let (client, key) = (self.host.name().into(), super::key_of(&partition).to_string());
+            self.task.context.recorder.note(Note::Delivered {
+                client,
+                key,
+                offsets: records.iter().map(|one| one.offset.0).collect(),
+            });
+        }
     }
 
     async fn process(&mut self, deliveries: &[Delivery]) {

@@ -1,6 +1,6 @@
 //! What the producers of a run have sent, so that consumers can compare keys, headers and timestamps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::{Message, Polled, Record, RecordHeader};
@@ -17,7 +17,8 @@ use super::{ClientHost, value_of};
 #[derive(Clone)]
 pub(crate) struct Written {
     producers: Arc<Mutex<BTreeMap<i64, Sent>>>,
-    keeps_timestamps: bool,
+    /// The topics whose leaders may replace timestamps.
+    with_append_time: Arc<BTreeSet<String>>,
 }
 
 /// A producer's topic, and its records in the order of their values.
@@ -40,9 +41,8 @@ impl Fields {
 
 impl Written {
     pub(crate) fn new(scenario: &Scenario) -> Written {
-        // A topic, a broker, a change or a fault can set it, at any time.
-        let keeps_timestamps = !scenario.to_toml().contains("LogAppendTime");
-        Written { producers: Arc::default(), keeps_timestamps }
+        let topics = scenarios::internal::topics_with(scenario, "message.timestamp.type", "LogAppendTime");
+        Written { producers: Arc::default(), with_append_time: Arc::new(topics) }
     }
 
     /// Each producer must note its values in order, without a gap.
@@ -60,7 +60,7 @@ impl Written {
                 let Some(sent) = self.find(&partition.topic, &stored.record) else { continue };
                 count += 1;
                 if altered.is_none()
-                    && let Some(field) = self.difference(sent, &stored.record)
+                    && let Some(field) = self.difference(&partition.topic, sent, &stored.record)
                 {
                     let difference = format!("offset {} of {partition} with {field}", stored.offset);
                     altered = Some((difference, Box::new((partition.to_string(), stored.offset))));
@@ -80,14 +80,14 @@ impl Written {
         records.get(usize::try_from(value % VALUES_MAX).ok()?).copied()
     }
 
-    fn difference(&self, sent: Fields, record: &Record) -> Option<String> {
+    fn difference(&self, topic: &str, sent: Fields, record: &Record) -> Option<String> {
         let read = Fields::new(record.key.as_deref(), &record.headers, record.timestamp);
         if read.key != sent.key {
             Some(format!("another key than was written: {:?}", record.key))
         } else if read.headers != sent.headers {
             let keys: Vec<_> = record.headers.iter().map(|header| &header.key).collect();
             Some(format!("other headers than were written: {keys:?}"))
-        } else if self.keeps_timestamps && read.timestamp != sent.timestamp {
+        } else if read.timestamp != sent.timestamp && !self.with_append_time.contains(topic) {
             Some(format!("timestamp {}, but it was written with {}", read.timestamp.0, sent.timestamp.0))
         } else {
             None
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn each_altered_field_is_named() {
-        let written = Written { producers: Arc::default(), keeps_timestamps: true };
+        let written = Written { producers: Arc::default(), with_append_time: Arc::default() };
         let headers = vec![RecordHeader { key: "h".into(), value: None }];
         let (key, value, timestamp) = (Some(Bytes::new()), Some(VALUES_MAX.to_string().into()), Timestamp(7));
         let record = Record { timestamp, key: key.clone(), value: value.clone(), headers: headers.clone() };
@@ -111,7 +111,7 @@ mod tests {
         let difference = |change: fn(&mut Record)| {
             let mut record = record.clone();
             change(&mut record);
-            written.difference(written.find("orders", &record).unwrap(), &record)
+            written.difference("orders", written.find("orders", &record).unwrap(), &record)
         };
         assert_eq!(difference(|_| {}), None);
         assert!(difference(|record| record.key = None).unwrap().contains("key"));

@@ -10,7 +10,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use miette::miette;
 use model::Bug;
-use scenarios::{ExtendedScenario, Profile};
+use scenarios::{ExtendedScenario, Generator};
 use trial::real::{self, Broker};
 use trial::{Finished, Options};
 
@@ -44,9 +44,9 @@ pub(crate) struct Arguments {
     /// The number of processes [default: one per CPU; with --on, one cluster at a time]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
-    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk or steady (two days)
-    #[arg(long, value_name = "P", default_value_t = Profile::Standard, value_parser = parse_profile)]
-    profile: Profile,
+    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk, steady (two days) or users (risky settings)
+    #[arg(long, value_name = "P", default_value = "standard", value_parser = parse_profile)]
+    profile: Generator,
     /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. An interrupted campaign resumes when it
     /// is started with the same arguments
     #[arg(long, value_name = "DIR|URL", default_value = "runs/fuzz", value_parser = location_parser())]

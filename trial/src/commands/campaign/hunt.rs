@@ -46,6 +46,12 @@ pub(crate) struct Arguments {
     /// Run only what has found each bug before: the scenarios that --store wrote, or the seeds that --pin wrote
     #[arg(long, value_name = "DIR|FILE", conflicts_with_all = ["seeds", "pin"])]
     known: Option<PathBuf>,
+    /// With --known DIR: each bug must also show in this many variations of its scenario, with unrelated clients, claims and faults
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "known")]
+    vary: u64,
+    /// The seed of the first variation, or `new`
+    #[arg(long, value_name = "S", default_value_t = 1, value_parser = super::parse_first_seed, requires = "vary")]
+    vary_from: u64,
     /// Write the seed that found each bug to a file, for --known with the same build
     #[arg(long, value_name = "FILE")]
     pin: Option<PathBuf>,
@@ -79,6 +85,7 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
         store,
         shrink_for,
         on_result,
+        variations: arguments.vary_from..arguments.vary_from.saturating_add(arguments.vary),
         warn: print_stderr,
     })?;
     let interrupted = || print_results(arguments, &hunt, "it was interrupted");

@@ -171,8 +171,9 @@ async fn find_survivor(session: &Session, survivors: &[usize], lost: &[usize]) -
 /// `broker elect --unclean` for partitions without a leader, until all are led by a node that kept its disk.
 async fn elect_leaders(session: &Session, lost: &[usize]) {
     let lost: Vec<_> = lost.iter().map(|&member| session.id(member)).collect();
+    let log = session.operator.admin_log.clone();
     let elected = session.request("every partition to have a leader", move |admin| {
-        let lost = lost.clone();
+        let (lost, log) = (lost.clone(), log.clone());
         async move {
             let (mut offline, mut are_all_led) = (Vec::new(), true);
             for (topic, info) in admin.topics().await? {
@@ -182,7 +183,13 @@ async fn elect_leaders(session: &Session, lost: &[usize]) {
                 }
             }
             if !offline.is_empty() {
+                let order = |one: &TopicPartition| evidence::Order::Rescue {
+                    topic: one.topic.to_string(),
+                    partitions: vec![one.partition],
+                };
+                let orders: Vec<u32> = offline.iter().map(|one| log.requested(order(one))).collect();
                 admin.elect_leaders(Election::Unclean, &offline).await?;
+                orders.into_iter().for_each(|id| log.completed(id));
             }
             Ok(are_all_led.then_some(()))
         }

@@ -1,0 +1,169 @@
+//! Notes: what is known about a history's clients and logs beyond requests and responses. `docs/histories.md` has their format.
+//!
+//! [`History`] cannot gain a field without breaking released programs, so in memory its first operation carries them,
+//! in the `rebalance_log`.
+
+use std::ops::Range;
+
+use model::Time;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+use super::{History, Process};
+use crate::{Acks, Excuse};
+
+const NOTES: &str = "@notes";
+const OWN_LOG: &str = "@rebalance_log";
+
+/// One line `{"note":…}`. A `key` is a partition, and a `client` a name that [`Note::Process`] gives.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+pub enum Note {
+    /// The process is one life of this client.
+    Process {
+        process: Process,
+        client: String,
+    },
+    /// The guarantees for this client's records, in place of the claims. Each of its retries has a note.
+    Producer {
+        client: String,
+        acks: Acks,
+        idempotent: bool,
+    },
+    /// The client reads these topics, alone or in a group.
+    Consumer {
+        client: String,
+        group: Option<String>,
+        topics: Vec<String>,
+        #[serde(default)]
+        resets_to_latest: bool,
+    },
+    /// The client checks the cluster, and is no part of the workload.
+    Probe {
+        client: String,
+    },
+    /// The record is sent again. `in_doubt`: the failed attempt may have written it.
+    Retry {
+        key: String,
+        value: Json,
+        error: String,
+        in_doubt: bool,
+    },
+    /// The first send of this process after `due` is late. The `unsent` records that were due next, one every
+    /// `interval_ns`, are left out.
+    Late {
+        process: Process,
+        due: Time,
+        interval_ns: u64,
+        unsent: u64,
+    },
+    /// These records were due while their producer was down, or still waiting when its time was up.
+    Unsent {
+        client: String,
+        count: u64,
+    },
+    /// A member of a share group has got the records at these offsets.
+    Delivered {
+        client: String,
+        key: String,
+        offsets: Vec<i64>,
+    },
+    /// This process has read every partition from its start to its end, after the last write.
+    FinalRead {
+        process: Process,
+    },
+    /// These of the workload's records are left out of the history.
+    Omitted {
+        excuse: Excuse,
+        acknowledged: u64,
+        consumed: u64,
+    },
+    /// The replicas of these partitions were observed. Only the notes below explain an anomaly in them, and no claim does.
+    Traced {
+        keys: Vec<String>,
+    },
+    /// Each time that the log start offset has risen.
+    LogStarts {
+        key: String,
+        starts: Vec<(Time, i64)>,
+        is_compacted: bool,
+    },
+    /// The client's connections, or the leaders that it writes to, may have failed in these periods.
+    Disturbed {
+        client: String,
+        periods: Vec<Range<Time>>,
+    },
+    /// The batches that this client sent with `acks=0` at these times were never committed, and a disturbance explains that.
+    Dropped {
+        client: String,
+        key: String,
+        sent: Vec<Time>,
+    },
+    /// A fault has left no copy of the records at these offsets.
+    Destroyed {
+        key: String,
+        offsets: Vec<Range<i64>>,
+        at: Time,
+    },
+    Discarded(Discarded),
+    Replaced(Replaced),
+}
+
+/// Acknowledged batches that a later leader did not have.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Discarded {
+    pub key: String,
+    /// When each was acknowledged, and its offsets.
+    pub batches: Vec<(Time, Range<i64>)>,
+    /// The nodes that acknowledged them, and that led without them.
+    pub old_leader: String,
+    pub new_leader: String,
+    /// When the new leader began, and that trace event.
+    pub at: Time,
+    pub event: u64,
+    /// None if nothing allows the loss.
+    pub excuse: Option<Excuse>,
+}
+
+/// A leader has begun without committed records, and was allowed to.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Replaced {
+    pub key: String,
+    /// The offsets that may hold other records before and after.
+    pub offsets: Range<i64>,
+    /// Deleted offsets that it has brought back.
+    pub undeleted: Range<i64>,
+    /// When it began, and the last time that an earlier leader still committed.
+    pub at: Time,
+    pub until: Time,
+    pub excuse: Excuse,
+}
+
+impl History {
+    #[doc(hidden)]
+    pub fn notes(&self) -> Vec<Note> {
+        let text = self.operations.iter().find_map(|line| line.rebalance_log.as_ref()?.get(NOTES)?.as_str());
+        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+
+    /// Call it after the last change to the operations.
+    #[doc(hidden)]
+    pub fn set_notes(&mut self, notes: &[Note]) {
+        if let Some(first) = self.operations.first_mut().filter(|_| !notes.is_empty()) {
+            let (notes, own) =
+                (serde_json::to_string(notes).unwrap_or_default(), own_log(first.rebalance_log.as_ref()));
+            first.rebalance_log = Some(json!({ NOTES: notes, OWN_LOG: own }));
+        }
+    }
+}
+
+/// A rebalance log without the notes that it carries.
+pub(super) fn own_log(log: Option<&Json>) -> Option<&Json> {
+    match log?.get(OWN_LOG) {
+        Some(Json::Null) => None,
+        own => own.or(log),
+    }
+}

@@ -1,0 +1,241 @@
+//! The ledger: for each record of a history, how it was sent, what became of it in the log, and who read it.
+//!
+//! ```text
+//!   clients ─▶ operations, and notes on settings and retries ─┐            ┌─▶ explain   is this anomaly allowed?
+//!                                                             ├─▶ Ledger ──┤
+//!   brokers ─▶ trace ─▶ notes on elections and deletions ─────┘            └─▶ figures   what reports count
+//! ```
+//! Where a history has no notes, its claims stand in for them.
+
+mod explain;
+mod figures;
+mod story;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use evidence::history::{Row, Sent};
+use evidence::internal::{Discarded, Note, Replaced};
+use evidence::{Acks, Process, Table};
+use model::Time;
+
+pub(crate) use self::explain::{Allowance, Subject};
+pub use self::figures::{Failure, Figures, Loss, Unread, Wait, totals};
+pub use self::story::{Step, story};
+use crate::history::Terms;
+
+pub(crate) struct Ledger<'a> {
+    table: &'a Table,
+    /// By process.
+    clients: Vec<Client<'a>>,
+    /// By key.
+    logs: Vec<Log<'a>>,
+    /// The losses of internal topics, and how many partitions `__consumer_offsets` has.
+    internal: Vec<&'a Replaced>,
+    offsets_partitions: u32,
+    /// When the final read began, and by record whether it got it.
+    final_read: Option<(u64, Vec<bool>)>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Client<'a> {
+    name: Option<&'a str>,
+    pub(crate) terms: Terms,
+    /// Its settings and each of its retries are known.
+    is_declared: bool,
+    pub(crate) is_probe: bool,
+    group: Option<&'a str>,
+    resets_to_latest: bool,
+    disturbed: &'a [Range<Time>],
+}
+
+#[derive(Clone, Default)]
+struct Log<'a> {
+    is_traced: bool,
+    is_compacted: bool,
+    starts: &'a [(Time, i64)],
+    destroyed: Option<(&'a [Range<i64>], Time)>,
+    replaced: Vec<&'a Replaced>,
+    /// By the time of their acknowledgement.
+    discarded: Vec<(Time, &'a Range<i64>, &'a Discarded)>,
+    /// By client.
+    dropped: BTreeMap<&'a str, &'a [Time]>,
+    /// By value: the error before each retry, and whether that attempt may have written the record.
+    retries: BTreeMap<String, Vec<(&'a str, bool)>>,
+}
+
+impl<'a> Ledger<'a> {
+    pub(crate) fn new(table: &'a Table) -> Ledger<'a> {
+        let logs = vec![Log::default(); table.keys.len()];
+        let mut ledger = Ledger {
+            table,
+            clients: clients(table),
+            logs,
+            internal: Vec::new(),
+            offsets_partitions: 0,
+            final_read: None,
+        };
+        table.notes.iter().for_each(|note| _ = ledger.add(note));
+        ledger.logs.iter_mut().for_each(|log| log.discarded.sort_by_key(|(at, ..)| *at));
+        ledger
+    }
+
+    /// None if the history has nothing that the note is about.
+    fn add(&mut self, note: &'a Note) -> Option<()> {
+        match note {
+            Note::Traced { keys } => {
+                for key in keys {
+                    self.offsets_partitions += u32::from(key.starts_with("__consumer_offsets/"));
+                    self.log_mut(key).into_iter().for_each(|log| log.is_traced = true);
+                }
+            }
+            Note::Retry { key, value, error, in_doubt } => {
+                self.log_mut(key)?.retries.entry(value.to_string()).or_default().push((error, *in_doubt));
+            }
+            Note::LogStarts { key, starts, is_compacted } => {
+                let log = self.log_mut(key)?;
+                (log.starts, log.is_compacted) = (starts, *is_compacted);
+            }
+            Note::Dropped { client, key, sent } => _ = self.log_mut(key)?.dropped.insert(client, sent),
+            Note::Destroyed { key, offsets, at } => self.log_mut(key)?.destroyed = Some((offsets, *at)),
+            Note::Discarded(all) => {
+                self.log_mut(&all.key)?.discarded.extend(all.batches.iter().map(|(at, offsets)| (*at, offsets, all)));
+            }
+            Note::Replaced(replaced) => match self.log_mut(&replaced.key) {
+                Some(log) => log.replaced.push(replaced),
+                None => self.internal.extend(Some(replaced).filter(|one| !one.offsets.is_empty())),
+            },
+            Note::FinalRead { process } => {
+                let table = self.table;
+                let rows = || table.rows().iter().filter(|row| table.process(row.process) == process);
+                let mut read = vec![false; table.records.len()];
+                rows()
+                    .flat_map(|row| table.lists(row))
+                    .flat_map(|(_, reads)| reads)
+                    .for_each(|one| read[one.record as usize] = true);
+                // It reads up to the end offsets that it has looked up before, as another process.
+                let first = rows().next()?;
+                let began = table.rows().iter().find(|row| {
+                    row.process == first.process
+                        || self.client(row).name.is_some() && self.client(row).name == self.client(first).name
+                })?;
+                self.final_read = Some((began.asked.index, read));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn log_mut(&mut self, key: &str) -> Option<&mut Log<'a>> {
+        self.logs.get_mut(self.table.keys.find(key)? as usize)
+    }
+
+    fn log_of(&self, record: u32) -> &Log<'a> {
+        &self.logs[self.table.records.key(record) as usize]
+    }
+
+    pub(crate) fn client(&self, row: &Row) -> &Client<'a> {
+        &self.clients[row.process as usize]
+    }
+
+    /// The operation that sent a record.
+    fn send(&self, record: u32) -> Option<(&'a Row, Sent)> {
+        let row = self.table.row(self.table.records.sender(record)?);
+        Some((row, *self.table.sends(row).iter().find(|sent| sent.record == record)?))
+    }
+
+    fn retries(&self, record: u32) -> &[(&'a str, bool)] {
+        self.log_of(record).retries.get(&self.table.records.told(record).to_string()).map_or(&[], Vec::as_slice)
+    }
+
+    /// The election that took the acknowledged copy of a record out of the log.
+    pub(crate) fn discarded(&self, row: &Row, sent: Sent) -> Option<&'a Discarded> {
+        let (all, offset, period) = (&self.log_of(sent.record).discarded, sent.offset()?, period(row));
+        let since = all[all.partition_point(|(at, ..)| *at < period.start)..].iter();
+        let mut during = since.take_while(|(at, ..)| *at <= period.end);
+        during.find(|(_, offsets, _)| offsets.contains(&offset)).map(|(.., discarded)| *discarded)
+    }
+
+    /// Whether a record with `acks=0` met a disturbance, and was never committed.
+    pub(crate) fn is_dropped(&self, row: &Row, sent: Sent) -> bool {
+        let times = self.client(row).name.and_then(|name| self.log_of(sent.record).dropped.get(name));
+        let period = period(row);
+        times
+            .and_then(|times| times.get(times.partition_point(|at| *at < period.start)))
+            .is_some_and(|at| *at <= period.end)
+    }
+
+    /// When a fault destroyed the last copy of the record at this offset.
+    pub(crate) fn destroyed_at(&self, key: u32, offset: i64) -> Option<Time> {
+        let (offsets, at) = self.logs[key as usize].destroyed?;
+        offsets.iter().any(|range| range.contains(&offset)).then_some(at)
+    }
+
+    /// Whether the final read got this record. None if there was none after its acknowledgement.
+    pub(crate) fn is_in_final_read(&self, row: &Row, sent: Sent) -> Option<bool> {
+        let (began, read) = self.final_read.as_ref()?;
+        let is_covered = self.client(row).name.is_some() && row.told?.index < *began;
+        Some(read[sent.record as usize]).filter(|is_read| *is_read || is_covered)
+    }
+
+    /// True for a simulated run that ended before its final read. Records that no consumer got may still be there.
+    pub(crate) fn is_cut_short(&self, row: &Row, sent: Sent) -> bool {
+        self.final_read.is_none() && self.client(row).name.is_some() && self.log_of(sent.record).is_traced
+    }
+
+    /// The highest log start offset up to this time, if the trace shows that it has moved and that nothing else has removed records.
+    pub(crate) fn only_deleted_below(&self, key: u32, time: Time) -> Option<i64> {
+        let log = &self.logs[key as usize];
+        (!log.starts.is_empty() && !log.is_compacted).then(|| log.start_at(time))
+    }
+}
+
+impl Log<'_> {
+    fn start_at(&self, time: Time) -> i64 {
+        self.starts[..self.starts.partition_point(|(at, _)| *at <= time)].last().map_or(0, |(_, start)| *start)
+    }
+}
+
+/// From an operation's request to its response, both included. Unknown times count as the widest.
+pub(crate) fn period(row: &Row) -> Range<Time> {
+    row.asked.time.unwrap_or_default()..row.told.and_then(|told| told.time).unwrap_or(Time(u64::MAX))
+}
+
+fn clients(table: &Table) -> Vec<Client<'_>> {
+    let terms = Terms::of(&table.claims);
+    let unknown = Client {
+        name: None,
+        terms,
+        is_declared: false,
+        is_probe: false,
+        group: None,
+        resets_to_latest: false,
+        disturbed: &[],
+    };
+    let (mut names, mut clients) = (BTreeMap::<&Process, &str>::new(), BTreeMap::new());
+    for note in &table.notes {
+        let (Note::Process { client: name, .. }
+        | Note::Producer { client: name, .. }
+        | Note::Consumer { client: name, .. }
+        | Note::Probe { client: name }
+        | Note::Disturbed { client: name, .. }) = note
+        else {
+            continue;
+        };
+        let strict = Client { name: Some(name), terms: terms.of_producer(Acks::All, true), ..unknown };
+        let client = clients.entry(name.as_str()).or_insert(strict);
+        match note {
+            Note::Process { process, .. } => _ = names.insert(process, name),
+            Note::Producer { acks, idempotent, .. } => {
+                (client.terms, client.is_declared) = (terms.of_producer(*acks, *idempotent), true)
+            }
+            Note::Consumer { group, resets_to_latest, .. } => {
+                (client.group, client.resets_to_latest) = (group.as_deref(), *resets_to_latest)
+            }
+            Note::Disturbed { periods, .. } => client.disturbed = periods,
+            _ => client.is_probe = true,
+        }
+    }
+    let of = |number| names.get(table.process(number)).map_or(unknown, |name| clients[name]);
+    (0..table.process_count() as u32).map(of).collect()
+}

@@ -1,0 +1,209 @@
+//! Finds the observed event that explains an anomaly, for the very records that show it.
+//!
+//! | anomaly | explained by |
+//! |---|---|
+//! | a record is lost | the election that discarded it; with `acks=0`, a disturbance while it was under way |
+//! | it is there twice | its own retries; with idempotence, a retry and an election that replaced one of the copies |
+//! | it is overtaken | its loss or its retry |
+//! | a consumer skips or repeats | an election that replaced those offsets, or a reset from a position that was out of range |
+//! | a group's offsets go back | a loss in its partition of `__consumer_offsets` |
+
+use std::ops::Range;
+
+use evidence::history::{Kind, Row, Sent};
+use evidence::internal::Replaced;
+use evidence::{Acks, Excuse};
+use model::Time;
+
+use super::{Ledger, period};
+use crate::history::{Anomaly, Gravity, Terms};
+
+/// What an anomaly is about, as far as that applies.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Subject<'s> {
+    /// The most suspect first.
+    pub(crate) offsets: &'s [i64],
+    pub(crate) records: &'s [u32],
+    /// The operations that contradict each other. The last one shows it.
+    pub(crate) operations: &'s [u32],
+    pub(crate) group: Option<u32>,
+}
+
+/// An excuse, and the time of the event behind it.
+pub(crate) type Allowance = (Excuse, Time);
+
+impl<'a> Ledger<'a> {
+    pub(crate) fn explain(&self, anomaly: Anomaly, key: u32, subject: Subject<'_>) -> (Gravity, Option<Allowance>) {
+        if let Some(allowance) = self.observed(anomaly, key, subject) {
+            return (Gravity::Allowed, Some(allowance));
+        }
+        let gravity = self.unobserved_terms(key, subject.records.first().copied()).gravity(anomaly);
+        (gravity, (gravity == Gravity::Allowed).then_some((Excuse::Claims, Time::ZERO)))
+    }
+
+    /// The weak settings whose effects on a record could not be observed, and so are taken on trust.
+    pub(crate) fn unobserved_terms(&self, key: u32, record: Option<u32>) -> Terms {
+        let is_traced = self.logs.get(key as usize).is_some_and(|log| log.is_traced);
+        let terms = match record.and_then(|record| self.send(record)).map(|(row, _)| self.client(row)) {
+            Some(client) if client.is_declared => {
+                client.terms.of_producer(if is_traced { Acks::All } else { client.terms.acks }, true)
+            }
+            Some(client) => client.terms,
+            None => Terms::of(&self.table.claims),
+        };
+        if is_traced { terms.without_lost_commits() } else { terms }
+    }
+
+    fn observed(&self, anomaly: Anomaly, key: u32, subject: Subject<'_>) -> Option<Allowance> {
+        let Subject { offsets, records, operations, group } = subject;
+        let rows = || operations.iter().map(|operation| self.table.row(*operation));
+        let during = rows().map(period).reduce(|one, other| one.start.min(other.start)..one.end.max(other.end));
+        let during = during.unwrap_or(Time::ZERO..Time(u64::MAX));
+        let mut sends = records.iter().filter_map(|record| self.send(*record));
+        let replaced =
+            || self.replaced(key, during.end, |one| offsets.iter().any(|offset| one.offsets.contains(offset)));
+        match anomaly {
+            Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction => {
+                sends.map(|(row, sent)| self.loss(row, sent)).reduce(Option::and)?
+            }
+            Anomaly::Duplicate | Anomaly::AcknowledgedElsewhere => {
+                let (row, sent) = sends.next()?;
+                let has_retried = offsets.len() <= 1 + self.retries_in_doubt(sent.record);
+                match self.client(row) {
+                    client if client.is_declared && !has_retried => None,
+                    client if client.is_declared && !client.terms.idempotent => {
+                        Some((Excuse::Retry, period(row).start))
+                    }
+                    _ => replaced(),
+                }
+            }
+            Anomaly::NonmonotonicSend | Anomaly::IntNonmonotonicSend => {
+                sends.find_map(|(row, sent)| self.displacement(row, sent)).or_else(replaced)
+            }
+            Anomaly::InconsistentOffset
+            | Anomaly::RealtimeOrder
+            | Anomaly::IntNonmonotonicPoll
+            | Anomaly::IntPollSkip => replaced(),
+            Anomaly::NonmonotonicPoll { .. } => replaced().or_else(|| {
+                self.replaced(key, during.end, |one| offsets.iter().all(|offset| one.undeleted.contains(offset)))
+            }),
+            Anomaly::PollSkip { .. } => {
+                replaced().or_else(|| self.reset(rows().next_back()?, key, offsets.last()?.saturating_add(1)))
+            }
+            // The end offset does not include what only the leader has.
+            Anomaly::StaleRead { .. }
+                if sends.any(|(row, _)| self.client(row).is_declared && !self.client(row).terms.acks_all) =>
+            {
+                Some((Excuse::Claims, during.start))
+            }
+            Anomaly::StaleRead { .. } | Anomaly::DeletedRead => {
+                let has_deleted = |one: &Replaced| offsets.iter().any(|offset| one.undeleted.contains(offset));
+                replaced().or_else(|| self.replaced(key, during.end, has_deleted))
+            }
+            Anomaly::CommitRegression => self.lost_offsets(self.table.groups.get(group?), &during),
+            Anomaly::DoubleOwnership => self.lost_group(self.table.groups.get(group?), &during),
+            // The lost abort marker leaves the records to the producer's next transaction.
+            Anomaly::AbortedRead { in_transaction: true } => {
+                sends.find_map(|(row, sent)| self.lost_transaction(row, sent))
+            }
+            Anomaly::ResultTwice | Anomaly::ResultMissing => {
+                let group = group.and_then(|group| self.lost_offsets(self.table.groups.get(group), &during));
+                let of_inputs = || {
+                    self.replaced(key, during.end, |one| {
+                        !one.offsets.is_empty() && offsets.iter().any(|input| *input < one.offsets.end)
+                    })
+                };
+                group.or_else(of_inputs).or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent)))
+            }
+            Anomaly::AbortedRead { in_transaction: false }
+            | Anomaly::PrecommittedRead
+            | Anomaly::InventedRecord
+            | Anomaly::IntSendSkip
+            | Anomaly::G0
+            | Anomaly::G1c { .. }
+            | Anomaly::CommittedTooFar => None,
+        }
+    }
+
+    fn retries_in_doubt(&self, record: u32) -> usize {
+        self.retries(record).iter().filter(|(_, in_doubt)| *in_doubt).count()
+    }
+
+    fn loss(&self, row: &Row, sent: Sent) -> Option<Allowance> {
+        if let Some(at) =
+            sent.offset().and_then(|offset| self.destroyed_at(self.table.records.key(sent.record), offset))
+        {
+            return Some((Excuse::DestroyedRecords, at));
+        }
+        if let Some(discarded) = self.discarded(row, sent) {
+            let is_claimed = |excuse: &Excuse| *excuse == Excuse::NotReplicated && self.client(row).terms.acks_all;
+            return discarded.excuse.filter(|excuse| !is_claimed(excuse)).map(|excuse| (excuse, discarded.at));
+        }
+        if self.is_dropped(row, sent) {
+            return Some((Excuse::NotAcknowledged, period(row).start));
+        }
+        let was_there = |one: &Replaced| {
+            period(row).start <= one.until && sent.offset().is_some_and(|offset| one.offsets.contains(&offset))
+        };
+        self.replaced(self.table.records.key(sent.record), Time(u64::MAX), was_there)
+            .or_else(|| self.lost_transaction(row, sent))
+    }
+
+    /// Why a record may be out of its producer's order.
+    fn displacement(&self, row: &Row, sent: Sent) -> Option<Allowance> {
+        let (client, during) = (self.client(row), period(row));
+        if !client.terms.idempotent && !self.retries(sent.record).is_empty() {
+            return Some((Excuse::Retry, during.start));
+        }
+        let disturbance = client.disturbed.iter().find(|one| one.start <= during.end && during.start <= one.end);
+        self.loss(row, sent).or(disturbance.map(|one| (Excuse::NotAcknowledged, one.start)))
+    }
+
+    /// The loss of a transaction's marker or of its decision, either of which can reverse its outcome.
+    fn lost_transaction(&self, row: &Row, sent: Sent) -> Option<Allowance> {
+        let of_state = self.internal.iter().filter(|one| one.key.starts_with("__transaction_state/"));
+        let mut losses = self.log_of(sent.record).replaced.iter().chain(of_state).filter(|_| row.kind == Kind::Txn);
+        losses.find(|one| !one.offsets.is_empty() && period(row).start <= one.until).map(|one| (one.excuse, one.at))
+    }
+
+    /// An election up to `time` that has changed the log in this way.
+    pub(crate) fn replaced(&self, key: u32, time: Time, explains: impl Fn(&Replaced) -> bool) -> Option<Allowance> {
+        let mut all = self.logs.get(key as usize)?.replaced.iter();
+        all.find(|one| one.at <= time && explains(one)).map(|one| (one.excuse, one.at))
+    }
+
+    /// Why the consumer of this poll may have jumped from `position` to the end of the log.
+    pub(crate) fn reset(&self, poll: &Row, key: u32, position: i64) -> Option<Allowance> {
+        let deletion = self.logs[key as usize].starts.iter().find(|(_, start)| position < *start);
+        let (at, _) = deletion.filter(|(at, _)| self.client(poll).resets_to_latest && *at <= period(poll).end)?;
+        Some((Excuse::OffsetReset, *at))
+    }
+
+    /// A loss of a group's state in this period, or of a transaction that may have had its offsets.
+    pub(crate) fn lost_offsets(&self, group: &str, during: &Range<Time>) -> Option<Allowance> {
+        let is_transactional = || {
+            self.table
+                .rows()
+                .iter()
+                .any(|row| row.kind == Kind::Txn && self.client(row).group.is_none_or(|own| own == group))
+        };
+        let of_transactions = || self.lost_state(|key| key.starts_with("__transaction_state/"), during);
+        self.lost_group(group, during).or_else(|| of_transactions().filter(|_| is_transactional()))
+    }
+
+    pub(crate) fn lost_group(&self, group: &str, during: &Range<Time>) -> Option<Allowance> {
+        self.internal.first()?;
+        // Kafka places a group by Java's `String.hashCode`.
+        let hash = group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        let own = format!(
+            "__consumer_offsets/{}",
+            hash.checked_abs().unwrap_or(0).unsigned_abs().checked_rem(self.offsets_partitions)?
+        );
+        self.lost_state(|key| key == own, during)
+    }
+
+    fn lost_state(&self, is_own: impl Fn(&str) -> bool, during: &Range<Time>) -> Option<Allowance> {
+        let mut losses = self.internal.iter().filter(|one| is_own(&one.key));
+        losses.find(|one| during.start <= one.until && one.at <= during.end).map(|one| (one.excuse, one.at))
+    }
+}

@@ -1,0 +1,307 @@
+//! What became of each batch, according to the trace. These notes are the brokers' side of the [ledger](crate::ledger).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use evidence::internal::{Discarded, Note, Replaced};
+use evidence::{Annotation, Effect, Entry, Excuse, NodeName, Order, What};
+use model::{Event, LeaderEpoch, Offset, PartitionId, Time};
+
+use super::shadow::Batch;
+use super::{NodeId, World};
+
+/// A producer with `acks=0` learns of a failure only by sending: one batch is refused, the next finds the connection
+/// closed, and the third asks for metadata.
+const BATCHES_TO_NOTICE: usize = 3;
+/// It may also have to wait for its metadata to expire, and for requests to dead brokers to time out.
+const TIME_TO_NOTICE: Duration = Duration::from_secs(15);
+const FOREVER: Time = Time(u64::MAX);
+
+#[derive(Default)]
+pub(crate) struct Fates {
+    logs: BTreeMap<PartitionId, Log>,
+    /// The clients that each fault hits, or none if it can hit every client.
+    faults: BTreeMap<u32, (Range<Time>, Option<Vec<NodeName>>)>,
+    /// When servers were down, also without a fault.
+    outages: Vec<(NodeId, Range<Time>)>,
+    /// Since when each topic has a setting by which it may refuse a well-formed record.
+    refusing: BTreeMap<String, Time>,
+}
+
+#[derive(Default)]
+struct Log {
+    sent: Vec<(NodeId, Time, u32)>,
+    /// The checksums before and after a leader recompressed a batch.
+    recompressed: Vec<(u32, u32)>,
+    acknowledged: Vec<Acknowledged>,
+    /// This many of them were committed or discarded at the last election.
+    settled: usize,
+    /// Each leader's node, and the time and the event of its start.
+    leaders: BTreeMap<LeaderEpoch, (NodeId, Time, u64)>,
+    starts: Vec<(Time, i64)>,
+}
+
+struct Acknowledged {
+    batch: Batch,
+    at: Time,
+    by: NodeId,
+    /// The first leader that lacked it, unless a later one had it again.
+    discarded_in: Option<LeaderEpoch>,
+    was_committed: bool,
+}
+
+impl Fates {
+    /// Takes an entry before the world does.
+    pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId, world: &World) {
+        let now = entry.time;
+        match &entry.what {
+            What::Witnessed(event) => self.witnessed(event, entry, node, world),
+            What::FaultBegan { id, .. } => _ = self.faults.insert(*id, (now..FOREVER, None)),
+            What::FaultEnded { id } => _ = self.faults.entry(*id).and_modify(|(period, _)| period.end = now),
+            What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. }
+                if world.broker(node).is_some() =>
+            {
+                self.outages.push((node, now..FOREVER));
+            }
+            What::NodeStarted | What::NodeResumed => {
+                let own = self.outages.iter_mut().filter(|(of, _)| *of == node);
+                own.for_each(|(_, period)| period.end = period.end.min(now));
+            }
+            What::Ordered {
+                order: Order::MakeTopic { topic, settings, .. } | Order::SetTopic { topic, settings },
+                ..
+            } if settings.iter().any(|(name, value)| may_refuse_records(name, value)) => {
+                self.refusing.entry(topic.clone()).or_insert(now);
+            }
+            what => {
+                if let Some(Annotation::Fault { id, mut effects }) = what.annotation() {
+                    effects.retain(|(effect, _)| *effect != Effect::Clock);
+                    let hit: Vec<NodeName> = effects.into_iter().map(|(_, name)| name).collect();
+                    if !hit.iter().any(|name| world.known_node(name).and_then(|node| world.broker(node)).is_some()) {
+                        self.faults.entry(id).and_modify(|(_, clients)| *clients = Some(hit));
+                    }
+                }
+            }
+        }
+    }
+
+    fn witnessed(&mut self, event: &Event, entry: &Entry, node: NodeId, world: &World) {
+        match *event {
+            Event::BatchSent { partition, crc } => self.log(partition).sent.push((node, entry.time, crc)),
+            Event::BatchRecompressed { partition, sent, crc } => self.log(partition).recompressed.push((sent, crc)),
+            Event::Acked { partition, epoch, base, end, acks } => {
+                let (Some(replica), log) = (world.replica(partition, node), self.log(partition)) else { return };
+                for batch in replica.log.overlapping(base, end) {
+                    // A deposed leader goes on until it hears of the election.
+                    let mut later = log.leaders.range(epoch.next()..);
+                    let lacking = later.find(|(_, (leader, ..))| holds(world, partition, *leader, batch) != Some(true));
+                    log.acknowledged.push(Acknowledged {
+                        batch: *batch,
+                        at: entry.time,
+                        by: node,
+                        discarded_in: lacking.map(|(epoch, _)| *epoch),
+                        was_committed: acks == -1,
+                    });
+                }
+            }
+            Event::BecameLeader { partition, epoch, .. } => {
+                let log = self.log(partition);
+                log.leaders.insert(epoch, (node, entry.time, entry.index));
+                if log.leaders.range(epoch.next()..).next().is_some() {
+                    return;
+                }
+                // A leader that has the last committed batch has all before it.
+                let last = world
+                    .partition(partition)
+                    .and_then(|state| state.canonical.holding(Offset(state.canonical.end().0 - 1)));
+                if last.is_none_or(|last| holds(world, partition, node, last) == Some(false)) {
+                    log.settled = 0;
+                }
+                for (index, one) in log.acknowledged.iter_mut().enumerate().skip(log.settled) {
+                    let is_committed = is_committed(world, partition, &one.batch);
+                    one.was_committed |= is_committed;
+                    let is_held = holds(world, partition, node, &one.batch).unwrap_or(is_committed);
+                    one.discarded_in = if is_held { None } else { one.discarded_in.or(Some(epoch)) };
+                    if index == log.settled && is_held == is_committed {
+                        log.settled += 1;
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes the same entry after the world has.
+    pub(crate) fn observe_log_starts(&mut self, entry: &Entry, world: &World) {
+        let moved = match entry.what {
+            What::Witnessed(
+                Event::LogStartAdvanced { partition, .. }
+                | Event::Recovered { partition, .. }
+                | Event::LogBegunAnew { partition, .. },
+            ) => vec![partition],
+            What::Note { .. } => world.partitions().filter(|id| world.remote(*id).is_some()).collect(),
+            _ => return,
+        };
+        for partition in moved {
+            let (start, starts) = (world.furthest_start(partition).0, &mut self.log(partition).starts);
+            if starts.last().map_or(0, |(_, last)| *last) < start {
+                starts.push((entry.time, start));
+            }
+        }
+    }
+
+    fn log(&mut self, partition: PartitionId) -> &mut Log {
+        self.logs.entry(partition).or_default()
+    }
+
+    /// The notes about these partitions. `unacknowledged` are the clients that send with `acks=0`.
+    pub(crate) fn notes(
+        &self,
+        keys: &BTreeMap<PartitionId, String>,
+        unacknowledged: &[&str],
+        world: &World,
+    ) -> Vec<Note> {
+        let mut notes = vec![Note::Traced { keys: keys.values().cloned().collect() }];
+        let numbers = |offsets: &Range<Offset>| offsets.start.0..offsets.end.0;
+        for (&id, key) in keys {
+            let (Some(state), Some(log)) = (world.partition(id), self.logs.get(&id)) else { continue };
+            notes.extend(state.replaced.values().map(|one| {
+                let (offsets, undeleted) = (numbers(&one.offsets), numbers(&one.undeleted));
+                Note::Replaced(Replaced {
+                    key: key.clone(),
+                    offsets,
+                    undeleted,
+                    at: one.at,
+                    until: one.until,
+                    excuse: one.excuse,
+                })
+            }));
+            let destroyed = state.destroyed.iter().map(numbers).collect();
+            notes.extend(state.destroyed_at.map(|at| Note::Destroyed { key: key.clone(), offsets: destroyed, at }));
+            if world.is_internal(id) {
+                continue;
+            }
+            notes.extend(log.discarded(id, key, world).map(Note::Discarded));
+            if !log.starts.is_empty() {
+                let is_compacted = !state.gone.is_empty();
+                notes.push(Note::LogStarts { key: key.clone(), starts: log.starts.clone(), is_compacted });
+            }
+        }
+        for &client in unacknowledged {
+            let Some(node) = world.known_node(&NodeName(client.into())) else { continue };
+            let written = || self.logs.iter().filter(|(_, log)| log.sent.iter().any(|(by, ..)| *by == node));
+            let periods = self.disturbances(world.name(node), written(), world);
+            for (id, log) in written() {
+                let sent = log.dropped(*id, node, &periods, world);
+                let key = keys.get(id).filter(|_| !sent.is_empty());
+                notes.extend(key.map(|key| Note::Dropped { client: client.into(), key: key.clone(), sent }));
+            }
+            notes.push(Note::Disturbed { client: client.into(), periods });
+        }
+        notes
+    }
+
+    fn disturbances<'a>(
+        &self,
+        client: &NodeName,
+        written: impl Iterator<Item = (&'a PartitionId, &'a Log)>,
+        world: &World,
+    ) -> Vec<Range<Time>> {
+        let faults = self.faults.values().filter(|(_, hit)| hit.as_ref().is_none_or(|hit| hit.contains(client)));
+        let outages = self.outages.iter().map(|(_, period)| period);
+        let mut periods: Vec<Range<Time>> = faults.map(|(period, _)| period).chain(outages).cloned().collect();
+        for (id, log) in written {
+            periods.extend(log.leaders.values().skip(1).map(|(_, at, _)| *at..*at));
+            let refusing = world.topic_names().get(&id.topic).and_then(|name| self.refusing.get(name));
+            periods.extend(refusing.map(|since| *since..FOREVER));
+        }
+        periods
+            .iter_mut()
+            .filter(|period| period.end != FOREVER)
+            .for_each(|period| period.end = period.end + TIME_TO_NOTICE);
+        periods
+    }
+}
+
+impl Log {
+    fn discarded(&self, id: PartitionId, key: &str, world: &World) -> impl Iterator<Item = Discarded> {
+        let mut all: BTreeMap<_, Discarded> = BTreeMap::new();
+        for Acknowledged { batch, at, by, discarded_in, was_committed } in &self.acknowledged {
+            let Some((epoch, state)) = discarded_in.zip(world.partition(id)) else { continue };
+            let excuse = if *was_committed {
+                let mut later = state.replaced.range(batch.epoch..).map(|(_, one)| one);
+                later.find(|one| one.offsets.contains(&batch.base)).map(|one| one.excuse)
+            } else {
+                Some(Excuse::NotReplicated)
+            };
+            if excuse.is_some() && is_committed(world, id, batch) {
+                continue;
+            }
+            let (leader, began, event) = self.leaders[&epoch];
+            let discarded = all.entry((epoch, excuse)).or_insert_with(|| Discarded {
+                key: key.into(),
+                batches: Vec::new(),
+                old_leader: String::new(),
+                new_leader: world.name(leader).to_string(),
+                at: began,
+                event,
+                excuse,
+            });
+            discarded.old_leader = world.name(*by).to_string();
+            discarded.batches.push((*at, batch.base.0..batch.end.0));
+        }
+        all.into_values()
+    }
+
+    /// When `client` sent the batches that are not committed, and that one of `periods` can have hit.
+    fn dropped(&self, id: PartitionId, client: NodeId, periods: &[Range<Time>], world: &World) -> Vec<Time> {
+        let Some(state) = world.partition(id) else { return Vec::new() };
+        let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
+        let mut ends: BTreeMap<u32, Offset> = committed.map(|batch| (batch.crc, batch.end)).collect();
+        for (sent, stored) in &self.recompressed {
+            ends.extend(ends.get(stored).copied().map(|end| (*sent, end)));
+        }
+        // The high watermark falls when committed records are lost. Only the advances that have lasted count.
+        let mut lasting = BTreeSet::new();
+        for &(at, to) in state.advances.iter().rev() {
+            if lasting.first().is_none_or(|(lowest, _)| to < *lowest) {
+                lasting.insert((to, at));
+            }
+        }
+        let sent: Vec<(Time, u32)> =
+            self.sent.iter().filter(|(by, ..)| *by == client).map(|&(_, at, crc)| (at, crc)).collect();
+        let (mut dropped, mut next_commit) = (Vec::new(), FOREVER);
+        for (index, (at, crc)) in sent.iter().enumerate().rev() {
+            if let Some(&end) = ends.get(crc) {
+                next_commit = lasting.range((end, Time::ZERO)..).next().map_or(FOREVER, |(_, at)| *at);
+                continue;
+            }
+            let (since, _) = sent[index.saturating_sub(BATCHES_TO_NOTICE)];
+            if periods.iter().any(|period| period.start <= next_commit && since <= period.end) {
+                dropped.push(*at);
+            }
+        }
+        dropped.reverse();
+        dropped
+    }
+}
+
+/// Whether the log of `node` has this batch. None if it has deleted those offsets, or the trace does not cover them.
+fn holds(world: &World, partition: PartitionId, node: NodeId, batch: &Batch) -> Option<bool> {
+    let replica = world.replica(partition, node)?;
+    if replica.end < batch.end { Some(false) } else { Some(replica.log.holding(batch.base)?.agrees_with(batch)) }
+}
+
+fn is_committed(world: &World, partition: PartitionId, batch: &Batch) -> bool {
+    let committed = world.partition(partition).and_then(|state| state.canonical.holding(batch.base));
+    committed.is_some_and(|committed| committed.agrees_with(batch))
+}
+
+fn may_refuse_records(setting: &str, value: &str) -> bool {
+    match setting {
+        "cleanup.policy" => value.contains("compact"),
+        "max.message.bytes" | "segment.bytes" => value.parse().is_ok_and(|bytes: u64| bytes < 32 << 10),
+        _ => setting.starts_with("message.timestamp.") && setting.ends_with(".max.ms"),
+    }
+}

@@ -1,0 +1,65 @@
+//! Decides whether a new leader may lack committed records, from what was ordered and what happened to its replica.
+
+use evidence::{Excuse, Order};
+use model::{BrokerId, LeaderEpoch, PartitionId};
+
+use super::{NodeId, World};
+
+const SETTING: &str = "unclean.leader.election.enable";
+
+impl World {
+    /// True if a setting or a request allows an unclean election of this partition now. A claim alone does not.
+    pub(crate) fn allows_unclean_election(&self, partition: PartitionId) -> bool {
+        if !self.unclean_election || partition == PartitionId::METADATA {
+            return false;
+        }
+        if self.orders.is_empty() || self.has_external_clients || self.is_of_a_program(partition) {
+            // Their requests are not in the trace.
+            return true;
+        }
+        let Some(name) = self.topic_names.get(&partition.topic) else { return false };
+        let is_requested = |order: &Order| matches!(order, Order::Rescue { topic, partitions } if topic == name && partitions.contains(&partition.index));
+        let is_enabled = match self.orders.setting(name, SETTING) {
+            Some((values, _)) => values.iter().any(|value| value.trim().eq_ignore_ascii_case("true")),
+            None => self.orders.configured(SETTING).is_some(),
+        };
+        is_enabled || self.orders.unconfirmed().any(is_requested)
+    }
+
+    /// Why `node` may begin to lead `epoch` without some committed records.
+    pub(crate) fn excuse_of_leader(&self, partition: PartitionId, epoch: LeaderEpoch, node: NodeId) -> Option<Excuse> {
+        let state = self.partition(partition).filter(|_| partition != PartitionId::METADATA)?;
+        if state.is_given_up(epoch) {
+            return Some(state.loss_excuse());
+        }
+        if state.unclean_epoch < state.elected_uncleanly.range(..=epoch).next_back().copied() {
+            return Some(Excuse::UncleanElection);
+        }
+        let replica = self.replica(partition, node);
+        let is_over_budget = self.power_losses_max.is_some_and(|most| most < self.power_losses);
+        if is_over_budget && replica.is_some_and(|log| log.has_lost_unsynced) {
+            return self.electable(partition).next().is_none().then_some(Excuse::NotSynced);
+        }
+        // The last in-sync replica is elected with what a fault has left of its log.
+        let is_damaged = self.troubled.contains_key(&(partition, node))
+            || replica.is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
+        let is_allowed = state.may_be_unclean || self.allows_unclean_election(partition);
+        (is_allowed && (is_damaged || !state.has_earlier_state)).then_some(Excuse::UncleanElection)
+    }
+
+    /// The replicas that a controller can know to be complete.
+    pub(crate) fn electable(&self, partition: PartitionId) -> impl Iterator<Item = (BrokerId, NodeId)> {
+        let brokers = self.brokers.iter().map(|(broker, node)| (*broker, *node));
+        brokers.filter(move |&(broker, node)| {
+            self.is_electable(partition, broker) && !self.troubled.contains_key(&(partition, node))
+        })
+    }
+
+    /// True from an allowed unclean election until its leader has started and all earlier ones have stepped down.
+    pub(crate) fn has_two_histories(&self, partition: PartitionId) -> bool {
+        self.partition(partition).is_some_and(|state| {
+            let mut leaders = self.replicas(partition).filter_map(|(_, replica)| replica.leading);
+            state.awaits_unclean_leader() || leaders.any(|epoch| state.is_given_up(epoch))
+        })
+    }
+}

@@ -1,0 +1,131 @@
+//! The settings that the invariants and the clients must know. Where nodes differ, the most lenient value counts.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use scenarios::internal::{default_values, node_configs};
+use scenarios::{Cluster, Scenario};
+use server::Config;
+
+use super::CONVERGENCE_DEFAULT;
+
+pub(crate) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
+/// Short enough for faults that last seconds.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The `session.timeout.ms` of classic group members, within the range that the brokers allow.
+pub(crate) fn session_timeout(scenario: &Scenario) -> Duration {
+    let within = |timeout: Duration, Config { groups, .. }: &Config| {
+        timeout.max(groups.session_timeout_min).min(groups.session_timeout_max)
+    };
+    node_configs(scenario).iter().fold(SESSION_TIMEOUT, within)
+}
+
+/// How long the cluster may take to recover. A timeout above its default adds to that.
+pub(crate) fn convergence_max(scenario: &Scenario) -> Duration {
+    let added = |config: &Config| -> Duration {
+        let pairs = timeouts(config).into_iter().zip(timeouts(&Config::default()));
+        pairs.map(|((_, own), (_, usual))| own.saturating_sub(usual).min(Duration::from_secs(600))).sum()
+    };
+    let default = || CONVERGENCE_DEFAULT + 2 * node_configs(scenario).iter().map(added).max().unwrap_or_default();
+    scenario.quiet.within.map_or_else(default, |span| span.0)
+}
+
+/// The settings of a topic that has none of its own. One in which the nodes differ is left out.
+pub(crate) fn topic_settings(scenario: &Scenario) -> BTreeMap<String, String> {
+    let configs = node_configs(scenario);
+    let names = [
+        "cleanup.policy",
+        "file.delete.delay.ms",
+        "min.compaction.lag.ms",
+        "retention.bytes",
+        "retention.ms",
+        "segment.bytes",
+        "segment.index.bytes",
+        "segment.ms",
+    ];
+    // A rare path gives a log another segment size.
+    let names = names.into_iter().filter(|name| !scenario.cluster.buggify || *name != "segment.bytes");
+    let common = |name: &str| {
+        let mut values = default_values(&configs, name);
+        Some((name.to_owned(), values.pop_first().filter(|_| values.is_empty())?))
+    };
+    let mut settings: BTreeMap<String, String> = names.filter_map(common).collect();
+    settings.insert(UNCLEAN_ELECTION.into(), default_values(&configs, UNCLEAN_ELECTION).contains("true").to_string());
+    let limits =
+        default_values(&configs, "max.message.bytes").into_iter().filter_map(|bytes| bytes.parse::<u64>().ok());
+    settings.extend(limits.min().map(|bytes| ("max.message.bytes".into(), bytes.to_string())));
+    settings
+}
+
+/// The settings of the brokers. Most are left out while they have their defaults.
+pub(crate) fn configuration(scenario: &Scenario) -> BTreeMap<String, String> {
+    const LOWER_IS_LENIENT: [&str; 4] = [
+        "transactional.id.expiration.ms",
+        "group.max.size",
+        "offsets.retention.minutes",
+        "log.cleaner.io.max.bytes.per.second",
+    ];
+    let (configs, mut all) = (node_configs(scenario), BTreeMap::new());
+    let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT);
+    for (key, value) in configs.iter().flat_map(|config| of_node(config, session)) {
+        let known = all.entry(key).or_insert(value);
+        *known = if LOWER_IS_LENIENT.contains(&key) { value.min(*known) } else { value.max(*known) };
+    }
+    let unclean =
+        default_values(&configs, UNCLEAN_ELECTION).take("true").map(|value| (UNCLEAN_ELECTION.to_owned(), value));
+    all.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).chain(unclean).collect()
+}
+
+/// `longer_session` is what the brokers have added to the session of classic members.
+fn of_node(config: &Config, longer_session: Duration) -> Vec<(&'static str, u128)> {
+    let usual = Config::default();
+    let mut known = vec![
+        ("log.retention.check.interval.ms", config.retention_check_interval.as_millis()),
+        ("log.cleaner.backoff.ms", config.cleaner_backoff.as_millis()),
+        ("transactional.id.expiration.ms", config.transactions.id_expiration.as_millis()),
+    ];
+    let members_max = config.groups.size_max.min(config.groups.consumer_size_max);
+    if members_max < usual.groups.size_max {
+        known.push(("group.max.size", members_max as u128));
+    }
+    if config.groups.offsets_retention != usual.groups.offsets_retention {
+        known.push(("offsets.retention.minutes", (config.groups.offsets_retention.as_secs() / 60).into()));
+    }
+    if config.groups.replication_factor.is_none() {
+        known.push(("offsets.topic.replication.factor", 0));
+    }
+    if config.cleaner_bytes_per_second_max != usual.cleaner_bytes_per_second_max {
+        known.push(("log.cleaner.io.max.bytes.per.second", config.cleaner_bytes_per_second_max.into()));
+    }
+    let changed = timeouts(config).into_iter().filter(|timeout| !timeouts(&usual).contains(timeout));
+    known.extend(changed.map(|(key, timeout)| (key, timeout.as_millis())));
+    if config.auto_leader_rebalance {
+        known
+            .push(("leader.imbalance.check.interval.seconds", config.leader_imbalance_check_interval.as_secs().into()));
+    }
+    let longer =
+        longer_session + rebalance_time(config).saturating_sub(rebalance_time(&Cluster::default().node_config()));
+    known.extend((!longer.is_zero()).then_some(("group.timeouts.added.ms", longer.as_millis())));
+    known
+}
+
+/// A dead member's session expires, and its partitions are then revoked and assigned, each with a heartbeat.
+fn rebalance_time(config: &Config) -> Duration {
+    let (groups, streams) = (&config.groups, &config.added().streams);
+    groups.consumer_session_timeout.max(streams.session_timeout)
+        + 2 * groups.consumer_heartbeat_interval.max(streams.heartbeat_interval)
+        + groups.initial_rebalance_delay.max(streams.initial_rebalance_delay)
+}
+
+fn timeouts(config: &Config) -> [(&'static str, Duration); 6] {
+    [
+        ("broker.session.timeout.ms", config.broker_session_timeout),
+        ("controller.quorum.election.timeout.ms", config.quorum_election_timeout),
+        ("controller.quorum.fetch.timeout.ms", config.quorum_fetch_timeout),
+        ("replica.fetch.wait.max.ms", config.replica_fetch_wait_max),
+        ("replica.lag.time.max.ms", config.replica_lag_time_max),
+        ("request.timeout.ms", config.request_timeout),
+    ]
+}

@@ -1,0 +1,192 @@
+//! Each record is judged by what happened to it, and the figures describe the workload.
+
+use evidence::{Excuse, History, Table};
+use invariants::Outcome;
+use model::Bug;
+use scenarios::ExtendedScenario;
+use trial::{Finished, Options};
+
+const SURVIVE: &str = "acknowledged records survive";
+const DUPLICATE: &str = "no duplicate when nothing was retried";
+
+/// The leader is ahead of its followers when it crashes.
+const LEADER_CRASHES: &str = "faults = [
+  { at = '1s', slow = { of = 'leader of orders/0', to = 'followers of orders/0', latency = '300ms' }, for = '1500ms' },
+  { at = '2s', power_loss = 'leader of orders/0', for = '15s' },
+]
+topics = [{ name = 'orders' }, { name = 'metrics' }]
+cluster = { controllers = 1, duration = '14s' }
+";
+
+fn parse(text: &str) -> ExtendedScenario {
+    ExtendedScenario::parse("test.toml", &format!("title = 'Without LogAppendTime'\nteaches = 'Nothing.'\n{text}"))
+        .unwrap()
+}
+
+fn with_bug(bug: &str, text: &str) -> Finished {
+    let options = Options { plant: Some(Bug::named(bug).unwrap()), to_the_end: true, ..Options::default() };
+    trial::run_extended(&parse(text), 1, &options)
+}
+
+#[track_caller]
+fn passes(text: &str) -> Finished {
+    let finished = trial::run_extended(&parse(text), 1, &Options::default());
+    assert!(finished.is_as_expected(), "{:?}", finished.reasons());
+    finished
+}
+
+fn outcome(finished: &Finished, invariant: &str) -> Outcome {
+    finished.run.verdicts.iter().find(|verdict| verdict.promise == invariant).unwrap().outcome
+}
+
+fn has_used(finished: &Finished, excuse: Excuse) -> bool {
+    finished.branch.excuses.iter().any(|one| one.excuse == excuse)
+}
+
+fn figure(finished: &Finished, pointer: &str) -> f64 {
+    reports::records_json(&finished.history).pointer(pointer).unwrap().as_f64().unwrap()
+}
+
+#[test]
+fn a_weak_producer_excuses_no_loss_of_another_in_the_run_or_in_its_exported_history() {
+    let producers = "producers = [{ topic = 'orders', for = '3s' }, { topic = 'orders', acks = '0', for = '100ms' }]";
+    let finished = with_bug("ack-before-replication", &format!("{LEADER_CRASHES}{producers}"));
+    assert_eq!([SURVIVE, "acks are honest"].map(|name| outcome(&finished, name)), [Outcome::Broken; 2]);
+    let mut file = Vec::new();
+    finished.history.write(&mut file).unwrap();
+    assert_eq!(invariants::check(&Table::read(&file[..]).unwrap()).outcome(), Outcome::Broken);
+    assert_eq!(History::read(&file[..]).unwrap(), finished.history);
+}
+
+/// Each of these excuses, and a scenario that needs it.
+pub(crate) fn explained() -> Vec<(Excuse, String)> {
+    let crash = |settings| format!("{LEADER_CRASHES}producers = [{{ topic = 'orders', for = '3s', {settings} }}]");
+    let orders = "topics = [{ name = 'orders' }]\nproducers = [{ topic = 'orders', rate = '20/s', starts = '2s', for = '12s' }]\n";
+    let unclean = "cluster = { controllers = 1, config = { 'min.insync.replicas' = 1, 'unclean.leader.election.enable' = true } }
+        faults = [{ at = '3s', crash = 'followers of orders/0', for = '5s' }, { at = '6s', crash = 'leader of orders/0' }]";
+    let unsynced = "cluster.flush_policy = 'os'\nconsumers = [{ topics = ['orders'] }]
+        faults = [{ at = '5s', power_loss = 'all nodes', for = '1s' }]";
+    let reset = "cluster.config = { 'log.retention.ms' = 2000, 'log.retention.check.interval.ms' = 500, 'log.segment.bytes' = 8192 }
+        consumers = [{ topics = ['orders'], group = 'g', from = 'latest' }]
+        faults = [{ at = '4s', crash = 'consumer 1', for = '8s' }]";
+    let late = "faults = [{ at = '3s', slow = { of = 'all brokers', to = 'producer 1', direction = 'out', latency = '4s' }, for = '1s' }]";
+    vec![
+        (Excuse::NotReplicated, crash("acks = '1', retries = 0")),
+        (Excuse::NotAcknowledged, crash("acks = '0'")),
+        (Excuse::UncleanElection, format!("{orders}{unclean}")),
+        (Excuse::NotSynced, format!("{orders}{unsynced}")),
+        (Excuse::OffsetReset, format!("{orders}{reset}")),
+        (Excuse::Retry, format!("{orders}{late}")),
+    ]
+}
+
+#[test]
+fn what_the_settings_cost_passes_with_its_own_excuse_and_the_true_count() {
+    for (excuse, text) in explained() {
+        let finished = passes(&text);
+        assert!(has_used(&finished, excuse), "{excuse}: {:?}", finished.branch.excuses);
+        let findings = reports::findings(&finished.run, &finished.history);
+        let lost = findings.iter().filter(|finding| finding.kind == reports::FindingKind::Lost);
+        let gone = if excuse == Excuse::OffsetReset { 0 } else { finished.records().gone.len() as u64 };
+        assert_eq!(lost.map(|finding| finding.amount).sum::<u64>(), gone, "{excuse}");
+    }
+}
+
+#[test]
+fn a_stricter_claim_makes_the_same_run_fail() {
+    for (excuse, text) in explained() {
+        let claim = match excuse {
+            Excuse::NotReplicated | Excuse::NotAcknowledged => "acks = 'all'",
+            Excuse::UncleanElection => "unclean_election = false",
+            Excuse::NotSynced => "crash_budget = 3",
+            Excuse::Retry => "idempotent = true",
+            _ => continue,
+        };
+        let finished = trial::run_extended(&parse(&format!("{text}\nclaims.{claim}")), 1, &Options::default());
+        assert!(!finished.is_as_expected(), "{claim}");
+    }
+}
+
+#[test]
+fn only_a_retry_allows_a_duplicate_also_in_a_topic_that_is_deleted_later() {
+    let text =
+        "topics = [{ name = 't' }]\nproducers = [{ topic = 't', for = '2s' }]\nconsumers = [{ topics = ['t'] }]\n";
+    for rest in ["", "claims.idempotent = false", "changes = [{ at = '1s', delete_topic = 't' }]"] {
+        assert_eq!(outcome(&with_bug("append-twice", &format!("{text}{rest}")), DUPLICATE), Outcome::Broken, "{rest}");
+    }
+}
+
+#[test]
+fn an_unclean_election_may_not_pass_over_a_complete_replica() {
+    let text = "cluster = { controllers = 1, duration = '20s', config.'unclean.leader.election.enable' = true }
+        topics = [{ name = 't', partitions = 3 }]
+        producers = [{ topic = 't', rate = '20/s', for = '3s' }]
+        faults = [
+          { at = '1s', restart = 'broker 1', for = '6s' },
+          { at = '4s', restart = 'broker 2', for = '3s' },
+          { at = '6s', power_loss = 'broker 3' },
+        ]";
+    assert_eq!(outcome(&passes(text), SURVIVE), Outcome::Kept);
+    let reasons = with_bug("complete-replicas-forgotten", text).reasons();
+    assert!(reasons.iter().any(|(_, why)| why.contains("although broker 2 is live")), "{reasons:?}");
+}
+
+#[test]
+fn log_append_time_exempts_only_its_own_topic() {
+    let text = "topics = [{ name = 't' }, { name = 'other' }]
+        producers = [{ topic = 't', compression = 'gzip', for = '2s' }]
+        changes = [
+          { at = '0s', alter_topic = { topic = 't', settings = { 'compression.type' = 'lz4' } } },
+          { at = '0s', alter_topic = { topic = 'other', settings = { 'message.timestamp.type' = 'LogAppendTime' } } },
+        ]";
+    let finished = with_bug("recompression-stamps-time", text);
+    assert_eq!(outcome(&finished, "keys, headers and timestamps are read as written"), Outcome::Broken);
+}
+
+#[test]
+fn a_topic_takes_from_the_brokers_what_it_does_not_set() {
+    let finished = passes(
+        "topics = [{ name = 'a' }, { name = 'b', partitions = 1, replicas = 3, min_insync_replicas = 3 }]
+        producers = [{ topic = 'a', keys = 3, for = '1s' }]
+        [cluster.config]
+        'num.partitions' = 4\n'default.replication.factor' = 2\n'min.insync.replicas' = '1'\n'log.cleanup.policy' = 'compact'",
+    );
+    let topics = finished.scenario.topics.iter().map(|one| (one.partitions, one.replicas, one.min_insync_replicas));
+    assert_eq!(topics.collect::<Vec<_>>(), [(4, 2, 1), (1, 3, 3)]);
+}
+
+#[test]
+fn figures_count_what_was_due_and_leave_out_the_probes() {
+    let finished = passes(
+        "topics = [{ name = 't' }]\nproducers = [{ topic = 't', rate = '100/s', for = '10s' }]
+        consumers = [{ topics = ['t'], group = 'g', for = '5s' }]
+        faults = [{ at = '2s', slow = { of = 'all brokers', to = 'all brokers', latency = '100ms' } }]",
+    );
+    let [acknowledged, unsent, consumed, unread, median] =
+        ["/acknowledged", "/unsent", "/consumed", "/unread/0/records", "/latency_ms/median"]
+            .map(|name| figure(&finished, name));
+    assert_eq!(acknowledged as usize, finished.records().acknowledged.len());
+    // The last send may have up to five records.
+    assert!((1_000.0..1_005.0).contains(&(acknowledged + unsent)), "{acknowledged} + {unsent}");
+    assert_eq!(consumed + unread, acknowledged);
+    assert!((200.0..400.0).contains(&median), "{median}");
+}
+
+#[test]
+fn a_failed_send_has_the_error_of_its_last_attempt() {
+    let finished = passes(
+        "topics = [{ name = 't', replicas = 2 }]\nproducers = [{ topic = 't', rate = '10/s', for = '15s' }]
+        faults = [{ at = '1s', restart = 'follower of t/0' }]",
+    );
+    let overview = reports::overview(&finished.run, &finished.history, &[]);
+    assert!(overview.contains("the broker rejected the batch: NotEnoughReplicas"), "{overview}");
+}
+
+#[test]
+fn a_producer_without_acknowledgements_finds_the_new_leader() {
+    let finished = passes(
+        "topics = [{ name = 't', partitions = 3 }]\nproducers = [{ topic = 't', acks = '0', rate = '30/s', for = '10s' }]
+        changes = [{ at = '1s', reassign = { topic = 't', to = [1, 2] } }]",
+    );
+    assert!(finished.records().gone.len() < 20, "{}", finished.records().gone.len());
+}
