@@ -157,7 +157,6 @@ fn main() -> ExitCode {
 mod tests {
     use super::*;
 
-    /// clap checks a command only when somebody calls it, and only in a debug build, where it panics.
     #[test]
     fn the_help_lists_every_command_once() {
         let help = grouped_by_task(Arguments::command()).render_help().to_string();
@@ -169,5 +168,12 @@ mod tests {
     #[test]
     fn every_command_is_well_defined() {
         Arguments::command().debug_assert();
+    }
+
+    /// Fails in a profile that builds `clap_builder` without debug assertions, where the test above checks nothing.
+    #[test]
+    #[should_panic(expected = "must be unique")]
+    fn clap_checks_definitions_in_this_profile() {
+        Arguments::command().args([clap::Arg::new("twice"), clap::Arg::new("twice")]).debug_assert();
     }
 }

@@ -309,3 +309,16 @@ fn a_module_of_the_runner_imports_only_from_lower_layers() {
     }
     assert_eq!(seen.len(), RUNNER_LAYERS.len(), "RUNNER_LAYERS names a module that does not exist");
 }
+
+#[test]
+fn a_crate_with_debug_assertions_is_tested_with_them() {
+    let workspace = manifest(".");
+    for (folder, _) in ARROWS {
+        let profile =
+            workspace["profile"]["test"]["package"].get(manifest(folder)["package"]["name"].as_str().unwrap());
+        let are_on = profile.and_then(|profile| profile.get("debug-assertions")?.as_bool()) == Some(true);
+        for (path, code) in crate::sources::below(&format!("{folder}/src")) {
+            assert!(are_on || !code.contains("debug_assert"), "{path}: turn them on in [profile.test.package]");
+        }
+    }
+}

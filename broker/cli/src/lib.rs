@@ -50,3 +50,22 @@ pub fn read_config(name: &str, text: &str) -> Result<server::Config, String> {
     let sources = config::Sources { file: Some((name.into(), text.into())), ..config_file::machine() };
     sources.read().map(config_file::print_warnings).map_err(|error| error.report(false))
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn every_command_is_well_defined() {
+        Arguments::command().debug_assert();
+    }
+
+    /// Fails in a profile that builds `clap_builder` without debug assertions, where the test above checks nothing.
+    #[test]
+    #[should_panic(expected = "must be unique")]
+    fn clap_checks_definitions_in_this_profile() {
+        Arguments::command().args([clap::Arg::new("twice"), clap::Arg::new("twice")]).debug_assert();
+    }
+}

@@ -4,6 +4,8 @@ use clap::Args;
 use trial::real::{Broker, On, Property};
 
 #[derive(Args)]
+// clap names a group after its struct, and the command's own has the same name.
+#[group(skip)]
 #[command(next_help_heading = "Real cluster")]
 pub(crate) struct Arguments {
     /// Use real processes instead of simulated servers: broker, kafka (from KAFKA_HOME), or a file that describes
