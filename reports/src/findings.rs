@@ -318,7 +318,7 @@ impl Analysis<'_> {
         let broken = broken.filter(|verdict| !(is_lost && verdict.promise == "acknowledged records survive"));
         let finding = |verdict: &invariants::Verdict| {
             let detail = verdict.detail.split(['\n', ';']).next().unwrap_or_default();
-            let what = format!("Violated: {}: {detail}", verdict.promise);
+            let what = format!("Violated: {}: {detail}", crate::title(verdict.promise));
             Finding { kind: FindingKind::Violated, what, amount: 1, allowed_by: None, event: verdict.at }
         };
         let mut found: Vec<Finding> = broken.map(finding).collect();

@@ -5,10 +5,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::run::Run;
+use crate::titles::title;
 
 #[derive(Serialize)]
 struct Promise<'a> {
     name: &'a str,
+    title: &'a str,
     verdict: &'a str,
     detail: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -22,6 +24,7 @@ pub fn json(run: &Run) -> Value {
         .iter()
         .map(|verdict| Promise {
             name: verdict.promise,
+            title: title(verdict.promise),
             verdict: verdict.outcome.name(),
             detail: &verdict.detail,
             event: verdict.at,

@@ -28,6 +28,7 @@ mod run;
 mod screen;
 mod snapshot;
 mod terminal;
+mod titles;
 mod why;
 mod world;
 
@@ -44,4 +45,5 @@ pub use run::{Run, Stats};
 pub use screen::{conclusion, overview};
 pub use snapshot::{CoordinatorStates, Snapshot, Subject};
 pub use terminal::{Terminal, View, details, terminal, verdicts};
+pub use titles::{title, with_title};
 pub use why::{Explanation, Jump, LaterFaults, Sample};

@@ -28,6 +28,7 @@ pub use self::comparison::{comparison, comparison_extended};
 use self::view::{View, ended_early};
 use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
+use crate::titles::{title, with_title};
 
 pub(crate) const STYLE: &str = concat!(include_str!("page/vendor/uplot.min.css"), include_str!("page/style.css"));
 
@@ -146,7 +147,7 @@ fn standing(run: &Run, findings: &[Finding]) -> Markup {
     html! {
         @if !disappointments.is_empty() {
             p.standing.broken { "Not as expected:" }
-            ul.findings { @for sentence in &disappointments { li { (sentence) } } }
+            ul.findings { @for sentence in &disappointments { li { (with_title(sentence)) } } }
         } @else if let Some(claim) = findings.first().and_then(|finding| finding.allowed_by.as_ref()) {
             p.standing.allowed { (claim) " allows that." }
         } @else {
@@ -160,7 +161,7 @@ fn invariants(run: &Run, link: char) -> Markup {
     let row = |verdict: &Verdict| {
         let at = verdict.at.filter(|_| verdict.outcome != Outcome::Kept);
         let place = html! { @if let Some(at) = at { " " a href=(format!("#{link}={at}")) { "event " (at) } } };
-        html! { tr { td { (verdict.promise) } td { (verdict.detail) (place) } } }
+        html! { tr { td title={ "key: " (verdict.promise) } { (title(verdict.promise)) } td { (verdict.detail) (place) } } }
     };
     html! {
         @for (outcome, name) in [
@@ -177,7 +178,7 @@ fn invariants(run: &Run, link: char) -> Markup {
                 }
             }
         }
-        @for sentence in compare(&run.verdicts).sentences() { p { (sentence) } }
+        @for sentence in compare(&run.verdicts).sentences() { p { (with_title(&sentence)) } }
     }
 }
 

@@ -13,6 +13,7 @@ use crate::findings::{Finding, FindingKind, headline};
 use crate::key_events::key_events;
 use crate::run::Run;
 use crate::terminal::totals;
+use crate::titles::{title, with_title};
 
 const COLUMNS: usize = 100;
 
@@ -81,12 +82,12 @@ pub fn conclusion(run: &Run, findings: &[Finding]) -> String {
         violations.sort_by_key(|verdict| verdict.at.unwrap_or(u64::MAX));
         let explain = |verdict: &&Verdict| {
             let event = verdict.at.map_or(String::new(), |event| format!(" (event {event})"));
-            format!("violated: {}{event}: {}", verdict.promise, verdict.detail)
+            format!("violated: {}{event}: {}", title(verdict.promise), verdict.detail)
         };
         list(&mut text, violations.iter().map(explain).collect());
         let consequences = findings.iter().filter(|finding| finding.kind != FindingKind::Violated);
         list(&mut text, consequences.map(ToString::to_string).collect());
-        list(&mut text, run.missed_expectations());
+        list(&mut text, run.missed_expectations().iter().map(|sentence| with_title(sentence)).collect());
     }
     text + &run.replay_line()
 }

@@ -13,6 +13,7 @@ use model::{PartitionId, Time};
 use crate::describe::Importance;
 use crate::names::Names;
 use crate::run::{Run, Stats};
+use crate::titles::{title, with_title};
 use crate::world::{Life, Role, World};
 
 const LEGEND: &str = "/ leads  \\ follows  . neither  ~ paused  # down";
@@ -153,14 +154,14 @@ pub fn verdicts(run: &Run) -> String {
     } else {
         text.push_str("\nNot as expected:\n");
         for sentence in disappointments {
-            let _ = writeln!(text, "- {sentence}");
+            let _ = writeln!(text, "- {}", with_title(&sentence));
         }
     }
     text
 }
 
 fn invariants(run: &Run) -> String {
-    let width = run.verdicts.iter().map(|verdict| verdict.promise.chars().count()).max().unwrap_or(0).max(9);
+    let width = run.verdicts.iter().map(|verdict| title(verdict.promise).chars().count()).max().unwrap_or(0).max(9);
     let mut text = format!("{:width$}  {:<8} detail\n", "invariant", "verdict");
     for verdict in &run.verdicts {
         let Verdict { promise, outcome, detail, at } = verdict;
@@ -169,11 +170,11 @@ fn invariants(run: &Run) -> String {
             _ => String::new(),
         };
         let detail = detail.replace(['\n', '\r'], " ");
-        let line = format!("{promise:width$}  {outcome:<8} {place}{detail}");
+        let line = format!("{:width$}  {outcome:<8} {place}{detail}", title(promise));
         let _ = writeln!(text, "{}", line.trim_end());
     }
     for sentence in compare(&run.verdicts).sentences() {
-        let _ = writeln!(text, "{sentence}");
+        let _ = writeln!(text, "{}", with_title(&sentence));
     }
     text
 }

@@ -11,6 +11,7 @@ use serde::Serialize;
 use crate::describe::sentence;
 use crate::names::Names;
 use crate::run::Run;
+use crate::titles::with_title;
 
 /// The quantile of the normal distribution for 95% intervals.
 const Z: f64 = 1.96;
@@ -188,7 +189,7 @@ impl Explanation {
             let what = run.entry(index).map(|entry| sentence(entry, &names)).unwrap_or_default();
             format!("event {index} at {:.3} s: {what}", seconds(run, index))
         };
-        let mut findings = vec![("failure", self.failure.clone(), None)];
+        let mut findings = vec![("failure", with_title(&self.failure), None)];
         for (place, link) in self.chain.iter().enumerate() {
             let label = if place + 1 == self.chain.len() && self.is_cause_known() { "cause" } else { "through" };
             let note =

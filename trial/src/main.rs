@@ -65,6 +65,8 @@ enum Command {
     Site(course::site::Arguments),
     /// List or search the built-in scenarios
     Scenarios(catalogue::Arguments),
+    /// List the invariants, with the keys that scenario files use for them
+    Invariants,
     /// Measure the speed of the simulator
     Bench(bench::Arguments),
     /// Print the JSON Schema of scenario files, for completion in editors
@@ -79,7 +81,7 @@ enum Command {
 /// Each heading of `trial --help`, and the commands below it.
 const TASKS: &[(&str, &[&str])] = &[
     ("Test your application", &["test", "serve", "fault", "heal", "status", "replay", "new"]),
-    ("Run scenarios", &["run", "scenarios", "report", "bench"]),
+    ("Run scenarios", &["run", "scenarios", "invariants", "report", "bench"]),
     ("Search for failures", &["fuzz", "explore", "hunt"]),
     ("Understand a failure", &["why", "shrink", "inspect", "compare"]),
     ("Check other brokers", &["conform", "check"]),
@@ -138,6 +140,7 @@ fn main() -> ExitCode {
         Some(Command::Site(arguments)) => course::site::site(arguments),
         Some(Command::Scenarios(arguments)) => catalogue::scenarios(arguments),
         Some(Command::Bench(arguments)) => bench::bench(arguments),
+        Some(Command::Invariants) => catalogue::invariants(),
         Some(Command::Schema) => catalogue::schema(),
         Some(Command::Completions { shell }) => {
             clap_complete::generate(*shell, &mut Arguments::command(), "trial", &mut std::io::stdout());

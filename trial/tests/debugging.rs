@@ -166,3 +166,19 @@ fn a_state_that_differs_from_its_log_names_the_field() {
     let out = trial(folder.path(), run, 1).0.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(out.contains("group billing: offset of orders/") && out.contains("absent in the log"), "{out}");
 }
+
+#[test]
+fn people_read_the_title_of_an_invariant_and_can_find_its_key() {
+    let folder = tempfile::tempdir().unwrap();
+    let (key, title) = ("one leader an epoch", "one leader per epoch");
+    let run = "run one-election --plant leader-without-new-epoch --report runs";
+    for (command, exit) in [(run, 1), ("report runs/one-election-1", 1), ("why runs/one-election-1 --no-forks", 0)] {
+        let (out, _) = trial(folder.path(), command, exit);
+        assert!(out.contains(&format!("violated: {title}")) && !out.contains(key), "{out}");
+    }
+    let result = json(folder.path(), run, 1);
+    assert!(result["promises"].as_array().unwrap().iter().any(|one| one["name"] == key && one["title"] == title));
+    assert!(trial(folder.path(), "invariants", 0).0.lines().any(|line| line.starts_with(title) && line.contains(key)));
+    let (_, error) = trial(folder.path(), &format!("{run} --set 'expect.broken=[{title:?}]'"), 2);
+    assert!(error.contains(&format!("its key, {key:?}")), "{error}");
+}

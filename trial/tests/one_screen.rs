@@ -50,7 +50,7 @@ fn one_run_is_short_and_trace_shows_the_rest() {
         assert!(text.lines().any(|line| line.starts_with(start)), "{start}: {text}");
     }
     let full = trial(&[&arguments[..], &["--trace"]].concat(), home.path(), 0);
-    for part in ["joins the quorum", "one leader an epoch", "transactions are whole"] {
+    for part in ["joins the quorum", "one leader per epoch", "transactions are atomic"] {
         assert!(full.contains(part) && !text.contains(part), "{part}: {text}");
     }
 }
@@ -66,7 +66,10 @@ fn a_failure_ends_with_its_explanation_and_its_replay_command() {
         let lines: Vec<&str> = ending.lines().collect();
         let (replay, explanation) = lines.split_last().unwrap();
         assert_eq!(*replay, "replay    trial run leader-loses-power --seed 1 --plant ack-before-replication");
-        assert!(explanation[0].starts_with("- violated: acks are honest (event "), "{text}");
+        assert!(
+            explanation[0].starts_with("- violated: writes are as durable as their acks require (event "),
+            "{text}"
+        );
         assert!(explanation.iter().all(|line| line.starts_with(['-', ' '])), "{text}");
     }
 }

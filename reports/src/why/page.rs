@@ -7,6 +7,7 @@ use maud::{PreEscaped, html};
 use super::{Explanation, LaterFaults, seconds};
 use crate::page::STYLE;
 use crate::run::Run;
+use crate::titles::with_title;
 
 const WIDTH: f64 = 900.0;
 const HEIGHT: f64 = 260.0;
@@ -18,7 +19,7 @@ impl Explanation {
     pub fn page(&self, run: &Run, report: &str) -> String {
         let body = html! {
             p.scenario { (run.scenario.title) }
-            h1 { (self.failure) }
+            h1 { (with_title(&self.failure)) }
             @if !self.curves.is_empty() { (PreEscaped(self.plot(run))) }
             dl {
                 @for (label, sentence, event) in self.findings(run) {

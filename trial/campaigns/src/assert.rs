@@ -105,7 +105,7 @@ fn assert_finished(
     if missed.is_empty() {
         return;
     }
-    report_now(&format!("not as expected: {}; replay: {replay}", missed[0]));
+    report_now(&format!("not as expected: {}; replay: {replay}", reports::with_title(&missed[0])));
     let explanation = explain(finished, &judged);
     let verdicts = reports::verdicts(&finished.run);
     let shrunk = shrunk_scenario(finished, judged, judge);
@@ -115,8 +115,8 @@ fn assert_finished(
 /// A line for each reason why the run failed.
 pub(crate) fn explain(finished: &Finished, judged: &Result<(), String>) -> String {
     let reasons = finished.reasons().into_iter().map(|(reason, detail)| match reason.promise {
-        Some(invariant) => format!("violated: {invariant}: {detail}\n"),
-        None => format!("failed: {detail}\n"),
+        Some(invariant) => format!("violated: {}: {detail}\n", reports::title(&invariant)),
+        None => format!("failed: {}\n", reports::with_title(&detail)),
     });
     reasons.chain(judged.as_ref().err().map(|error| format!("failed: {error}\n"))).collect()
 }

@@ -146,7 +146,7 @@ pub fn shrink_extended<E>(
     }
     best.seed = Some(found.seed);
     best.title = match &found.reason.promise {
-        Some(promise) => format!("Violated: {promise}"),
+        Some(promise) => format!("Violated: {}", reports::title(promise)),
         None => format!("Not as expected: {}", found.reason.shape),
     };
     best.teaches = if found.detail.is_empty() { found.reason.shape.clone() } else { found.detail };

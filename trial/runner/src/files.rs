@@ -79,7 +79,7 @@ fn read_with_parser(
         text = setting.apply(&shown, &text)?;
         shown = format!("{name} with --set");
     }
-    let scenario = parse(&shown, &text)?;
+    let scenario = parse(&shown, &text).map_err(suggest_key)?;
     if let Some(application) = scenario.applications.first() {
         let help = "run it from `cargo test` with trial::Simulation; see docs/own-code.md";
         return Err(miette!(help = help, "{shown} needs the code of application {}", application.name));
@@ -89,6 +89,16 @@ fn read_with_parser(
         scenario.config_warnings(&shown, &text).iter().for_each(|warning| eprintln!("warning: {warning}"));
     }
     Ok(NamedScenario { source: name.to_owned(), scenario })
+}
+
+/// Verdicts show the title of an invariant, so users copy that into `[expect]`.
+fn suggest_key(error: ScenarioError) -> miette::Report {
+    let message = error.to_string();
+    let is_meant = |key: &&&str| message.contains(&format!("no invariant \"{}\"", reports::title(key)));
+    match scenarios::INVARIANTS.iter().find(is_meant) {
+        Some(key) => miette!(help = format!("that is its title; write its key, \"{key}\""), "{message}"),
+        None => error.into(),
+    }
 }
 
 /// Offers the nearest name, and the others of its theme.

@@ -1,8 +1,8 @@
-//! `trial scenarios`: the catalogue by theme, and the scenarios that speak of some words.
+//! `trial scenarios`, `invariants` and `schema`: lists of what is built in.
 
 use clap::Args;
 use miette::miette;
-use scenarios::catalogue;
+use scenarios::{INVARIANTS, catalogue};
 
 use super::{Exit, print, program};
 
@@ -40,6 +40,13 @@ pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
     }
     let count: usize = found.iter().map(|(_, lines)| lines.len()).sum();
     print(&format!("\n{count} scenarios; {program} run NAME runs one. For a guided course: {program} lesson\n"));
+    Ok(Exit::AsExpected)
+}
+
+pub(crate) fn invariants() -> miette::Result<Exit> {
+    let width = INVARIANTS.iter().map(|key| reports::title(key).len()).max().unwrap_or_default();
+    print(&format!("{:width$}  key, for [expect] and in JSON\n", "title"));
+    INVARIANTS.iter().for_each(|key| print(&format!("{:width$}  \"{key}\"\n", reports::title(key))));
     Ok(Exit::AsExpected)
 }
 

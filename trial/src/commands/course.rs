@@ -112,8 +112,9 @@ impl LessonRun {
             lesson.invariant.as_deref() == Some(verdict.promise)
                 && matches!(verdict.outcome, Outcome::Allowed | Outcome::Broken)
         });
-        let detail = violated
-            .map(|verdict| format!("Violated: {}. In this run: {}", verdict.promise, first_sentence(&verdict.detail)));
+        let detail = violated.map(|verdict| {
+            format!("Violated: {}. In this run: {}", reports::title(verdict.promise), first_sentence(&verdict.detail))
+        });
         run.missed.first().cloned().or_else(|| matching.map(|finding| finding.to_string())).or(detail)
     }
 

@@ -187,7 +187,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         return Ok(conclude(&finished, &findings(&finished.run, &finished.history), audit.as_ref(), &plan));
     }
     for reason in finished.run.disappointments() {
-        print_stderr(&format!("the simulated cluster misbehaved: {reason}"));
+        print_stderr(&format!("the simulated cluster misbehaved: {}", reports::with_title(&reason)));
     }
     Ok(Exit::AsExpected)
 }

@@ -46,7 +46,7 @@ fn names<S: Serializer>(faults: &[StepFault], serializer: S) -> Result<S::Ok, S:
 impl Failure {
     pub fn saved(finished: &Finished, folder: PathBuf) -> Failure {
         let reason = finished.reasons().into_iter().next().map(|(reason, detail)| match reason.promise {
-            Some(invariant) => format!("violated: {invariant}: {detail}"),
+            Some(invariant) => format!("violated: {}: {detail}", reports::title(&invariant)),
             None => detail,
         });
         let faults = finished.run.entries.iter().filter_map(|entry| match &entry.what {

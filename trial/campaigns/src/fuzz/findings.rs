@@ -250,7 +250,7 @@ impl Findings {
             text.push_str(&format!("          not reached: {point}\n"));
         }
         for promise in self.unknown.iter().flatten() {
-            text.push_str(&format!("no run exercised the invariant: {promise}\n"));
+            text.push_str(&format!("no run exercised the invariant: {}\n", reports::title(promise)));
         }
         text.push_str("excuses   and the runs in which each applied (docs/fault-model.md)\n");
         for (excuse, runs) in self.excuse_counts() {
@@ -263,7 +263,14 @@ impl Findings {
         let milliseconds = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         let failures = self.kinds.iter().map(|(reason, kind)| {
             let Reason { promise, shape, event } = reason;
-            json!({ "promise": promise, "why": shape, "event": event, "seeds": kind.seeds, "small": kind.small })
+            json!({
+                "promise": promise,
+                "title": promise.as_deref().map(reports::title),
+                "why": shape,
+                "event": event,
+                "seeds": kind.seeds,
+                "small": kind.small,
+            })
         });
         let failures: Vec<_> = failures.collect();
         let different: Vec<_> =

@@ -106,7 +106,13 @@ fn print_results(arguments: &Arguments, hunt: &Hunt, why: &str) {
             let (from, to) = hunted.left();
             json!({ "bug": hunted.bug, "count": to - from + 1, "from": from, "to": to, "why": why })
         });
-        print(&format!("{}\n", json!({ "bugs": over, "not_run": left.collect::<Vec<_>>(), "cpu_ms": hunt.cpu_ms() })));
+        let with_title = |hunted: &BugResult| {
+            let mut object = json!(hunted);
+            object["title"] = json!(hunted.promise.as_deref().map(reports::title));
+            object
+        };
+        let bugs: Vec<_> = over.into_iter().map(with_title).collect();
+        print(&format!("{}\n", json!({ "bugs": bugs, "not_run": left.collect::<Vec<_>>(), "cpu_ms": hunt.cpu_ms() })));
         return;
     }
     let mut text = table(&over);
@@ -126,7 +132,7 @@ fn line(hunted: &BugResult) -> String {
     let BugResult { bug, seeds, promise, .. } = hunted;
     let (bug, wall) = (bug.name(), hunted.wall_ms as f64 / 1_000.0);
     match promise {
-        Some(promise) => format!("{bug:<30} {seeds:>6} {wall:>8.1}   {promise}"),
+        Some(promise) => format!("{bug:<30} {seeds:>6} {wall:>8.1}   {}", reports::title(promise)),
         None => format!("{bug:<30} {seeds:>6} {wall:>8.1}   not found"),
     }
 }

@@ -117,6 +117,7 @@ fn present(
     let checks = &failing.branch.planted_checks;
     if as_json {
         let mut object = json!(explanation);
+        object["title"] = json!(explanation.failure.strip_prefix("violated: ").map(reports::title));
         object["cause"] = json!(cause);
         object["is_cause_known"] = json!(explanation.is_cause_known());
         object["trigger"] = json!(explanation.trigger().map(|jump| jump.event));

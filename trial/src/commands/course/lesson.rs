@@ -218,7 +218,7 @@ fn number(played: &LessonRun, lesson: &Lesson) -> String {
 /// A table of two columns, and a strip of each run.
 fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Lesson) -> String {
     let (watched, kept, violated) = match &lesson.invariant {
-        Some(invariant) => (invariant.as_str(), "kept", "violated"),
+        Some(invariant) => (reports::title(invariant), "kept", "violated"),
         None => ("the run", "as expected", "not as expected"),
     };
     let verdict = |played: &LessonRun| if played.is_green() { kept } else { violated }.to_owned();

@@ -60,7 +60,8 @@ fn as_json(path: &Path, report: &Report) -> serde_json::Value {
         .verdicts
         .iter()
         .map(|verdict| {
-            serde_json::json!({ "name": verdict.promise, "verdict": verdict.outcome, "detail": verdict.detail })
+            let (name, title) = (verdict.promise, reports::title(verdict.promise));
+            serde_json::json!({ "name": name, "title": title, "verdict": verdict.outcome, "detail": verdict.detail })
         })
         .collect();
     serde_json::json!({
@@ -93,7 +94,7 @@ fn as_text(report: &Report) -> String {
         text.push('\n');
     }
     for verdict in &report.verdicts {
-        let line = format!("{:<52} {:<8} {}", verdict.promise, verdict.outcome, verdict.detail);
+        let line = format!("{:<52} {:<8} {}", reports::title(verdict.promise), verdict.outcome, verdict.detail);
         text.push_str(line.trim_end());
         text.push('\n');
     }
