@@ -41,7 +41,7 @@ impl Reason {
 
 impl std::fmt::Display for Reason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match (&self.promise, &self.event) {
+        match (self.promise.as_deref().map(reports::title), &self.event) {
             (Some(promise), Some(event)) => write!(f, "{promise} (at: {event})"),
             (Some(promise), None) => f.write_str(promise),
             (None, _) => f.write_str(&self.shape),
