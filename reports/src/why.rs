@@ -60,7 +60,7 @@ pub struct Explanation {
     pub curves: BTreeMap<LaterFaults, BTreeMap<u64, Sample>>,
     /// In the order of their events. None if the run fails in nearly every fork.
     pub jumps: Vec<Jump>,
-    /// From the failure back to its cause. Empty if the trace does not tell.
+    /// From the failure back to a suspect. Empty if the trace does not tell.
     pub chain: Vec<Link>,
     /// The time limit ended the forks, so a jump may be missing.
     pub is_out_of_time: bool,
@@ -129,9 +129,19 @@ impl Explanation {
         traced.or(self.trigger().map(|jump| jump.event)).unwrap_or(self.failed_at)
     }
 
-    /// False if the chain ends where the failure only shows, so that [`Explanation::cause`] is just a place to start.
-    pub fn is_cause_known(&self) -> bool {
+    /// False if the chain ends where the failure only shows.
+    pub fn has_suspect(&self) -> bool {
         self.chain.last().is_some_and(|link| !link.is_symptom())
+    }
+
+    /// Whether forks confirm the end of the chain: the probability of the failure jumps at exactly that event. Otherwise
+    /// [`Explanation::cause`] is just a place to start.
+    pub fn is_cause_known(&self) -> bool {
+        // Every fork after `failed_at` has failed already, so a jump there confirms nothing.
+        let suspect = self.chain.last().filter(|link| link.is_event && link.event < self.failed_at);
+        let is_confirmed =
+            |link: &Link| self.jumps.iter().any(|jump| jump.after + 1 == link.event && jump.until == link.event);
+        self.has_suspect() && suspect.is_some_and(is_confirmed)
     }
 
     /// The last jump, which is the closest to the failure.
@@ -190,8 +200,9 @@ impl Explanation {
             format!("event {index} at {:.3} s: {what}", seconds(run, index))
         };
         let mut findings = vec![("failure", with_title(&self.failure), None)];
+        let last_label = if self.is_cause_known() { "cause" } else { "suspect" };
         for (place, link) in self.chain.iter().enumerate() {
-            let label = if place + 1 == self.chain.len() && self.is_cause_known() { "cause" } else { "through" };
+            let label = if place + 1 == self.chain.len() && self.has_suspect() { last_label } else { "through" };
             let note =
                 names.topics.iter().fold(link.note.clone(), |text, (id, name)| text.replace(&id.to_string(), name));
             if link.is_event {
@@ -201,8 +212,14 @@ impl Explanation {
                 findings.push((label, text, Some(link.event)));
             }
         }
-        if !self.is_cause_known() {
+        if !self.has_suspect() {
             findings.push(("cause", "unknown: the trace does not show where this failure began".into(), None));
+        } else if !self.is_cause_known() {
+            findings.push((
+                "cause",
+                "unknown: the trace leads back to the suspect, but no fork has confirmed it".into(),
+                None,
+            ));
         }
         for jump in &self.jumps {
             let Jump { later_faults, after, until, from, to, .. } = jump;

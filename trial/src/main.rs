@@ -28,7 +28,7 @@ enum Command {
     Fuzz(Box<campaign::fuzz::Arguments>),
     /// Place a fault at every write, sync and message of a short scenario
     Explore(campaign::explore::Arguments),
-    /// Find the event that caused a saved run to fail
+    /// Find the events that led a saved run to fail
     Why(campaign::why::Arguments),
     /// Print the state of nodes, partitions, groups and transactions at an event of a saved run
     Inspect(run::inspect::Arguments),

@@ -96,11 +96,26 @@ fn why_traces_each_kind_of_failure_back_to_the_planted_check() {
 }
 
 #[test]
-fn why_reports_the_cause_when_its_time_runs_out() {
+fn why_reports_only_a_suspect_when_its_time_runs_out() {
     let folder = tempfile::tempdir().unwrap();
     trial(folder.path(), "run one-election --plant leader-without-new-epoch --report runs", 1);
     let (out, _) = trial(folder.path(), "why runs/one-election-1 --for 1ms", 0);
-    assert!(out.contains("ran out of time") && out.contains("cause       event"), "{out}");
+    assert!(out.contains("ran out of time") && out.contains("suspect     event"), "{out}");
+    assert!(out.contains("cause       unknown"), "{out}");
+}
+
+#[test]
+fn a_suspect_is_the_cause_only_if_forks_jump_at_its_event() {
+    use reports::{Explanation, Jump, LaterFaults, Sample};
+    let is_known = |after, until, failed_at| {
+        let [from, to] = [0, 24].map(|failures| Sample { forks: 24, failures });
+        let (later_faults, reseeded) = (LaterFaults::Kept, Default::default());
+        let jumps = vec![Jump { later_faults, event: until, after, until, from, to, is_fault: false, reseeded }];
+        let chain = vec![invariants::Link { event: 50, note: "the leader appends it".into(), is_event: true }];
+        Explanation { failed_at, jumps, chain, ..Explanation::default() }.is_cause_known()
+    };
+    assert!(is_known(49, 50, 90));
+    assert!(!is_known(39, 40, 90) && !is_known(10, 50, 90) && !is_known(49, 50, 50));
 }
 
 #[test]

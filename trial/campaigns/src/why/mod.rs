@@ -1,4 +1,4 @@
-//! Traces a failure back to its cause, and forks the run at many events to find what triggered it.
+//! Traces a failure back to a suspect, and forks the run at many events to find what triggered it.
 
 mod search;
 

@@ -1,4 +1,4 @@
-//! `trial why`: traces a failure back to its cause, and forks the run at many events to find what triggered it.
+//! `trial why`: traces a failure back to a suspect, and forks the run at many events to find what triggered it.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -119,6 +119,7 @@ fn present(
         let mut object = json!(explanation);
         object["title"] = json!(explanation.failure.strip_prefix("violated: ").map(reports::title));
         object["cause"] = json!(cause);
+        object["has_suspect"] = json!(explanation.has_suspect());
         object["is_cause_known"] = json!(explanation.is_cause_known());
         object["trigger"] = json!(explanation.trigger().map(|jump| jump.event));
         object["decided_by"] = json!(explanation.trigger().map(reports::Jump::decided_by));
