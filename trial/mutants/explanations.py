@@ -21,5 +21,5 @@ def explain(trial: Path, simulation: Simulation, mutant: int) -> tuple[str, str]
         why = json.loads(subprocess.check_output([trial, "why", folder, "--no-forks", "--json"], env=os.environ | {"MUTANT": str(mutant)}))
     near = {event for acted in why["planted_checks"] for event in range(acted - NEAR, acted + NEAR + 1)}
     chance = sum(0 <= event <= why["failed_at"] for event in near) / (why["failed_at"] + 1)
-    result = "unknown" if not why["is_cause_known"] else "near" if why["cause"] in near else "far"
+    result = "unknown" if not why["has_suspect"] else "near" if why["cause"] in near else "far"
     return result, f"{chance:.0%} of all events are near"
