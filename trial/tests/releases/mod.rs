@@ -2,6 +2,8 @@
 
 #[path = "31770f6/program.rs"]
 mod release_31770f6;
+#[path = "85fcbc68/program.rs"]
+mod release_85fcbc68;
 #[path = "a516b818/program.rs"]
 mod release_a516b818;
 #[path = "ab046af/program.rs"]
