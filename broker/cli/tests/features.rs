@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{printed, refused, run, run_with, single};
+use crate::support::{printed, refused, run, run_with, single, single_with};
 
 /// What a node left that wrote three records to `orders`, before there were levels.
 const OLD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/level-1");
@@ -79,6 +79,25 @@ fn directories_that_a_kill_left_are_opened_whole_in_every_format() {
             node.kill();
         }
     }
+}
+
+/// `killed-7` is what `kill -9` left of release 85fcbc68, with its object store. Most records of `orders` are only in the
+/// store, and a share group has finished three of the six `jobs`.
+#[test]
+fn format_7_is_opened_with_its_tiered_store_and_its_share_state() {
+    let home = tempfile::tempdir().unwrap();
+    copy(Path::new(&format!("{FIXTURES}/killed-7")), home.path());
+    let (data, url) = (home.path().join("data"), format!("remote.log.storage.url={}/store", home.path().display()));
+    assert!(!data.join("orders-0/00000000000000000000.log").exists());
+    let keys = ["--override", "remote.log.storage.system.enable=true", "--override", &url];
+    for job in ["d\n", "e\n"] {
+        let (node, address) = single_with(data.to_str().unwrap(), &keys);
+        let call = |arguments: &[&str]| printed(run(&[arguments, &["--bootstrap", &address]].concat()));
+        assert_eq!(call(&["consume", "orders"]), (10..130).map(|number| format!("{number}\n")).collect::<String>());
+        assert_eq!(call(&["consume", "jobs", "--share-group", "workers", "--count", "1"]), job);
+        node.stop();
+    }
+    assert!(!data.join("set-aside").exists());
 }
 
 #[test]
