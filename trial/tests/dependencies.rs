@@ -317,7 +317,8 @@ fn a_crate_with_debug_assertions_is_tested_with_them() {
         let profile =
             workspace["profile"]["test"]["package"].get(manifest(folder)["package"]["name"].as_str().unwrap());
         let are_on = profile.and_then(|profile| profile.get("debug-assertions")?.as_bool()) == Some(true);
-        for (path, code) in crate::sources::below(&format!("{folder}/src")) {
+        let sources = Some(format!("{folder}/src")).filter(|sources| root().join(sources).is_dir());
+        for (path, code) in crate::sources::below(sources.as_deref().unwrap_or(folder)) {
             assert!(are_on || !code.contains("debug_assert"), "{path}: turn them on in [profile.test.package]");
         }
     }
