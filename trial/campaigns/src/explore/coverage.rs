@@ -103,7 +103,7 @@ impl fmt::Display for Coverage {
             writeln!(f, "{reason}")?;
             faults.iter().try_for_each(|fault| writeln!(f, "  fault   {fault}"))?;
             writeln!(f, "  replay  {replay}")?;
-            folder.iter().try_for_each(|folder| writeln!(f, "  cause   trial why {}", quoted(folder.display())))?;
+            folder.iter().try_for_each(|folder| writeln!(f, "  explain trial why {}", quoted(folder.display())))?;
             writeln!(f)?;
         }
         let Coverage { writes, syncs, messages, repeated_messages, singles_run, recoveries_covered, pairs_run, .. } =
