@@ -123,12 +123,7 @@ pub fn read(source: impl BufRead) -> Result<(Run, History), RunError> {
 /// As [`read()`].
 pub fn read_extended(source: impl BufRead) -> Result<(ExtendedScenario, Run, History), RunError> {
     let mut lines = Lines { source, line: 0 };
-    let head = lines.next()?.ok_or(RunError::Short)?;
-    let version: Version = lines.parse(&head)?;
-    if version.run != VERSION {
-        return Err(RunError::Version(version.run));
-    }
-    let head: Head = lines.parse(&head)?;
+    let head = lines.head()?;
     let mut entries: Vec<Entry> = Vec::new();
     let first = loop {
         let text = lines.next()?.ok_or(RunError::Short)?;
@@ -138,7 +133,20 @@ pub fn read_extended(source: impl BufRead) -> Result<(ExtendedScenario, Run, His
         entries.push(lines.parse(&text)?);
     };
     let history = History::read(BufReader::new(io::Read::chain(first.as_bytes(), lines.source)))?;
-    let verdicts = head.verdicts.into_iter().map(|judged| verdict(judged, lines.line)).collect::<Result<_, _>>()?;
+    let (scenario, run) = assemble(head, entries)?;
+    Ok((scenario, run, history))
+}
+
+/// Reads a run without its trace from the first line of its file.
+///
+/// # Errors
+/// As [`read()`].
+pub fn read_head(line: &str) -> Result<Run, RunError> {
+    assemble(Lines { source: line.as_bytes(), line: 0 }.head()?, Vec::new()).map(|(_, run)| run)
+}
+
+fn assemble(head: Head, entries: Vec<Entry>) -> Result<(ExtendedScenario, Run), RunError> {
+    let verdicts = head.verdicts.into_iter().map(verdict).collect::<Result<_, _>>()?;
     let scenario = ExtendedScenario::parse("the run's scenario", &head.scenario)
         .map_err(|error| RunError::Line { line: 1, why: error.to_string() })?;
     let known = model::coverage::names();
@@ -157,7 +165,7 @@ pub fn read_extended(source: impl BufRead) -> Result<(ExtendedScenario, Run, His
         missed: head.missed,
         stats: head.stats,
     };
-    Ok((scenario, run, history))
+    Ok((scenario, run))
 }
 
 #[derive(Deserialize)]
@@ -171,6 +179,15 @@ struct Lines<R> {
 }
 
 impl<R: BufRead> Lines<R> {
+    fn head(&mut self) -> Result<Head, RunError> {
+        let head = self.next()?.ok_or(RunError::Short)?;
+        let version: Version = self.parse(&head)?;
+        if version.run != VERSION {
+            return Err(RunError::Version(version.run));
+        }
+        self.parse(&head)
+    }
+
     fn next(&mut self) -> Result<Option<String>, RunError> {
         self.line += 1;
         let mut text = String::new();
@@ -186,8 +203,8 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-fn verdict(judged: Judged, line: usize) -> Result<Verdict, RunError> {
-    let wrong = |why: String| RunError::Line { line, why };
+fn verdict(judged: Judged) -> Result<Verdict, RunError> {
+    let wrong = |why: String| RunError::Line { line: 1, why };
     let outcomes = [Outcome::Unknown, Outcome::Kept, Outcome::Allowed, Outcome::Broken];
     let outcome = outcomes.into_iter().find(|outcome| outcome.name() == judged.outcome);
     let promise = INVARIANTS.iter().find(|promise| **promise == judged.promise);

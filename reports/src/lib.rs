@@ -32,7 +32,7 @@ mod titles;
 mod why;
 mod world;
 
-pub use file::{RunError, read, read_extended, write, write_extended};
+pub use file::{RunError, read, read_extended, read_head, write, write_extended};
 pub use findings::{Finding, FindingKind, findings, headline};
 pub use json::json;
 pub use names::Names;

@@ -27,7 +27,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) use campaigns::exit::Exit;
-pub(crate) use campaigns::files::{RUN_FILE, folder, json, write_report, write_run};
+pub(crate) use campaigns::files::{RUN_FILE, folder, json, write_report, write_saved};
 pub(crate) use campaigns::hunt::parse_bug;
 pub(crate) use campaigns::workers::cores;
 pub(crate) use runner::files::{NamedScenario, read_scenario, read_scenario_with, read_text, write_file};

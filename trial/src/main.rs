@@ -40,7 +40,7 @@ enum Command {
     Conform(conform::Arguments),
     /// Serve a simulated cluster to real clients, with the faults of a scenario
     Serve(serve::Serve),
-    /// Replay the recording of a served cluster, without its clients
+    /// Replay a saved run, or the recording of a served cluster without its clients
     Replay(serve::ReplayArguments),
     /// Inject a fault into a served cluster, such as: trial fault crash leader of orders/0 for 5s
     Fault(serve::client::Fault),
@@ -104,6 +104,7 @@ fn grouped_by_task(command: clap::Command) -> clap::Command {
 
 fn main() -> ExitCode {
     allocator::keep_memory();
+    campaigns::saved::Build::set_commit(env!("TRIAL_BUILT_FROM"));
     let matches = grouped_by_task(Arguments::command()).try_get_matches();
     let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,

@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Standard output and standard error.
-fn trial(folder: &Path, command: &str, exit: i32) -> (String, String) {
+pub(crate) fn trial(folder: &Path, command: &str, exit: i32) -> (String, String) {
     let arguments = shlex::split(command).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_trial")).current_dir(folder).args(arguments).output().unwrap();
     let [out, error] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
@@ -14,7 +14,7 @@ fn trial(folder: &Path, command: &str, exit: i32) -> (String, String) {
     (out, error)
 }
 
-fn json(folder: &Path, command: &str, exit: i32) -> Value {
+pub(crate) fn json(folder: &Path, command: &str, exit: i32) -> Value {
     serde_json::from_str(&trial(folder, &format!("{command} --json"), exit).0).unwrap()
 }
 

@@ -24,6 +24,7 @@ mod planted;
 mod random;
 mod real;
 mod releases;
+mod saved_runs;
 mod scenario_files;
 mod serve;
 mod sources;

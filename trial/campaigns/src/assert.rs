@@ -8,6 +8,7 @@
 //! | `TRIAL_SEEDS=200` | run this many seeds |
 //! | `TRIAL_BUDGET=10min` | run as many seeds as fit into this time, and at least one |
 //! | `TRIAL_SHRINK=1min` | shrink a failing scenario for this long; `0s` turns shrinking off |
+//! | `TRIAL_RUNS=runs` | save failed runs in this folder, instead of `target/trial` |
 //!
 //! A failure panics with the verdicts, the shrunk scenario, an explanation and the replay command. The replay command,
 //! and the seed of a slow run, are also written to standard error at once, so that a killed job has still logged them.
@@ -15,12 +16,14 @@
 use std::convert::Infallible;
 use std::io::Write;
 use std::ops::RangeInclusive;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use scenarios::{ExtendedScenario, Profile, Span};
 
+use crate::files::write_run;
+use crate::saved::{Repeated, SavedRun};
 use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_extended};
 use runner::Finished;
 use runner::Reason;
@@ -35,6 +38,8 @@ pub(crate) const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
 
 /// Runs a scenario file with the seed that it pins, or with seed 1. `TRIAL_SEED`, `TRIAL_SEEDS` and `TRIAL_BUDGET`
 /// override that. Without `TRIAL_SEED`, a seed that misses only a goal is followed by further ones: see [`reach_goals`].
+///
+/// A saved failure is repeated with its seed, planted bug and forks. The test passes once no further seed shows it.
 ///
 /// # Panics
 /// If the file cannot be read or a run fails. The message ends with an explanation and the replay command.
@@ -59,6 +64,11 @@ pub fn assert_scenario_with(
     seeds: RangeInclusive<u64>,
     judge: impl Fn(&Finished) -> Result<(), String>,
 ) {
+    if let Some(finished) = repeat_saved_failure(path.as_ref()) {
+        let judged = judge(&finished);
+        let replay = if judged.is_ok() { finished.run.replay.clone() } else { test_command(finished.run.seed) };
+        return assert_finished(&finished, judged, &replay, &judge);
+    }
     let (path, scenario) = (path.as_ref(), read(path.as_ref()));
     let options = Options { source: path.display().to_string(), ..Options::default() };
     let run = |seed| {
@@ -94,6 +104,46 @@ pub fn assert_random(profile: Profile, seeds: RangeInclusive<u64>) {
     });
 }
 
+/// None for an ordinary scenario, or if `TRIAL_SEED` asks for another run.
+fn repeat_saved_failure(path: &Path) -> Option<Finished> {
+    let saved = SavedRun::find(path).unwrap_or_else(|error| panic!("{error:?}"))?;
+    let manifest = &saved.manifest;
+    let is_other_seed = std::env::var("TRIAL_SEED").is_ok_and(|seed| seed != manifest.seed.to_string());
+    if manifest.failure.is_none() || manifest.needs.is_some() || saved.is_edited() || is_other_seed {
+        return None;
+    }
+    let replay = saved.replay().unwrap_or_else(|error| panic!("{error:?}"));
+    let Repeated { finished, not_reproduced, .. } = saved.repeat(replay, report_now);
+    not_reproduced.iter().for_each(|sentence| report_now(sentence));
+    Some(finished)
+}
+
+/// Saves a failed run, and returns a line that says where.
+fn save(finished: &Finished, judged: &Result<(), String>) -> String {
+    let mut run = finished.run.clone();
+    if judged.is_err() && finished.is_as_expected() {
+        run.missed.extend(judged.clone().err());
+        run.replay = test_command(run.seed);
+    }
+    let name = Path::new(&run.source).file_stem().unwrap_or_default().display();
+    // Tests run in parallel, and their scenarios may have the same name.
+    let test = std::thread::current().name().unwrap_or_default().replace("::", "-");
+    let folder = runs_folder().join(test).join(format!("{name}-{}", run.seed));
+    match write_run(&folder, &finished.scenario, &run, &finished.history) {
+        Ok(_) => format!("saved: {}", folder.display()),
+        Err(error) => format!("not saved: {error}; set TRIAL_RUNS to another folder"),
+    }
+}
+
+fn runs_folder() -> PathBuf {
+    std::env::var_os("TRIAL_RUNS").map(PathBuf::from).unwrap_or_else(|| {
+        // Cargo runs a test from TARGET/PROFILE/deps.
+        let program = std::env::current_exe().unwrap_or_default();
+        let target = program.ancestors().skip_while(|folder| !folder.ends_with("deps")).nth(2);
+        target.unwrap_or(Path::new("target")).join("trial")
+    })
+}
+
 fn assert_finished(
     finished: &Finished,
     judged: Result<(), String>,
@@ -106,10 +156,11 @@ fn assert_finished(
         return;
     }
     report_now(&format!("not as expected: {}; replay: {replay}", reports::with_title(&missed[0])));
+    let saved = save(finished, &judged);
     let explanation = explain(finished, &judged);
     let verdicts = reports::verdicts(&finished.run);
     let shrunk = shrunk_scenario(finished, judged, judge);
-    panic!("{verdicts}\n{shrunk}{explanation}replay: {replay}");
+    panic!("{verdicts}\n{shrunk}{saved}\n{explanation}replay: {replay}");
 }
 
 /// A line for each reason why the run failed.

@@ -13,6 +13,8 @@ use scenarios::ExtendedScenario;
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::saved::{Build, Manifest};
+
 /// Reads a folder from a command line: a URL would be taken for a folder of that name.
 pub fn folder(path: PathBuf) -> Result<PathBuf, String> {
     match path.to_string_lossy().split_once("://") {
@@ -34,6 +36,11 @@ pub fn json(run: &Run, findings: &[Finding]) -> serde_json::Value {
 /// The file of a run in its report's folder.
 pub const RUN_FILE: &str = "run.jsonl";
 
+pub(crate) const SCENARIO_FILE: &str = "scenario.toml";
+
+/// A random scenario as it was generated. A folder with this file holds a failure.
+pub(crate) const GENERATED_FILE: &str = "drawn.toml";
+
 /// Writes everything about a run into `folder`, and says where its page is.
 pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBuf> {
     write_run(folder, &finished.scenario, &finished.run, &finished.history)
@@ -41,13 +48,29 @@ pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBu
 
 /// The same from the parts that a saved run has.
 pub fn write_run(folder: &Path, scenario: &ExtendedScenario, run: &Run, history: &History) -> miette::Result<PathBuf> {
+    write_saved(folder, scenario, (run, history), &Manifest::of(run, Build::current()))
+}
+
+/// The same for a run that any build has made.
+pub fn write_saved(
+    folder: &Path,
+    scenario: &ExtendedScenario,
+    (run, history): (&Run, &History),
+    manifest: &Manifest,
+) -> miette::Result<PathBuf> {
+    let saved = serde_json::json!(manifest);
+    let mut summary = json(run, &reports::findings(run, history));
+    summary["saved"] = saved.clone();
     let page = folder.join("report.html");
     write_file(&page, reports::report_extended(scenario, run, history).as_bytes())?;
-    write_file(&folder.join("scenario.toml"), scenario.to_toml().as_bytes())?;
+    write_file(&folder.join(SCENARIO_FILE), manifest.scenario_file(scenario).as_bytes())?;
     write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
-    write_file(&folder.join("run.json"), format!("{:#}\n", json(run, &reports::findings(run, history))).as_bytes())?;
+    write_file(&folder.join("run.json"), format!("{summary:#}\n").as_bytes())?;
     let (mut whole, mut operations) = (Vec::new(), Vec::new());
     reports::write_extended(scenario, run, history, &mut whole).into_diagnostic()?;
+    // The manifest becomes the last key of the first line.
+    let end = whole.windows(2).position(|pair| pair == b"}\n").unwrap_or_else(|| unreachable!("a run has a head"));
+    whole.splice(end..end, format!(",\"saved\":{saved}").into_bytes());
     write_file(&folder.join(RUN_FILE), &whole)?;
     history.write(&mut operations).into_diagnostic()?;
     write_file(&folder.join("history.jsonl"), &operations)?;

@@ -20,6 +20,8 @@ pub mod points;
 #[doc(hidden)]
 pub mod replay;
 #[doc(hidden)]
+pub mod saved;
+#[doc(hidden)]
 pub mod shard;
 mod shrink;
 mod simulation;

@@ -3,7 +3,7 @@
 use clap::Args;
 use trial::real::{Broker, On, Property};
 
-#[derive(Args)]
+#[derive(Args, Default)]
 // clap names a group after its struct, and the command's own has the same name.
 #[group(skip)]
 #[command(next_help_heading = "Real cluster")]

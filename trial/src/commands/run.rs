@@ -3,8 +3,8 @@
 pub(crate) mod check;
 pub(crate) mod compare;
 pub(crate) mod first;
+pub(crate) mod input;
 pub(crate) mod inspect;
-pub(crate) mod replay;
 pub(crate) mod report;
 mod summary;
 
@@ -18,20 +18,20 @@ use parking_lot::Mutex;
 use reports::{Finding, FindingKind, View, findings};
 use scenarios::{Setting, WordError};
 use trial::real::{self, Broker, Logs};
-use trial::{Branch, Finished, Fork, Options};
+use trial::{Finished, Fork};
 
+use self::input::{Flags, Input};
 use self::summary::Summary;
 use super::campaign::interrupt;
-use super::{
-    Exit, NamedScenario, parse_bug, print, print_stderr, read_scenario_with, report_folder, write_file, write_report,
-};
+use super::serve::ReplayArguments;
+use super::{Exit, parse_bug, print, print_stderr, report_folder, write_file, write_report};
 
 /// The seed of a run whose scenario pins none and whose caller names none.
 pub(crate) const SEED_DEFAULT: u64 = 1;
 
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct Arguments {
-    /// Scenario files, patterns such as 'scenarios/*/*.toml', or names that `trial scenarios` lists
+    /// Scenario files, patterns such as 'scenarios/*/*.toml', names that `trial scenarios` lists, or saved runs
     #[arg(required = true, value_name = "FILE")]
     files: Vec<String>,
     /// The first seed [default: the scenario's own, or 1; if that misses only a goal, the next that does not]
@@ -72,30 +72,48 @@ pub(crate) struct Arguments {
     record: Option<PathBuf>,
     #[command(flatten)]
     real: super::real::Arguments,
+    /// For `trial replay`, whose --report names the folder itself.
+    #[arg(skip)]
+    is_report_of_one: bool,
+}
+
+impl Arguments {
+    /// What `trial replay` does with a saved run.
+    pub(crate) fn of_replay(arguments: &ReplayArguments) -> Arguments {
+        let ReplayArguments { recording, plant, report, trace } = arguments.clone();
+        let files = vec![recording.display().to_string()];
+        Arguments { files, seeds: 1, plant, report, trace, is_report_of_one: true, ..Arguments::default() }
+    }
 }
 
 pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
-    let scenarios: Vec<NamedScenario> = expand(&arguments.files)?
-        .iter()
-        .map(|file| read_scenario_with(file, &arguments.settings))
-        .collect::<miette::Result<_>>()?;
-    let Some(broker) = arguments.real.broker()? else { return run_all(&scenarios, None, arguments) };
-    scenarios.iter().try_for_each(|named| runner::real::check(&named.scenario, &named.source))?;
+    let flags =
+        Flags { seed: arguments.seed, settings: &arguments.settings, plant: arguments.plant, forks: &arguments.forks };
+    let inputs: Vec<Input> =
+        expand(&arguments.files)?.iter().map(|file| Input::read(file, &flags)).collect::<miette::Result<_>>()?;
+    let Some(broker) = arguments.real.broker()? else { return run_all(&inputs, None, arguments) };
+    for Input { replay, .. } in &inputs {
+        if replay.options.plant.is_some() || !replay.forks.is_empty() {
+            let help = "give its scenario.toml and a --seed, to run it without them";
+            return Err(miette!(help = help, "a real cluster cannot have the planted bug or forks of a saved run"));
+        }
+        runner::real::check(&replay.scenario, &replay.options.source)?;
+    }
     let result = Mutex::new(None);
-    let work = || *result.lock() = Some(run_all(&scenarios, Some(&broker), arguments));
+    let work = || *result.lock() = Some(run_all(&inputs, Some(&broker), arguments));
     interrupt::work(1, work, real::interrupt)?;
     result.into_inner().unwrap_or_else(|| unreachable!("the work has ended without a signal"))
 }
 
 /// `broker` is none for a simulated cluster.
-fn run_all(scenarios: &[NamedScenario], broker: Option<&Broker>, arguments: &Arguments) -> miette::Result<Exit> {
+fn run_all(inputs: &[Input], broker: Option<&Broker>, arguments: &Arguments) -> miette::Result<Exit> {
     let (mut exit, mut reached) = (Exit::AsExpected, BTreeSet::new());
-    let many = scenarios.len() > 1 || arguments.seeds > 1;
+    let many = inputs.len() > 1 || arguments.seeds > 1;
     let mut summary = Summary::default();
-    for named in scenarios {
-        let first = arguments.seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
+    for input in inputs {
+        let first = input.replay.seed;
         for seed in (0..arguments.seeds).map(|further| first.wrapping_add(further)) {
-            let (ended, passed) = one((named, seed), broker, arguments, many, &mut summary)?;
+            let (ended, passed) = one((input, seed), broker, arguments, many, &mut summary)?;
             exit = exit.max(ended);
             reached.extend(passed);
         }
@@ -115,30 +133,42 @@ pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
 
 /// How a run ended, and the points that it reached.
 fn one(
-    (named, seed): (&NamedScenario, u64),
+    (input, seed): (&Input, u64),
     broker: Option<&Broker>,
     arguments: &Arguments,
     many: bool,
     summary: &mut Summary,
 ) -> miette::Result<(Exit, BTreeSet<String>)> {
-    let record = arguments.twice || arguments.record.is_some();
-    let settings = arguments.settings.clone();
-    let (source, plant, to_the_end) = (named.source.clone(), arguments.plant, arguments.keep_going);
-    let options = Options { source, plant, settings, record, to_the_end, ..Options::default() };
-    let run = |seed| trial::run_extended_branch(&named.scenario, seed, &options, &Branch::of(arguments.forks.clone()));
-    let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !arguments.forks.is_empty();
-    let (finished, logs) = match broker {
-        Some(broker) => {
-            let (name, seconds) = (broker.profile().name, named.scenario.length().as_secs());
-            print_stderr(&format!("{}: starting {name} for a workload of {seconds} s", named.source));
-            real::run(broker, &named.scenario, seed, &options)?
+    let mut replay = input.replay.clone();
+    replay.seed = seed;
+    replay.options.record = arguments.twice || arguments.record.is_some();
+    replay.options.to_the_end |= arguments.keep_going;
+    let source = &input.replay.options.source;
+    let run = |seed| trial::run_extended_branch(&replay.scenario, seed, &replay.options, &replay.branch(&[]));
+    let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !replay.forks.is_empty();
+    let saved = input.saved.as_ref().filter(|saved| saved.manifest.seed == seed);
+    let mut report = arguments.report.as_deref();
+    let (finished, logs) = match (broker, saved) {
+        (Some(broker), _) => {
+            let (name, seconds) = (broker.profile().name, replay.scenario.length().as_secs());
+            print_stderr(&format!("{source}: starting {name} for a workload of {seconds} s"));
+            real::run(broker, &replay.scenario, seed, &replay.options)?
         }
-        None if is_exact => (run(seed), Logs::default()),
-        None => (trial::reach_goals(seed, run, print_stderr), Logs::default()),
+        (None, Some(saved)) => {
+            let mut repeated = saved.repeat(replay, print_stderr);
+            // A run without the failure must not replace the saved one.
+            report = report.filter(|_| repeated.not_reproduced.is_none());
+            repeated.finished.run.missed.extend(repeated.not_reproduced);
+            replay = repeated.replay;
+            (repeated.finished, Logs::default())
+        }
+        (None, None) if is_exact => (run(seed), Logs::default()),
+        (None, None) => (trial::reach_goals(seed, run, print_stderr), Logs::default()),
     };
     let seed = finished.run.seed;
+    replay.seed = seed;
     // A violation may have ended the run before a fork was due.
-    if let Some(error) = finished.branch.errors.first().filter(|_| finished.violation.is_none()) {
+    if let Some(error) = finished.branch.errors.first().filter(|_| finished.violation.is_none() && saved.is_none()) {
         return Err(miette!(help = "--trace shows the events of the run without the fork", "{error}"));
     }
     if let (Some(path), Some(recording)) = (&arguments.record, &finished.recording) {
@@ -158,8 +188,8 @@ fn one(
         let page = if arguments.report.is_some() { "" } else { "; --report DIR writes an HTML report" };
         print(&format!("more      --trace prints every event and invariant{page}\n"));
     }
-    if let Some(folder) = &arguments.report {
-        let folder = report_folder(folder, &named.source, seed);
+    if let Some(folder) = report {
+        let folder = if arguments.is_report_of_one { folder.into() } else { report_folder(folder, source, seed) };
         let page = write_report(&folder, &finished)?;
         logs.write(&folder)?;
         if !arguments.json {
@@ -168,17 +198,12 @@ fn one(
     }
     let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected };
     if arguments.twice {
-        match campaigns::twice::compare(
-            &named.scenario,
-            &replay::replay_of(&finished.scenario, &finished.run)?,
-            &finished,
-        )? {
+        match campaigns::twice::compare(&replay.scenario, &replay, &finished)? {
             None if arguments.json => {}
             None => print("twice     the same digest in another process\n"),
             Some(difference) => {
                 print_stderr(&format!(
-                    "nondeterminism: seed {seed} of {} differs in another process\n{difference}",
-                    named.source
+                    "nondeterminism: seed {seed} of {source} differs in another process\n{difference}"
                 ));
                 exit = Exit::Nondeterministic;
             }

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use audit::{Audit, ExtendedExpectation};
+use campaigns::saved::SavedRun;
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
@@ -88,20 +89,20 @@ pub(crate) struct Serve {
     secure: Secure,
 }
 
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub(crate) struct ReplayArguments {
-    /// The folder that `trial serve --record` or `--data` wrote
+    /// A saved run, or the folder that `trial serve --record` or `--data` wrote
     #[arg(value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
-    recording: PathBuf,
+    pub(super) recording: PathBuf,
     /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
-    plant: Option<Bug>,
+    pub(super) plant: Option<Bug>,
     /// Write a report of the run to this folder
     #[arg(long, value_name = "DIR")]
-    report: Option<PathBuf>,
+    pub(super) report: Option<PathBuf>,
     /// Print every invariant and the whole trace
     #[arg(long)]
-    trace: bool,
+    pub(super) trace: bool,
 }
 
 impl Serve {
@@ -312,7 +313,11 @@ fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand,
 }
 
 pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
-    let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
+    let (folder, recording) = (&arguments.recording, Replay::read(&arguments.recording));
+    if recording.is_err() && !trial::serve::Recorded::is_in(folder) && SavedRun::find(folder)?.is_some() {
+        return super::run::run(&super::run::Arguments::of_replay(arguments));
+    }
+    let (outside, header, then) = recording.map_err(|error| miette!("{error}"))?;
     let Header { scenario, source, seed, brokers, is_checked, epoch, plan, .. } = header;
     if plan.has_real_cluster {
         return Err(miette!(help = "its report.html has the findings", "a test on a real cluster does not replay"));

@@ -14,8 +14,9 @@ use scenarios::ExtendedScenario;
 use super::state::{Outcome, State};
 use super::{Coverage, Failure, Runs, explore};
 use crate::exit::Exit;
-use crate::files::write_report;
+use crate::files::{SCENARIO_FILE, write_report};
 use crate::replay::{Replay, without_expectations};
+use crate::saved::Manifest;
 use crate::workers::Pool;
 
 /// The flags of `trial explore`, and its callbacks.
@@ -49,7 +50,7 @@ pub fn explore_in_workers(
     coverage: &mut Coverage,
 ) -> miette::Result<Exit> {
     let Settings { seed, plant, ref out, .. } = *settings;
-    let (scenario, file) = (without_expectations(scenario), out.join("scenario.toml"));
+    let (scenario, file) = (without_expectations(scenario), out.join(SCENARIO_FILE));
     let options = Options { source: file.display().to_string(), plant, ..Options::default() };
     let replay = Replay::new(scenario, seed, options);
     let state = State::open(out, &replay, coverage.shard, settings.warn)?;
@@ -61,10 +62,15 @@ pub fn explore_in_workers(
     let mut exit = Exit::AsExpected;
     for (number, (reason, (forks, outcome))) in (1..).zip(exploration.failures) {
         exit = exit.max(if outcome.died == Some(true) { Exit::Stuck } else { Exit::NotAsExpected });
+        let folder = out.join(format!("failure-{number}"));
         coverage.failures.push(match outcome.died {
-            Some(_) => Failure::fatal(&reason, &replay, &forks),
+            Some(_) => {
+                let text = Manifest::new(seed, plant, &forks, Some(reason.clone())).scenario_file(&replay.scenario);
+                write_file(&folder.join(SCENARIO_FILE), text.as_bytes())?;
+                Failure::fatal(&reason, &replay, &forks)
+            }
             None => {
-                let (finished, folder) = (replay.run(&replay.branch(&forks)), out.join(format!("failure-{number}")));
+                let finished = replay.run(&replay.branch(&forks));
                 write_report(&folder, &finished)?;
                 Failure::saved(&finished, folder)
             }

@@ -100,7 +100,7 @@ fn download(bucket: &Bucket, url: &Url) -> miette::Result<Option<PathBuf>> {
     }
     for folder in folders.iter().map(|name| url.join(name)) {
         let (files, _) = bucket.list(&folder.key)?;
-        if files.iter().any(|name| name == state::GENERATED_FILE) {
+        if files.iter().any(|name| name == crate::files::GENERATED_FILE) {
             for file in files.iter().map(|name| folder.join(name)) {
                 write_file(&file.copy(), &bucket.get(&file.key)?)?;
             }

@@ -41,8 +41,10 @@ use self::seeds::Seeds;
 use self::state::{Header, Saved, State};
 pub use self::table::table;
 use crate::exit::Exit;
+use crate::files::GENERATED_FILE;
 use crate::guided_search::GuidedSearch;
 use crate::replay::{Replay, replay_command};
+use crate::saved::Manifest;
 use crate::shard::Shard;
 use crate::shrink::ShrinkLimits;
 use crate::workers::{Job, Response, RunResult, ScenarioSource, Shrinker, Worker};
@@ -261,7 +263,7 @@ impl<'a> Fuzz<'a> {
             Some(scenario) => ScenarioSource::File(scenario.to_toml()),
             None => ScenarioSource::Random(profile.name().into()),
         };
-        Job { seed: generated.seed, what, plant, source, report: None }
+        Job { seed: generated.seed, what, plant, forks: Vec::new(), source, report: None }
     }
 
     fn one(&self, number: u64, worker: &mut Worker, report: &dyn Fn(Event)) -> miette::Result<()> {
@@ -286,12 +288,12 @@ impl<'a> Fuzz<'a> {
             (is_first, outcome.passes)
         };
         if passes {
-            let replay = self.write_generated(&generated, &format!("reaching-{number}"))?;
+            let replay = self.write_generated(&generated, &response, &format!("reaching-{number}"))?;
             report(Event::Found(&format!("seed {number} reaches the coverage point\n  {replay}\n")));
         }
         match reason {
             Some(reason) if is_first => {
-                let replay = self.write_generated(&generated, &format!("{}-{number}", slug(&reason)))?;
+                let replay = self.write_generated(&generated, &response, &format!("{}-{number}", slug(&reason)))?;
                 report(Event::Found(&format!("seed {number}: {reason}\n  {replay}\n")));
                 if self.settings.no_shrink { Ok(()) } else { self.shrink_failure(&generated, &reason, report) }
             }
@@ -301,7 +303,7 @@ impl<'a> Fuzz<'a> {
 
     fn one_real(&self, seed: u64, real: &RealRuns<'_>, report: &dyn Fn(Event)) -> miette::Result<()> {
         let scenario = runner::real::possible_part(self.settings.profile.scenario(seed));
-        let file = self.settings.out.folder.join(format!("seed-{seed}")).join(state::GENERATED_FILE);
+        let file = self.settings.out.folder.join(format!("seed-{seed}")).join(GENERATED_FILE);
         let finished = (real.run)(&scenario, seed, &file)?;
         let response = Response::Completed(Box::new(RunResult::of(&finished)));
         let findings = &mut *self.findings.lock();
@@ -315,9 +317,14 @@ impl<'a> Fuzz<'a> {
     }
 
     /// Saves a scenario as it was generated, and returns its replay command.
-    fn write_generated(&self, generated: &Generated, folder: &str) -> miette::Result<String> {
-        let file = self.settings.out.folder.join(folder).join(state::GENERATED_FILE);
-        write_file(&file, self.scenario(generated).to_toml().as_bytes())?;
+    fn write_generated(&self, generated: &Generated, response: &Response, folder: &str) -> miette::Result<String> {
+        let file = self.settings.out.folder.join(folder).join(GENERATED_FILE);
+        let mut manifest =
+            Manifest::new(generated.seed, self.settings.plant, &[], response.reasons().into_iter().next());
+        if let Response::Completed(result) = response {
+            manifest.digest = Some(result.digest.clone());
+        }
+        write_file(&file, manifest.scenario_file(&self.scenario(generated)).as_bytes())?;
         Ok(replay_command(&file, generated.seed, self.settings.plant))
     }
 

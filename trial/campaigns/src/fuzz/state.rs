@@ -25,12 +25,9 @@ use serde::{Deserialize, Serialize};
 
 use super::findings::{Findings, SeedResult, ShrunkFailure};
 use super::plan::{End, Plan};
-use crate::files::{StateFile, build_id};
+use crate::files::{GENERATED_FILE, StateFile, build_id};
 
 pub(super) const FILE: &str = "fuzz.jsonl";
-
-/// The scenario as it was generated. A folder with this file holds a failure.
-pub(super) const GENERATED_FILE: &str = "drawn.toml";
 
 /// The form of this file.
 const VERSION: u32 = 1;

@@ -23,7 +23,7 @@ use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
-use runner::{Branch, Finished, Options, Reason};
+use runner::{Branch, Finished, Fork, Options, Reason};
 use rustix::time::{ClockId, clock_gettime};
 use scenarios::{ExtendedScenario, Generator, Happened};
 use serde::de::DeserializeOwned;
@@ -80,6 +80,8 @@ pub(crate) struct Job {
     pub(crate) seed: u64,
     pub(crate) what: ScenarioSource,
     pub(crate) plant: Option<Bug>,
+    #[serde(default)]
+    pub(crate) forks: Vec<Fork>,
     /// What the scenario is called in replay commands.
     pub(crate) source: String,
     /// Where a report goes, if one is wanted.
@@ -206,11 +208,12 @@ fn work(job: &Job) -> miette::Result<RunResult> {
         without_trace: job.report.is_none(),
         ..Options::default()
     };
-    let mut finished = runner::run_extended(&scenario, job.seed, &options);
+    let branch = Branch::of(job.forks.clone());
+    let mut finished = runner::run_extended_branch(&scenario, job.seed, &options, &branch);
     if options.without_trace && !finished.is_as_expected() {
         // A failure is reported with its faults, which only the trace has.
         options.without_trace = false;
-        finished = runner::run_extended(&scenario, job.seed, &options);
+        finished = runner::run_extended_branch(&scenario, job.seed, &options, &branch);
     }
     if let Some(folder) = &job.report {
         write_report(folder, &finished)?;

@@ -5,23 +5,31 @@ use std::time::Duration;
 
 use model::Bug;
 use runner::files::write_file;
-use runner::{Finished, Options};
+use runner::{Finished, Fork, Options, quoted};
 use scenarios::ExtendedScenario;
 
 use super::{Job, Response, RunResult, ScenarioSource, Worker};
+use crate::files::SCENARIO_FILE;
 use crate::replay::{Replay, replay_command, without_expectations};
+use crate::saved::Manifest;
 use crate::shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_extended};
 use crate::why::main_reason;
 
 pub struct Shrinker {
     worker: Worker,
     plant: Option<Bug>,
+    forks: Vec<Fork>,
     limits: ShrinkLimits,
 }
 
 impl Shrinker {
     pub fn new(plant: Option<Bug>, limits: ShrinkLimits) -> Shrinker {
-        Shrinker { worker: Worker::default(), plant, limits }
+        Shrinker { worker: Worker::default(), plant, forks: Vec::new(), limits }
+    }
+
+    /// Every run gets these forks. A step of shrinking that moves their events usually loses the failure, and is rejected.
+    pub fn with_forks(self, forks: Vec<Fork>) -> Shrinker {
+        Shrinker { forks, ..self }
     }
 
     /// The first reason why a run fails; none if it goes as expected.
@@ -37,7 +45,7 @@ impl Shrinker {
     /// Writes a shrunk scenario and its report, and returns the replay command. The file expects the violated invariant,
     /// and those that are violated as a consequence.
     pub fn keep(&mut self, small: &Shrunk, folder: &Path) -> miette::Result<String> {
-        let file = folder.join("scenario.toml");
+        let file = folder.join(SCENARIO_FILE);
         let mut scenario = small.scenario.clone();
         let seed = scenario.seed.unwrap_or_default();
         let mut next = small.reason.promise.clone();
@@ -45,16 +53,32 @@ impl Shrinker {
             scenario.expect.broken.push(promise);
             next = self.run(&scenario, seed)?.reasons().into_iter().find_map(|reason| reason.promise);
         }
-        write_file(&file, scenario.to_toml().as_bytes())?;
+        let manifest = Manifest::new(seed, self.plant, &self.forks, Some(small.reason.clone()));
+        write_file(&file, manifest.scenario_file(&scenario).as_bytes())?;
         let (what, source) = (ScenarioSource::File(scenario.to_toml()), file.display().to_string());
         // A run that kills its process leaves no report, only its scenario.
-        self.worker.run(&Job { seed, what, plant: self.plant, source, report: Some(folder.into()) })?;
-        Ok(replay_command(&file, seed, self.plant))
+        self.worker.run(&Job {
+            seed,
+            what,
+            plant: self.plant,
+            forks: self.forks.clone(),
+            source,
+            report: Some(folder.into()),
+        })?;
+        let forks: String = self.forks.iter().map(|fork| format!(" --fork {}", quoted(fork))).collect();
+        Ok(replay_command(&file, seed, self.plant) + &forks)
     }
 
     fn run(&mut self, scenario: &ExtendedScenario, seed: u64) -> miette::Result<Response> {
         let what = ScenarioSource::File(scenario.to_toml());
-        self.worker.run(&Job { seed, what, plant: self.plant, source: "shrunk".into(), report: None })
+        self.worker.run(&Job {
+            seed,
+            what,
+            plant: self.plant,
+            forks: self.forks.clone(),
+            source: "shrunk".into(),
+            report: None,
+        })
     }
 }
 

@@ -9,14 +9,15 @@ use miette::miette;
 use model::Bug;
 use trial::ShrinkLimits;
 
-use crate::commands::{Exit, parse_bug, parse_span, print, read_scenario};
+use crate::commands::run::input::{Flags, Input};
+use crate::commands::{Exit, parse_bug, parse_span, print, print_stderr};
 
 /// Runs that a shrink makes at most.
 const RUNS_MAX: u32 = 600;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A scenario file, or a name that `trial scenarios` lists
+    /// A scenario file, a name that `trial scenarios` lists, or a saved run
     #[arg(value_name = "FILE")]
     file: String,
     /// The seed with which it fails [default: the scenario's own, or 1]
@@ -37,18 +38,31 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
-    let named = read_scenario(&arguments.file)?;
-    let seed = arguments.seed.or(named.scenario.seed).unwrap_or(crate::commands::run::SEED_DEFAULT);
-    let mut scenario = named.scenario;
+    let flags = Flags { seed: arguments.seed, plant: arguments.plant, ..Flags::default() };
+    let Input { mut replay, saved } = Input::read(&arguments.file, &flags)?;
+    let mut allowed = Vec::new();
+    // A run without a digest has killed its process, so only a worker may run it.
+    if let Some(saved) = saved.filter(|saved| saved.manifest.digest.is_some()) {
+        let repeated = saved.repeat(replay, print_stderr);
+        if let Some(sentence) = repeated.not_reproduced {
+            return Err(miette!(help = "that build can shrink it", "{sentence}"));
+        }
+        replay = repeated.replay;
+        if let Some(failure) = saved.manifest.failure {
+            allowed
+                .extend(replay.scenario.expect.allowed.drain(..).filter(|name| Some(name) != failure.promise.as_ref()));
+        }
+    }
+    let (mut scenario, seed) = (replay.scenario, replay.seed);
     // What a file says must break is what is looked for.
-    scenario.expect = scenarios::Expect::default();
+    scenario.expect = scenarios::Expect { allowed, ..Default::default() };
     scenario.make_triggers_optional();
     let limits = ShrinkLimits { runs: arguments.runs, time: arguments.time };
-    let mut shrinker = Shrinker::new(arguments.plant, limits);
+    let mut shrinker = Shrinker::new(replay.options.plant, limits).with_forks(replay.forks);
     let Some(failure) = shrinker.failure(&scenario, seed)? else {
         return Err(miette!(
             help = "pass a failing seed with --seed; `trial run --seeds N` can find one",
-            "no failure to shrink: seed {seed} of {} runs as expected",
+            "no failure to shrink: seed {seed} of {} violates no invariant; bounds and goals are not shrunk",
             arguments.file
         ));
     };

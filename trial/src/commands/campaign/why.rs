@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use campaigns::saved::{Repeated, SavedRun};
 use campaigns::why::Inquiry;
 use campaigns::workers::{Pool, shrink_run};
 use clap::Args;
@@ -12,8 +13,6 @@ use serde_json::json;
 use trial::{Branch, Finished};
 
 use super::progress::Progress;
-use crate::commands::run::replay::{read_saved, replay_of};
-use crate::commands::run::report::LoadedRun;
 use crate::commands::{Exit, cores, parse_span, print, print_stderr, write_file, write_report};
 
 /// A run with at most this many trace events is forked as it is.
@@ -51,23 +50,27 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
-    let LoadedRun { scenario, run: saved, folder, .. } = read_saved(&arguments.run)?;
-    let mut replay = replay_of(&scenario, &saved)?;
+    let saved = SavedRun::open(&arguments.run)?;
+    let folder = arguments.run.parent().filter(|_| arguments.run.is_file()).unwrap_or(&arguments.run);
+    let out = arguments.out.clone().unwrap_or(folder.join("why"));
+    let Repeated { mut replay, not_reproduced, .. } = saved.repeat(saved.replay()?, print_stderr);
+    if let Some(sentence) = not_reproduced {
+        return Err(miette!(help = "that build can explain it", "{sentence}"));
+    }
     let mut branch = replay.branch(&[]);
     branch.list_changes = true;
     let mut original = replay.run(&branch);
-    if original.run.digest != saved.digest {
-        let help = format!("save it again with this build: {} --report runs", saved.replay);
-        return Err(miette!(help = help, "this build of trial cannot repeat the run in {}", folder.display()));
+    if saved.manifest.digest.as_ref() != Some(&original.run.digest) {
+        print_stderr(&format!("          event numbers refer to {}", out.join("failing").display()));
     }
     replay.options.to_the_end = false;
     // A shrunk scenario expects its violation.
-    if original.is_as_expected() && replay.scenario.expect.tolerated().next().is_some() {
+    let violated = saved.manifest.failure.as_ref().and_then(|failure| failure.promise.as_ref());
+    if replay.scenario.expect.tolerated().any(|name| original.is_as_expected() || Some(name) == violated) {
         replay.scenario.expect.broken.clear();
         replay.scenario.expect.allowed.clear();
         original = replay.run(&branch);
     }
-    let out = arguments.out.clone().unwrap_or(folder.join("why"));
     // A program that reads the JSON expects the event numbers of the run that it named.
     let is_worth_shrinking = !arguments.no_forks && !arguments.json && SHORT_RUN_EVENTS < original.run.entries.len();
     let mut time = arguments.time;

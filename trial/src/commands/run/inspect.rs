@@ -2,13 +2,12 @@
 
 use std::path::PathBuf;
 
+use campaigns::saved::SavedRun;
 use clap::Args;
 use miette::{IntoDiagnostic, miette};
 use reports::{CoordinatorStates, Run, Snapshot};
-use scenarios::ExtendedScenario;
 
-use super::replay::{read_saved, replay_of};
-use super::report::LoadedRun;
+use super::report::read_run;
 use crate::commands::{Exit, print, print_stderr};
 
 #[derive(Args)]
@@ -28,10 +27,10 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn inspect(arguments: &Arguments) -> miette::Result<Exit> {
-    let LoadedRun { scenario, run, .. } = read_saved(&arguments.run)?;
+    let (saved, run) = (SavedRun::open(&arguments.run)?, read_run(&arguments.run)?.run);
     let last = run.entries.last().map_or(0, |entry| entry.index);
     let event = arguments.at.or(run.first_bad()).unwrap_or(last);
-    let coordinators = if event <= last { coordinators(&scenario, &run, event) } else { CoordinatorStates::new() };
+    let coordinators = if event <= last { coordinators(&saved, &run, event) } else { CoordinatorStates::new() };
     let mut snapshot = Snapshot::of(&run, event, &coordinators)
         .ok_or_else(|| miette!(help = "run.txt in its folder lists the events", "the run ends at event {last}"))?;
     let is_meant = |wanted: &str, name: &str| {
@@ -54,8 +53,8 @@ pub(crate) fn inspect(arguments: &Arguments) -> miette::Result<Exit> {
 }
 
 /// The trace does not have the state of groups and transactions, so the run is repeated.
-fn coordinators(scenario: &ExtendedScenario, run: &Run, event: u64) -> CoordinatorStates {
-    let repeated = replay_of(scenario, run).ok().map(|replay| {
+fn coordinators(saved: &SavedRun, run: &Run, event: u64) -> CoordinatorStates {
+    let repeated = saved.replay().ok().map(|replay| {
         let mut branch = replay.branch(&[]);
         branch.inspect_at = Some(event);
         replay.run(&branch)

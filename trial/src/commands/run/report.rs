@@ -3,16 +3,17 @@
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
+use campaigns::saved::{Build, Manifest, SavedRun};
 use clap::Args;
 use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Run, View};
 use scenarios::{ExtendedScenario, Setting};
-use trial::Options;
+use trial::Finished;
 
-use super::SEED_DEFAULT;
-use crate::commands::{Exit, RUN_FILE, print, print_stderr, read_scenario_with, report_folder, write_file, write_run};
+use super::input::{Flags, Input};
+use crate::commands::{Exit, RUN_FILE, print, print_stderr, report_folder, write_file, write_saved};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -32,13 +33,14 @@ pub(crate) struct Arguments {
 
 pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
     let changes = Changes { may_try_further_seeds: arguments.seed.is_none(), ..Changes::default() };
-    let LoadedRun { scenario, run, history, folder } = read_or_run(&arguments.run, arguments.seed, changes)?;
+    let LoadedRun { scenario, run, history, manifest, folder } = read_or_run(&arguments.run, arguments.seed, changes)?;
     let folder = arguments.out.clone().unwrap_or(folder);
-    let page = write_run(&folder, &scenario, &run, &history)?;
+    let page = write_saved(&folder, &scenario, (&run, &history), &manifest)?;
     let trace = folder.join("perfetto.json");
     write_file(&trace, format!("{}\n", reports::perfetto(&run)).as_bytes())?;
     let view = if arguments.everything { View::Everything } else { View::Transitions };
     print(&reports::details(&run, view));
+    print(&format!("saved by  {}\n", manifest.build));
     print(&format!("report    {}\ntrace     {} (for ui.perfetto.dev)\n", page.display(), trace.display()));
     print(&reports::conclusion(&run, &reports::findings(&run, &history)));
     Ok(if run.disappointments().is_empty() { Exit::AsExpected } else { Exit::NotAsExpected })
@@ -49,6 +51,7 @@ pub(crate) struct LoadedRun {
     pub(crate) run: Run,
     pub(crate) history: History,
     pub(crate) scenario: ExtendedScenario,
+    pub(crate) manifest: Manifest,
     pub(crate) folder: PathBuf,
 }
 
@@ -74,16 +77,24 @@ pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> mi
         return read_run(&file);
     }
     let Changes { settings, plant, may_try_further_seeds } = changes;
-    let named = read_scenario_with(name, &settings)?;
-    let options = Options { source: named.source, settings, plant, ..Options::default() };
-    let run = |seed| trial::run_extended(&named.scenario, seed, &options);
-    let first = seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
-    let finished = if may_try_further_seeds { trial::reach_goals(first, run, print_stderr) } else { run(first) };
-    let folder = report_folder(Path::new("runs"), &options.source, finished.run.seed);
-    Ok(LoadedRun { scenario: finished.scenario, run: finished.run, history: finished.history, folder })
+    let Input { replay, saved } = Input::read(name, &Flags { seed, settings: &settings, plant, forks: &[] })?;
+    let run = |seed| trial::run_extended_branch(&replay.scenario, seed, &replay.options, &replay.branch(&[]));
+    let Finished { scenario, run, history, .. } = match saved {
+        Some(saved) => {
+            let mut repeated = saved.repeat(replay, print_stderr);
+            repeated.finished.run.missed.extend(repeated.not_reproduced);
+            repeated.finished
+        }
+        None if may_try_further_seeds => trial::reach_goals(replay.seed, run, print_stderr),
+        None => run(replay.seed),
+    };
+    let (folder, manifest) = (report_folder(Path::new("runs"), name, run.seed), Manifest::of(&run, Build::current()));
+    Ok(LoadedRun { scenario, run, history, manifest, folder })
 }
 
+/// Reads a run from its folder or its file.
 pub(super) fn read_run(path: &Path) -> miette::Result<LoadedRun> {
+    let path = &if path.is_dir() { path.join(RUN_FILE) } else { path.to_owned() };
     #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
     let file =
         std::fs::File::open(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;
@@ -94,5 +105,6 @@ pub(super) fn read_run(path: &Path) -> miette::Result<LoadedRun> {
             path.display()
         )
     })?;
-    Ok(LoadedRun { scenario, run, history, folder: path.parent().map(Path::to_owned).unwrap_or_default() })
+    let manifest = SavedRun::open(path)?.manifest;
+    Ok(LoadedRun { scenario, run, history, manifest, folder: path.parent().map(Path::to_owned).unwrap_or_default() })
 }
