@@ -245,10 +245,10 @@ fn the_page_fetches_nothing_and_is_always_the_same() {
 #[test]
 fn the_page_begins_with_what_was_violated() {
     let html = page(&broken());
-    let first = html.find("<h1>Violated: one leader an epoch: ").unwrap();
+    let first = html.find("<h1>Violated: one leader per epoch: ").unwrap();
     assert!(first < html.find("Not as expected").unwrap());
     for part in [
-        "violated: one leader an epoch",
+        "violated: one leader per epoch",
         "never reached: consumer slept",
         "trial run replication/leader-loses-power.toml --seed 42",
         "<code>9f86d081884c7d65</code>",
