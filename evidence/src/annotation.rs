@@ -31,6 +31,9 @@ pub enum Annotation {
     RealCluster { broker: String, left_out: Vec<String> },
     /// The real process of this node has responded for the first time.
     Responds,
+    /// What the simulator has found on a disk or in a response.
+    #[doc(hidden)]
+    Audit(crate::audit::Audit),
     /// How many acknowledged records each partition of a real cluster lacks at the end of the run.
     Missing { records: Vec<(String, u64)> },
     /// A member of a streams group sends a heartbeat while it runs these tasks. It joins with epoch 0, and leaves with -1.
@@ -103,6 +106,7 @@ impl fmt::Display for Annotation {
             }
             Annotation::StreamsHeartbeatAccepted => f.write_str("its heartbeat is accepted"),
             Annotation::Remote(event) => event.fmt(f),
+            Annotation::Audit(audit) => audit.fmt(f),
             Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

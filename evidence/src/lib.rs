@@ -3,6 +3,8 @@
 //! Plain data with stable text forms. Invariants judge it, reports show it. Absent from here: judgement.
 
 mod annotation;
+#[doc(hidden)]
+pub mod audit;
 mod claims;
 mod excuse;
 pub mod history;

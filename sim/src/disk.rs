@@ -34,6 +34,7 @@ mod names;
 mod pages;
 mod space;
 mod trouble;
+mod view;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -48,7 +49,7 @@ use host::Space;
 use model::Time;
 
 use crate::digest::{Kind, NodeIndex, fingerprint};
-use crate::hooks::{Hooks, Step, StepResult};
+use crate::hooks::{DurabilityEvent, Hooks, Step, StepResult};
 use crate::life::Life;
 use crate::seam::DiskSeam;
 pub use backup::DirectoryCopy;
@@ -60,6 +61,7 @@ pub use harm::Scope;
 use names::Names;
 use space::Limits;
 use trouble::Trouble;
+pub use view::FileView;
 
 /// Sync latency: the device's queue, the time to write the dirty bytes, then `least` plus an exponential term. In 1% of
 /// syncs those last two take twenty times as long, as during a device's garbage collection.
@@ -288,6 +290,9 @@ impl SimDisk {
     /// Shows a step to the scenario's hook, which may make it fail or end the process.
     fn step(&self, step: Step<'_>) -> io::Result<()> {
         self.check()?;
+        if let Step::Sync { path } = step {
+            self.announce(DurabilityEvent::SyncCompletes(path));
+        }
         let result = self.state.0.hooks.step(self.state.0.node, step);
         self.check()?;
         match (result, step) {
@@ -297,9 +302,17 @@ impl SimDisk {
         }
     }
 
+    fn announce(&self, event: DurabilityEvent<'_>) {
+        if let Some(finding) = self.state.0.hooks.durability(self.state.0.node, event) {
+            let seam = self.state.0.seam.lock();
+            seam.trace.write(seam.node, &seam.name, finding);
+        }
+    }
+
     /// Checks and announces a change to the file or directory at `path`.
     fn begin_change(&self, path: &str) -> io::Result<()> {
         self.check_at(path)?;
+        self.announce(DurabilityEvent::NameChanges(path));
         self.step(Step::Write { path })
     }
 
@@ -350,6 +363,7 @@ impl host::Disk for SimDisk {
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         self.begin_change(to)?;
+        self.announce(DurabilityEvent::NameChanges(from));
         self.state.charge(Kind::DiskRenamed, fingerprint(from), fingerprint(to));
         self.state.0.state.lock().check_rename(from)?;
         self.change(|names| names.rename(from, to).map(|replaced| ((), replaced)))

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use evidence::NodeName;
-use model::{PartitionId, StateFields};
+use evidence::{NodeName, What};
+use model::{Event, PartitionId, StateFields};
 
 use crate::confined::Confined;
 use crate::digest::NodeIndex;
@@ -30,6 +30,20 @@ pub enum StepResult {
     Fail,
 }
 
+/// A moment that matters for what survives a power loss.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum DurabilityEvent<'a> {
+    /// A process starts. Anything may have happened to the disk since the last one.
+    Started,
+    /// The file or directory at this path is about to be created, removed, renamed, replaced or resized.
+    NameChanges(&'a str),
+    /// The sync of this file or directory is about to complete.
+    SyncCompletes(&'a str),
+    Witnessed(&'a Event),
+}
+
+pub(crate) type DurabilityHook = Box<dyn FnMut(NodeIndex, DurabilityEvent<'_>) -> Option<What> + Send>;
 pub(crate) type StepHook = Box<dyn FnMut(NodeIndex, Step<'_>) -> StepResult + Send>;
 pub(crate) type StateHook = Box<dyn FnMut(&NodeName, PartitionId, &dyn Fn() -> StateFields) + Send>;
 pub(crate) type TruncationHook = Box<dyn FnMut(NodeIndex, PartitionId) + Send>;
@@ -43,6 +57,7 @@ struct Shared {
     step: Confined<Option<StepHook>>,
     state: Confined<Option<StateHook>>,
     truncation: Confined<Option<TruncationHook>>,
+    durability: Confined<Option<DurabilityHook>>,
 }
 
 impl Hooks {
@@ -56,6 +71,15 @@ impl Hooks {
 
     pub(crate) fn set_truncation(&self, hook: TruncationHook) {
         *self.0.truncation.lock() = Some(hook);
+    }
+
+    pub(crate) fn set_durability(&self, hook: DurabilityHook) {
+        *self.0.durability.lock() = Some(hook);
+    }
+
+    /// Returns an entry for the trace. The caller must hold no lock of the disk.
+    pub(crate) fn durability(&self, node: NodeIndex, event: DurabilityEvent<'_>) -> Option<What> {
+        self.0.durability.lock().as_mut()?(node, event)
     }
 
     #[inline]
@@ -84,6 +108,7 @@ impl Hooks {
     /// A hook may hold the world that holds it.
     pub(crate) fn clear(&self) {
         let hooks = (self.0.step.lock().take(), self.0.state.lock().take(), self.0.truncation.lock().take());
-        drop(hooks);
+        let durability = self.0.durability.lock().take();
+        drop((hooks, durability));
     }
 }

@@ -40,10 +40,11 @@ pub use clock::{Clock, Sleep};
 pub use confined::Confined;
 pub use digest::{Digest, NodeIndex, Recording};
 pub use disk::{
-    DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, Operation, Scope, SimDisk, SimFile, SyncDelay,
+    DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, FileView, Operation, Scope, SimDisk, SimFile,
+    SyncDelay,
 };
 pub use heap::{Heaps, count_freed};
-pub use hooks::{Step, StepResult};
+pub use hooks::{DurabilityEvent, Step, StepResult};
 pub use life::Life;
 pub use network::{
     Fault, GIVEN_UP_AFTER, Knock, LinkSettings, Links, Network, SimConnection, SimListener, SimReader, SimWriter,

@@ -224,6 +224,7 @@ impl Node {
                 origin: machine.origin,
                 wall_clock: self.state.wall_clock.clone(),
                 entropy: Confined::new(entropy),
+                refused: Confined::default(),
             };
             (program, process)
         };

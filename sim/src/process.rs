@@ -1,11 +1,14 @@
 //! The `Host` of a simulated process.
 
+use std::collections::BTreeSet;
+use std::fmt::Debug;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::confined::Confined;
+use evidence::audit::Audit;
 use evidence::{Annotation, NodeName, What};
 use host::ObjectStore;
 use model::remote::{RemoteEvent, StoreSettings};
@@ -13,6 +16,7 @@ use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp}
 
 use crate::digest::{Kind, NodeIndex};
 use crate::disk::SimDisk;
+use crate::hooks::DurabilityEvent;
 use crate::life::Life;
 use crate::network::{SimConnection, SimListener};
 use crate::store::SimStore;
@@ -36,10 +40,13 @@ pub(crate) struct Process {
     pub(crate) origin: Duration,
     pub(crate) wall_clock: Arc<Confined<WallClock>>,
     pub(crate) entropy: Confined<Stream>,
+    /// The keys and requests whose last response from a coordinator was an error.
+    pub(crate) refused: Confined<BTreeSet<(String, &'static str)>>,
 }
 
 impl SimHost {
     pub(crate) fn new(process: Process) -> SimHost {
+        process.core.hooks.durability(process.node, DurabilityEvent::Started);
         SimHost(Arc::new(process))
     }
 
@@ -120,12 +127,19 @@ impl host::Host for SimHost {
     }
 
     fn witness(&self, event: Event) {
+        if !self.0.life.is_on() {
+            return;
+        }
         let truncated = match event {
             Event::Truncated { partition, from, to } if to < from => Some(partition),
             Event::Recovered { partition, cut_bytes: 1.., .. } => Some(partition),
             _ => None,
         };
+        let finding = self.0.core.hooks.durability(self.0.node, DurabilityEvent::Witnessed(&event));
         self.note(What::Witnessed(event));
+        if let Some(finding) = finding {
+            self.note(finding);
+        }
         if let Some(partition) = truncated.filter(|_| self.0.life.is_on()) {
             self.0.core.hooks.truncation(self.0.node, partition);
         }
@@ -133,6 +147,28 @@ impl host::Host for SimHost {
 
     fn witness_remote(&self, event: RemoteEvent) {
         self.note(Annotation::Remote(event).into());
+    }
+
+    fn witness_response(&self, key: &str, request: &'static str, error: Option<&dyn Debug>) {
+        let (key, request) = (key.to_owned(), request.trim_end_matches("Request"));
+        let refused = &mut *self.0.refused.lock();
+        if let Some(error) = error {
+            refused.insert((key.clone(), request));
+            self.note(Audit::Refused { key, request: request.into(), error: format!("{error:?}") }.into());
+        } else if let Some((key, _)) = refused.take(&(key, request)) {
+            self.note(Audit::Accepted { key, request: request.into() }.into());
+        }
+    }
+
+    fn witness_coordinator_full(&self, key: &str) {
+        self.note(Audit::CoordinatorFull { key: key.into() }.into());
+    }
+
+    fn audit_requested(&self) -> impl Future<Output = ()> + Send {
+        let mut audits = self.0.core.audits.subscribe();
+        async move {
+            let _the_world_outlives_its_processes = audits.changed().await;
+        }
     }
 
     fn buggify(&self, site: &'static str, chance: f64) -> bool {

@@ -8,12 +8,13 @@ use crate::confined::Confined;
 use evidence::{NodeName, What};
 use madsim::runtime::{Handle, NodeHandle};
 use model::{PartitionId, Planted, StateFields, Time, Timestamp, coverage};
+use tokio::sync::watch;
 
 use crate::buggify::Buggify;
 use crate::clock::{Clock, Sleep};
 use crate::digest::{Digest, NodeIndex, Recording};
 use crate::heap::Heaps;
-use crate::hooks::{Hooks, Step, StepResult};
+use crate::hooks::{DurabilityEvent, Hooks, Step, StepResult};
 use crate::life::Life;
 use crate::network::{Fabric, Network};
 use crate::node::{Node, NodeState};
@@ -57,6 +58,7 @@ pub(crate) struct Core {
     pub(crate) digest: Digest,
     pub(crate) trace: Arc<Trace>,
     pub(crate) hooks: Hooks,
+    pub(crate) audits: watch::Sender<()>,
     pub(crate) fabric: Fabric,
     pub(crate) store: Confined<StoreState>,
     pub(crate) madsim: Handle,
@@ -171,6 +173,16 @@ impl World {
         self.core.hooks.set_truncation(Box::new(hook));
     }
 
+    /// From now on `hook` sees each [`DurabilityEvent`]. What it returns for a sync or a trace event is added to the trace.
+    pub fn watch_durability(&self, hook: impl FnMut(NodeIndex, DurabilityEvent<'_>) -> Option<What> + Send + 'static) {
+        self.core.hooks.set_durability(Box::new(hook));
+    }
+
+    /// Completes [`host::Host::audit_requested`] in every process.
+    pub fn request_audit(&self) {
+        self.core.audits.send_replace(());
+    }
+
     /// Resets the coverage counters, so that setup does not count.
     pub fn count_points_anew(&self) {
         coverage::begin();
@@ -216,6 +228,7 @@ impl Core {
             digest,
             trace,
             hooks,
+            audits: watch::Sender::new(()),
             fabric,
             madsim,
             keeper,

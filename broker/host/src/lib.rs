@@ -134,6 +134,17 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Emits a trace event of tiered storage, for the invariant checks in a trial.
     fn witness_remote(&self, _event: RemoteEvent) {}
 
+    /// Tells a trial how the coordinator of `key`, a group id or a transactional id, has responded to this client.
+    fn witness_response(&self, _key: &str, _request: &'static str, _error: Option<&dyn std::fmt::Debug>) {}
+
+    /// Tells a trial that a coordinator has refused a request for `key` at its memory limit.
+    fn witness_coordinator_full(&self, _key: &str) {}
+
+    /// Completes when a trial next wants the coordinators to compare their state with their logs. Never on a real host.
+    fn audit_requested(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
+
     /// Whether to take the legal but rare path at `site`. Never on a real host; in a trial with probability `chance`,
     /// if the run enables this site. Call it through [`buggify!`].
     fn buggify(&self, site: &'static str, chance: f64) -> bool;

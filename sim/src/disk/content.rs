@@ -255,6 +255,21 @@ impl Content {
         self.safe.length != self.length() || !self.safe.images.is_empty()
     }
 
+    /// See [`FileView::synced_until`](super::FileView::synced_until).
+    pub(super) fn synced_until(&self, from: u64, until: u64) -> u64 {
+        let until = until.min(self.safe.length).min(self.length()).max(from);
+        if self.safe.images.is_empty() {
+            return until;
+        }
+        let first_difference = (from / SECTOR..until.div_ceil(SECTOR)).find_map(|sector| {
+            let (image, seen) = (self.safe.images.get(sector)?, self.seen.sector(sector));
+            let on_device = image.iter().chain(std::iter::repeat(&0));
+            let mut bytes = (sector * SECTOR..until).zip(seen.iter().zip(on_device));
+            bytes.find(|(at, (seen, on_device))| from <= *at && seen != on_device).map(|(at, _)| at)
+        });
+        first_difference.unwrap_or(until)
+    }
+
     /// Full sectors that are durable and undamaged.
     pub(super) fn clean_sectors(&self) -> impl Iterator<Item = u64> {
         let whole = self.length().min(self.safe.length) / SECTOR;

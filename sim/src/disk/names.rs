@@ -237,6 +237,12 @@ impl Names {
         self.seen.file(path).cloned().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
+    /// The file that has this path if a power loss undoes every unsynced change.
+    pub(super) fn synced_file(&self, path: &str) -> Option<&Inode> {
+        let mut parents = path.match_indices('/').map(|(end, _)| &path[..end]);
+        self.safe.file(path).filter(|_| parents.all(|parent| self.safe.has_directory(parent)))
+    }
+
     pub(super) fn create(&mut self, path: &str) -> io::Result<Inode> {
         if !self.seen.has_directory(directory_of(path)) {
             return Err(io::ErrorKind::NotFound.into());

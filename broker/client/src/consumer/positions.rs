@@ -1,7 +1,7 @@
 //! Resolves the earliest, latest and timestamp positions to offsets (ListOffsets).
 
 use host::Host;
-use model::{LeaderEpoch, Offset};
+use model::{LeaderEpoch, Offset, Timestamp};
 use protocol::ErrorCode;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::{BrokerId, ListOffsetsRequest, topic_name};
@@ -27,6 +27,19 @@ impl<H: Host> Consumer<H> {
         self.cluster.retry(|| look_up_once(&self.cluster, isolation, partition, position)).await
     }
 
+    /// The offset and timestamp of the first record below the high watermark whose timestamp is `time` or later.
+    ///
+    /// # Errors
+    /// As [`look_up`](Consumer::look_up).
+    #[doc(hidden)]
+    pub async fn offset_for_time(
+        &mut self,
+        partition: &TopicPartition,
+        time: Timestamp,
+    ) -> Result<Option<(Offset, Timestamp)>, ClientError> {
+        self.cluster.retry(|| ask_or_refresh(&self.cluster, Isolation::ReadUncommitted, partition, time.0)).await
+    }
+
     /// Start and end (exclusive) of what can be read of a partition now.
     ///
     /// # Errors
@@ -45,14 +58,7 @@ pub(crate) async fn look_up_once<H: Host>(
     partition: &TopicPartition,
     position: Position,
 ) -> Result<Offset, ClientError> {
-    let ask = async |timestamp| {
-        let answer = ask_leader(cluster, isolation, partition, timestamp).await;
-        if answer.is_err() {
-            // Report the original error, even if the refresh fails too.
-            let _unanswered = cluster.refresh(Some(std::slice::from_ref(&partition.topic))).await;
-        }
-        answer
-    };
+    let ask = |timestamp| ask_or_refresh(cluster, isolation, partition, timestamp);
     let found = match position {
         Position::Offset(offset) => return Ok(offset),
         Position::Earliest => ask(EARLIEST).await?,
@@ -62,7 +68,21 @@ pub(crate) async fn look_up_once<H: Host>(
             found => found,
         },
     };
-    found.ok_or(ClientError::Missing)
+    found.map(|(offset, _)| offset).ok_or(ClientError::Missing)
+}
+
+async fn ask_or_refresh<H: Host>(
+    cluster: &Cluster<H>,
+    isolation: Isolation,
+    partition: &TopicPartition,
+    timestamp: i64,
+) -> Result<Option<(Offset, Timestamp)>, ClientError> {
+    let answer = ask_leader(cluster, isolation, partition, timestamp).await;
+    if answer.is_err() {
+        // Report the original error, even if the refresh fails too.
+        let _unanswered = cluster.refresh(Some(std::slice::from_ref(&partition.topic))).await;
+    }
+    answer
 }
 
 /// Where to resume after `lost` was out of range: at `lost` if the current leader has it, or else at `word`. Replicas
@@ -91,7 +111,7 @@ async fn ask_leader<H: Host>(
     isolation: Isolation,
     partition: &TopicPartition,
     timestamp: i64,
-) -> Result<Option<Offset>, ClientError> {
+) -> Result<Option<(Offset, Timestamp)>, ClientError> {
     let leader = match cluster.leader(partition) {
         Some(leader) => leader,
         None => find_leader(cluster, partition).await?,
@@ -102,7 +122,7 @@ async fn ask_leader<H: Host>(
     let answer = answer.topics.iter().flat_map(|topic| &topic.partitions).next().ok_or(ClientError::Missing)?;
     match ClientError::from_code(answer.error_code, None) {
         Some(error) => Err(error),
-        None => Ok((answer.offset != UNKNOWN_OFFSET).then_some(Offset(answer.offset))),
+        None => Ok((answer.offset != UNKNOWN_OFFSET).then_some((Offset(answer.offset), Timestamp(answer.timestamp)))),
     }
 }
 

@@ -1,6 +1,7 @@
 //! A client's connection to a group or transaction coordinator, which it rediscovers when the coordinator moves.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::time::Duration;
 
 use host::Host;
@@ -15,7 +16,7 @@ use protocol::messages::{
 use super::GroupOffset;
 use super::membership::Standing;
 use crate::backoff::Backoff;
-use crate::node::Node;
+use crate::node::{Node, short_name};
 use crate::{ClientError, Cluster, TopicPartition, fatal};
 
 /// Key types of FindCoordinator.
@@ -47,6 +48,8 @@ pub(crate) struct Coordinator<H: Host> {
     backoff: Backoff,
     /// The API of the last request.
     api: Option<ApiKey>,
+    /// The type of that request, for the trace.
+    request: &'static str,
     /// A request got no response, so it may still arrive.
     has_lost_requests: bool,
 }
@@ -54,7 +57,16 @@ pub(crate) struct Coordinator<H: Host> {
 impl<H: Host> Coordinator<H> {
     pub(crate) fn new(cluster: Cluster<H>, group: &str) -> Coordinator<H> {
         let (group, backoff) = (group.to_owned(), cluster.backoff());
-        Coordinator { kind: GROUP, group, node: None, backoff, cluster, api: None, has_lost_requests: false }
+        Coordinator {
+            kind: GROUP,
+            group,
+            node: None,
+            backoff,
+            cluster,
+            api: None,
+            request: "",
+            has_lost_requests: false,
+        }
     }
 
     pub(crate) fn of_transactions(cluster: Cluster<H>, id: &str) -> Coordinator<H> {
@@ -76,7 +88,7 @@ impl<H: Host> Coordinator<H> {
                 self.cluster.connect(&endpoint).await?
             }
         };
-        self.api = ApiKey::try_from(R::KEY).ok();
+        (self.api, self.request) = (ApiKey::try_from(R::KEY).ok(), short_name::<R>());
         let answer = node.ask(request, wait_max).await.inspect_err(|_| self.has_lost_requests = true)?;
         self.node = Some(node);
         Ok(answer)
@@ -92,6 +104,7 @@ impl<H: Host> Coordinator<H> {
     }
 
     pub(crate) fn check_with_message(&mut self, code: i16, message: Option<&str>) -> Result<(), ClientError> {
+        self.witness(self.request, code);
         let Some(error) = ClientError::from_code(code, message) else { return Ok(()) };
         if let (Some(api), ClientError::Refused { code, .. }) = (self.api, &error)
             && let Some(kind) = fatal::of_member(api, *code)
@@ -102,6 +115,16 @@ impl<H: Host> Coordinator<H> {
             self.node = None;
         }
         Err(error)
+    }
+
+    fn witness(&self, request: &'static str, code: i16) {
+        let error = ErrorCode::try_from_code(code);
+        self.cluster.host().witness_response(&self.group, request, error.as_ref().map(|error| error as &dyn Debug));
+    }
+
+    /// Checks the first error among the codes of one response.
+    fn check_all(&mut self, mut codes: impl Iterator<Item = i16>) -> Result<(), ClientError> {
+        self.check(codes.find(|code| *code != 0).unwrap_or(0))
     }
 
     /// Waits before another attempt, if one can help and there is time.
@@ -128,6 +151,7 @@ impl<H: Host> Coordinator<H> {
         let request =
             |_version: i16| FindCoordinatorRequest::default().with_key(group.clone()).with_key_type(self.kind);
         let answer = self.cluster.ask_any(request).await?;
+        self.witness(short_name::<FindCoordinatorRequest>(), answer.error_code);
         if let Some(error) = ClientError::from_code(answer.error_code, answer.error_message.as_deref()) {
             return Err(error);
         }
@@ -182,10 +206,7 @@ impl<H: Host> Coordinator<H> {
             .with_topics(topics.into_iter().map(topic).collect());
         let wait_max = self.cluster.config().request_timeout;
         let answer = self.ask(|_version| request.clone(), wait_max).await?;
-        for partition in answer.topics.iter().flat_map(|topic| &topic.partitions) {
-            self.check(partition.error_code)?;
-        }
-        Ok(())
+        self.check_all(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
     }
 
     /// The group's committed offsets for these partitions, or for all; partitions without one are omitted. For named
@@ -226,11 +247,11 @@ impl<H: Host> Coordinator<H> {
         let wait_max = self.cluster.config().request_timeout;
         let request = |version| request.clone().with_require_stable(is_stable && KNOWS_STABLE <= version);
         let answer = self.ask(request, wait_max).await?;
-        self.check(answer.error_code)?;
+        let codes = answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code);
+        self.check_all(std::iter::once(answer.error_code).chain(codes))?;
         let mut committed = BTreeMap::new();
         for topic in answer.topics {
             for partition in topic.partitions {
-                self.check(partition.error_code)?;
                 if partition.committed_offset < 0 {
                     continue;
                 }

@@ -1,0 +1,96 @@
+//! What the simulator finds on disks and in responses. These types are internal, and may change in any release.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use model::{Offset, PartitionId, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::{Annotation, What};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Audit {
+    /// A power loss now could undo what this node has reported as durable.
+    NotDurable { partition: PartitionId, reason: String },
+    /// The coordinator of `key`, a group id or a transactional id, has refused a request of this client.
+    Refused { key: String, request: String, error: String },
+    /// The first success of such a request after a refusal.
+    Accepted { key: String, request: String },
+    /// A coordinator has refused a request for `key` at its memory limit.
+    CoordinatorFull { key: String },
+    /// The result of a lookup by time, which `Annotation::OffsetsRequested` has announced.
+    TimeLookedUp(TimeLookup),
+    /// The logs of a running broker, with its wall clock and its configuration of retention and compaction.
+    LogsSampled { clock: Timestamp, config: BTreeMap<String, String>, logs: Vec<LogSample> },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimeLookup {
+    pub time: Timestamp,
+    /// The record in the response, or the error code with which the last attempt was refused.
+    pub found: Result<Option<(Offset, Timestamp)>, String>,
+    /// The first record at or after `time` among those that the client has read.
+    pub first_read: Option<Offset>,
+    /// The timestamp that the client has read at the offset in the response.
+    pub read_time: Option<Timestamp>,
+}
+
+/// The segment files of a log that is not empty.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogSample {
+    pub partition: PartitionId,
+    pub bytes: u64,
+    pub oldest: Segments,
+    /// The bytes below the cleaner's checkpoint.
+    pub clean_bytes: u64,
+    /// The first one, two, four, … and all of the segments between that checkpoint and the recovery point.
+    pub dirty: Vec<Segments>,
+}
+
+/// One segment, or several consecutive ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Segments {
+    pub end: Offset,
+    pub bytes: u64,
+    /// The largest timestamp.
+    pub latest: Timestamp,
+}
+
+impl Audit {
+    /// The audit that a note carries. Other notes are not parsed.
+    #[inline]
+    pub fn of(what: &What) -> Option<Audit> {
+        let is_audit = matches!(what, What::Note { text } if text.starts_with(r#"@{"audit":"#));
+        match is_audit.then(|| what.annotation())?? {
+            Annotation::Audit(audit) => Some(audit),
+            _ => None,
+        }
+    }
+}
+
+impl From<Audit> for What {
+    fn from(audit: Audit) -> What {
+        Annotation::Audit(audit).into()
+    }
+}
+
+impl fmt::Display for Audit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Audit::NotDurable { reason, .. } => f.write_str(reason),
+            Audit::Refused { key, request, error } => write!(f, "{request} for {key} is refused with {error}"),
+            Audit::Accepted { key, request } => write!(f, "{request} for {key} succeeds"),
+            Audit::CoordinatorFull { key } => write!(f, "has no memory for the state of {key}"),
+            Audit::TimeLookedUp(TimeLookup { time, found, .. }) => match found {
+                Ok(Some((offset, _))) => write!(f, "gets offset {offset} for timestamp {}", time.0),
+                Ok(None) => write!(f, "gets no offset for timestamp {}", time.0),
+                Err(error) => write!(f, "gets {error} for timestamp {}", time.0),
+            },
+            Audit::LogsSampled { logs, .. } => {
+                write!(f, "has {} bytes in its logs", logs.iter().map(|log| log.bytes).sum::<u64>())
+            }
+        }
+    }
+}
