@@ -44,6 +44,13 @@ struct Stats {
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let (host, mut uncleanable) = (&replicas.host, BTreeSet::new());
     let mut retry_at: BTreeMap<PartitionId, Time> = BTreeMap::new();
+    let compacts_once = model::planted!(
+        host.planted(),
+        "log-compacted-once",
+        missing: "The cleaner returns to a log that it has compacted before.",
+        had: "a risk of any list of logs to skip",
+        breaks: "a compacted log grows without limit until its broker restarts",
+    );
     loop {
         uncleanable.retain(|&id| replicas.partition(id).is_some());
         retry_at.retain(|_, at| host.now() < *at);
@@ -56,6 +63,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
             continue;
         };
         match compact(&replicas, &partition).await {
+            Outcome::Done if compacts_once => _ = uncleanable.insert(partition.id),
             Outcome::Done => {}
             Outcome::Aborted if host.planted().has(Bug::TransactionStopsCleaner) => host.sleep(backoff).await,
             Outcome::Aborted => _ = retry_at.insert(partition.id, host.now() + backoff),

@@ -33,6 +33,9 @@ const IDLE: Duration = Duration::from_secs(3);
 /// The same with consumer groups: long enough to tell a stable group from one that keeps rebalancing.
 const IDLE_WITH_GROUPS: Duration = Duration::from_secs(18);
 
+/// Time for a coordinator to commit the records that it has in flight. The comparison itself takes none.
+const AUDIT: Duration = Duration::from_millis(50);
+
 const SETTLING_MAX: Duration = Duration::from_secs(600);
 
 /// The share of a run's time limit that is set aside for this step.
@@ -53,6 +56,8 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
 pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     let conditions = Conditions::of(&workload.nodes);
     heal(simulation, &mut workload);
+    // Groups still have their members now.
+    simulation.world.request_audit();
     let started = setup::wait_for_real_servers(&workload.nodes).await;
     simulation.progress.missed.extend(started.err());
     let is_operator_done = workload.operator.finish(&simulation.world).await;
@@ -70,6 +75,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     if simulation.real.is_some() {
         return;
     }
+    audit_coordinators(simulation).await;
     if let Some(wait) = settling_time(&simulation.scenario) {
         simulation.world.sleep(wait).await;
         simulation.world.note(Annotation::Remote(RemoteEvent::Settled).into());
@@ -81,6 +87,12 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
+}
+
+/// Has every coordinator compare its state with its log.
+async fn audit_coordinators(simulation: &Simulation) {
+    simulation.world.request_audit();
+    simulation.world.sleep(AUDIT).await;
 }
 
 /// How long tiered storage may need to upload the last segments and to find every orphan. None if that is too long to wait for.

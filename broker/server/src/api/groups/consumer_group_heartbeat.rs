@@ -28,6 +28,16 @@ impl Handler for ConsumerGroupHeartbeatRequest {
         if let Err(refusal) = check(context.version, &request, &settings.consumer_assignors) {
             return refused(&CoordinatorError::Refused(refusal));
         }
+        let needs_partitions = model::planted!(
+            services.host.planted(),
+            "short-heartbeat-fenced",
+            missing: "A heartbeat may leave out the member's partitions if they have not changed.",
+            had: "a risk of KIP-848's optional fields",
+            breaks: "members are fenced and rejoin again and again",
+        );
+        if needs_partitions && 0 < request.member_epoch && request.topic_partitions.is_none() {
+            return refused(&CoordinatorError::Refused(Refusal::FencedMemberEpoch));
+        }
         let owned = request.topic_partitions.map(|topics| {
             let mut owned = Partitions::new();
             for topic in topics {

@@ -12,7 +12,7 @@ mod loading;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::marker::PhantomData;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -183,6 +183,7 @@ struct ActiveCoordinator<'a, H: Host, R: Role> {
     memory: Reservation,
     /// Records of the log were skipped, so the role cannot be compared with it.
     has_gaps: bool,
+    loaded_at: Time,
     replies: BTreeMap<Ticket, Reply<R>>,
     next_ticket: u64,
     decisions: Vec<Decision<R>>,
@@ -215,6 +216,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             memory: Reservation::new(coordinator.coordinators.limits.clone(), role.footprint()),
             role,
             has_gaps,
+            loaded_at: coordinator.host.now(),
             replies: BTreeMap::new(),
             next_ticket: 0,
             decisions: Vec::new(),
@@ -238,6 +240,8 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         if let Err(interruption) = self.append() {
             return interruption;
         }
+        let host = &self.coordinator.host;
+        let mut audit = pin!(host.audit_requested());
         loop {
             if self.memory.needs_measurement(self.coordinator.host.now()) {
                 self.memory.set(self.role.footprint());
@@ -247,6 +251,10 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             let result = tokio::select! {
                 biased;
                 committed = next_commit(&mut self.appended) => self.committed(committed),
+                () = &mut audit, if self.appended.is_empty() => {
+                    audit.set(host.audit_requested());
+                    self.compare_with_log().await
+                }
                 Some(event) = self.running_effects.next() => self.on_event(event),
                 call = calls.recv() => match call {
                     Some(call) => self.on_calls(call, calls),
@@ -339,12 +347,20 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
             return Ok(());
         }
-        if precondition.is_some_and(|holds| !holds()) {
+        let is_late = model::planted!(
+            self.coordinator.host.planted(),
+            "coordinator-available-late",
+            missing: "A coordinator serves requests as soon as it has loaded its log.",
+            had: "a risk of any retriable error",
+            breaks: "clients retry for 15 s after each change of coordinator",
+        ) && self.coordinator.host.now() < self.loaded_at + Duration::from_secs(15);
+        if is_late || precondition.is_some_and(|holds| !holds()) {
             let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
             return Ok(());
         }
         if let Err(error) = self.reserve_memory(&request) {
             model::reached!("a coordinator had no memory for a request");
+            self.coordinator.host.witness_coordinator_full(R::key(&request).unwrap_or_default());
             let _client_gone = reply.send(Err(error));
             return Ok(());
         }
@@ -389,8 +405,16 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
     fn append(&mut self) -> Result<(), Interruption> {
         let mut pending = PendingBatch::default();
         let (mut responses, mut effects) = (Vec::new(), Vec::new());
+        let stops_writing = model::planted!(
+            self.coordinator.host.planted(),
+            "coordinator-stops-writing",
+            missing: "A coordinator writes every change of its state to its log, not only the first few.",
+            had: "a risk of any state that is kept both in memory and in a log",
+            breaks: "the next coordinator starts from old offsets, transactions and share state",
+        ) && Offset(3) < self.end;
         for decision in std::mem::take(&mut self.decisions) {
             match decision {
+                Decision::Append { .. } if stops_writing => {}
                 Decision::Append { of, record, writer } => {
                     if pending.writer != writer || BATCH_BYTES_MAX <= pending.bytes {
                         self.write(std::mem::take(&mut pending))?;

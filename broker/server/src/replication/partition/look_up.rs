@@ -55,7 +55,14 @@ impl<H: Host> Partition<H> {
             }
             (self.look_up_locally(&state, lookup, requester, epoch), state.remote_prefix().cloned(), state.log.start())
         };
-        let Some(remote) = remote else { return local };
+        let is_local = model::planted!(
+            self.host.planted(),
+            "time-lookup-only-local",
+            missing: "A lookup by time searches the object store before the local log.",
+            had: "a risk of tiered storage (KIP-405)",
+            breaks: "a consumer that seeks to a time skips the records that have left the disks",
+        );
+        let Some(remote) = remote.filter(|_| !is_local) else { return local };
         // The remote records come first, so they win if they are at least this late.
         let earliest = match (lookup, &local) {
             (Lookup::Time(at), _) => at,
@@ -94,6 +101,13 @@ impl<H: Host> Partition<H> {
             Ok(Some((start, NO_TIMESTAMP, state.with_client_view(state.view(self.flush_policy), epoch_at_start))))
         };
         let uploaded = remote.as_ref().filter(|remote| remote.is_enabled && !remote.is_empty()).map(|one| one.end);
+        let skips_equal = model::planted!(
+            self.host.planted(),
+            "time-lookup-skips-equal",
+            missing: "A lookup by time finds a record that has exactly that timestamp.",
+            had: "a risk of any search with an inclusive bound",
+            breaks: "a consumer that seeks to a time skips records",
+        );
         let found = match (lookup, uploaded) {
             (Lookup::Earliest, _) => return starting_at(state.log_start()),
             (Lookup::EarliestLocal, _) => return starting_at(state.log_start().max(log.start())),
@@ -101,6 +115,7 @@ impl<H: Host> Partition<H> {
             (Lookup::EarliestPendingUpload, _) if self.settings().tiering.is_some() => {
                 return starting_at(uploaded.unwrap_or(state.log_start()));
             }
+            (Lookup::Time(at), _) if skips_equal => log.offset_for_time(Timestamp(at.0.saturating_add(1)))?,
             (Lookup::Time(at), _) => log.offset_for_time(at)?,
             (Lookup::MaxTimestamp, _) => log.offset_of_latest_time()?,
             (Lookup::Latest | Lookup::LatestTiered | Lookup::EarliestPendingUpload, _) => None,
