@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::audits::{fenced, looks_up, syncs, unavailable};
 use crate::ground_truth::{lists, outage, shrinks_during};
 use crate::trace_builder::shared::holding;
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
@@ -146,6 +147,13 @@ const PAIRS: &[Pair] = &[
     ("listed offsets are true", || lists(0, 4), || lists(0, 2)),
     ("listed offsets are true", || lists(0, 0), || lists(0, 2)),
     ("listed offsets are true", || lists(1, 2), || lists(0, 2)),
+    ("lookups by time find the first record", || looks_up(Some((1, 7))), || looks_up(Some((0, 7)))),
+    ("lookups by time find the first record", || looks_up(Some((0, 6))), || looks_up(Some((0, 8)))),
+    ("lookups by time find the first record", || looks_up(None), || looks_up(Some((0, 7)))),
+    ("repeated refusals have a cause", || unavailable(12), || unavailable(8)),
+    ("repeated refusals have a cause", || fenced("ShareGroupHeartbeat", 6), || fenced("ShareGroupHeartbeat", 2)),
+    ("repeated refusals have a cause", || fenced("JoinGroup", 500), || fenced("JoinGroup", 20)),
+    ("what counts as durable is synced", || syncs(Some("has not synced a segment")), || syncs(None)),
     ("segments roll when they are full", || ordered::rolled("999"), || ordered::rolled("1000")),
     ("segments roll when they are full", || ordered::rolled("4000"), || ordered::rolled("3999")),
     ("transactional ids expire only when idle", || ordered::expired(5), || ordered::expired(10)),

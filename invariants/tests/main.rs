@@ -1,6 +1,7 @@
 //! The integration tests of `invariants`, in one binary so that they are linked once and share the CPUs.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
+mod audits;
 mod catalogue;
 mod cluster;
 mod compacted_transactions;

@@ -64,6 +64,8 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "a partition with enough intact replicas takes writes",
         "without a fault the in-sync set does not shrink",
         "listed offsets are true",
+        "lookups by time find the first record",
+        "repeated refusals have a cause",
         "transactional ids expire only when idle",
         "a record has one holder at a time",
         "a confirmed accept or reject is final",

@@ -1,5 +1,6 @@
 //! Invariants of storage: recovery, indexes, retention, compaction and deletion.
 
+mod backlog;
 mod batches_are_packed_as_ordered;
 mod compacted_transactions;
 mod compaction_acts_in_time;
@@ -7,6 +8,7 @@ mod compaction_keeps_the_last;
 mod damage_stays_with_its_log;
 mod deletion_needs_an_order;
 mod disks_hold_what_logs_say;
+mod durable_is_synced;
 mod indexes_equal_a_scan;
 mod no_loss_is_silent;
 mod offsets_keep_their_order;
@@ -27,6 +29,7 @@ pub(crate) use compaction_keeps_the_last::NAME as COMPACTION;
 pub(super) use damage_stays_with_its_log::DamageStaysWithItsLog;
 pub(super) use deletion_needs_an_order::DeletionNeedsAnOrder;
 pub(super) use disks_hold_what_logs_say::DisksHoldWhatLogsSay;
+pub(super) use durable_is_synced::DurableIsSynced;
 pub(super) use indexes_equal_a_scan::IndexesEqualAScan;
 pub(super) use no_loss_is_silent::NoLossIsSilent;
 pub(super) use offsets_keep_their_order::OffsetsKeepTheirOrder;

@@ -13,17 +13,44 @@ use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ListedOffsetsAreTrue {
-    requests: BTreeMap<NodeId, Bounds>,
+    requests: Requests,
     judged: u64,
+}
+
+/// The last ListOffsets request of each client.
+#[derive(Clone, Default)]
+pub(super) struct Requests(BTreeMap<NodeId, Bounds>);
+
+impl Requests {
+    /// If the entry may be a response, returns it with the bounds of its request.
+    pub(super) fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Option<(Bounds, Annotation)> {
+        if let What::Witnessed(Event::BecameLeader { partition, epoch, .. }) = entry.what
+            && let Some(state) = before.partition(partition)
+        {
+            // It may learn of its election after it was deposed.
+            for bounds in self.0.values_mut().filter(|bounds| bounds.partition == partition) {
+                bounds.end_min = bounds.end_min.min(state.committed_before(epoch));
+            }
+        }
+        match entry.what.annotation()? {
+            Annotation::OffsetsRequested { topic, index } => {
+                let partition = before.topics_by_name().get(&topic).map(|&topic| PartitionId { topic, index });
+                self.0.remove(&node);
+                self.0.insert(node, Bounds::new(partition?, before)?);
+                None
+            }
+            other => Some((self.0.get(&node)?.clone(), other)),
+        }
+    }
 }
 
 /// What the responses to a client's request may be.
 #[derive(Clone)]
-struct Bounds {
-    partition: PartitionId,
-    start_min: Offset,
+pub(super) struct Bounds {
+    pub(super) partition: PartitionId,
+    pub(super) start_min: Offset,
     start_max: Offset,
-    end_min: Offset,
+    pub(super) end_min: Offset,
 }
 
 impl Bounds {
@@ -56,7 +83,7 @@ impl Bounds {
     }
 }
 
-fn is_excused(partition: PartitionId, client: NodeId, world: &World) -> bool {
+pub(super) fn is_excused(partition: PartitionId, client: NodeId, world: &World) -> bool {
     let has_lost_records =
         |node| [Excuse::DamagedLog, Excuse::RolledBackDisk].iter().any(|one| world.excuses(*one, node, partition));
     world.excuses(Excuse::UncleanElection, client, partition)
@@ -70,29 +97,13 @@ impl Invariant for ListedOffsetsAreTrue {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
-        if let What::Witnessed(Event::BecameLeader { partition, epoch, .. }) = entry.what
-            && let Some(state) = before.partition(partition)
-        {
-            // It may learn of its election after it was deposed.
-            for bounds in self.requests.values_mut().filter(|bounds| bounds.partition == partition) {
-                bounds.end_min = bounds.end_min.min(state.committed_before(epoch));
-            }
-        }
-        match entry.what.annotation() {
-            Some(Annotation::OffsetsRequested { topic, index }) => {
-                let partition = before.topics_by_name().get(&topic).map(|&topic| PartitionId { topic, index });
-                self.requests.remove(&node);
-                self.requests.extend(partition.and_then(|id| Some((node, Bounds::new(id, before)?))));
-                Ok(())
-            }
-            Some(Annotation::OffsetsListed { start, end }) => {
-                let Some(bounds) = self.requests.remove(&node) else { return Ok(()) };
-                self.judged += 1;
-                let result = bounds.check(start, end, before).unless(|| is_excused(bounds.partition, node, before));
-                result.map_err(|why| format!("{}: {} gets {why}", before.words(bounds.partition), before.name(node)))
-            }
-            _ => Ok(()),
-        }
+        let Some((bounds, Annotation::OffsetsListed { start, end })) = self.requests.observe(entry, node, before)
+        else {
+            return Ok(());
+        };
+        self.judged += 1;
+        let result = bounds.check(start, end, before).unless(|| is_excused(bounds.partition, node, before));
+        result.map_err(|why| format!("{}: {} gets {why}", before.words(bounds.partition), before.name(node)))
     }
 
     fn judged(&self) -> u64 {

@@ -9,18 +9,26 @@
 //! Also violated if a leader's first compaction of a log without transactions finds several segments that were
 //! committed that long ago, although there was no fault meanwhile and its cleaner compacted nothing else: another log
 //! has held it up.
+//!
+//! Also violated if a log stays above `min.cleanable.dirty.ratio` while its cleaner has time to sleep and to look again.
+//! That holds for every compaction, whether or not the log is written meanwhile: see [`Backlog`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use evidence::audit::LogSample;
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId, Time, Timestamp};
 
+use super::backlog::{Backlog, Sample};
 use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 /// The cleaner handles one log at a time, and pauses after each step.
 const SLACK: Duration = Duration::from_secs(2);
+
+/// How long one compaction may take without a trace event, while its task may stall after each step.
+const SILENT_WORK_MAX: Duration = Duration::from_secs(8);
 
 /// Segments needed to expect compaction: those above the recovery point are not compacted, and it advances only
 /// periodically.
@@ -39,6 +47,10 @@ pub(crate) struct CompactionActsInTime {
     /// Each node's last long period without either.
     idle: BTreeMap<NodeId, (Time, Time)>,
     late: BTreeMap<(PartitionId, NodeId), Late>,
+    /// Each node's last period of [`SILENT_WORK_MAX`] or more without work.
+    slept: BTreeMap<NodeId, (Time, Time)>,
+    backlog: Backlog,
+    first: Option<(String, Clue)>,
     judged: u64,
 }
 
@@ -67,9 +79,53 @@ fn compacted_since(world: &World, topic: &str) -> Option<Time> {
 impl CompactionActsInTime {
     fn note_work(&mut self, node: NodeId, now: Time, world: &World) {
         let before = self.busy_at.insert(node, now).unwrap_or(Time::ZERO);
+        if SILENT_WORK_MAX <= now.since(before) {
+            self.slept.insert(node, (before, now));
+        }
         if backoff(world).is_some_and(|backoff| backoff + SLACK < now.since(before)) {
             self.idle.insert(node, (before, now));
         }
+    }
+
+    /// The bytes that the cleaner could compact now, if they are enough for it to begin.
+    fn dirty_bytes(&self, log: &LogSample, sample: &Sample, world: &World) -> Option<u64> {
+        if log.dirty.is_empty() || !sample.has_policy(log, "compact", world) {
+            return None;
+        }
+        let replica = self.backlog.replica(sample.node, log.partition, world)?;
+        let open = replica.transactions.summary()?.open;
+        let stable_end = open.values().map(|(first, _)| *first).fold(replica.high_watermark, Offset::min);
+        let lag = sample.setting::<i64>(log, "min.compaction.lag.ms", world)?.into_iter().max()?;
+        let is_old = |latest: Timestamp| lag == 0 || (0..sample.clock.0.saturating_sub(lag)).contains(&latest.0);
+        let bytes = log.dirty.iter().rfind(|dirty| dirty.end <= stable_end && is_old(dirty.latest))?.bytes;
+        let ratio = bytes as f64 / (log.clean_bytes + bytes) as f64;
+        sample.setting::<f64>(log, "min.cleanable.dirty.ratio", world)?.iter().all(|min| *min <= ratio).then_some(bytes)
+    }
+
+    fn judge(&mut self, log: &LogSample, sample: &Sample, world: &World) -> Option<(String, Clue)> {
+        let (node, partition) = (sample.node, log.partition);
+        let Some(bytes) = self.dirty_bytes(log, sample, world) else {
+            self.backlog.start_again(node, partition);
+            return None;
+        };
+        let since = self.backlog.due_since(sample, partition, log.dirty.first()?.end);
+        // A compaction reads its log twice, and writes it.
+        let io_bytes = 3 * sample.logs.iter().map(|log| log.bytes).max()?;
+        let rate = sample.configured::<u64>("log.cleaner.io.max.bytes.per.second")?.max(1);
+        let work = SILENT_WORK_MAX + Duration::from_secs(io_bytes / rate);
+        // The cleaner skips a log for one backoff after an aborted compaction, and may then sleep for another.
+        let awake_at = since + 2 * sample.duration("log.cleaner.backoff.ms")?;
+        let silent = (self.busy_at.get(&node).copied().unwrap_or_default(), sample.time);
+        let mut periods = self.slept.get(&node).copied().into_iter().chain([silent]);
+        let was_idle = periods.any(|(from, to)| from.max(awake_at) + work <= to);
+        if !was_idle || self.backlog.excuses(node, partition, world) {
+            return None;
+        }
+        let (words, name, seconds) = (world.words(partition), world.name(node), sample.time.since(since).as_secs());
+        let why = format!(
+            "{words}: the cleaner of {name} was idle, although the log has been due for {seconds} s and has {bytes} bytes to compact"
+        );
+        Some((why, world.ignored_settings(world.topic_names().get(&partition.topic)?, partition, node)))
     }
 
     /// What was committed a backoff and [`SLACK`] before the node's idle time ended, if nothing kept it from compacting that.
@@ -100,8 +156,14 @@ impl Invariant for CompactionActsInTime {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if self.first.is_none()
+            && let Some(sample) = self.backlog.observe(entry, node, before)
+        {
+            self.first = sample.logs.iter().find_map(|log| self.judge(log, &sample, before));
+        }
         match entry.what {
             What::Witnessed(Event::CompactionEnded { partition }) => {
+                self.backlog.start_again(node, partition);
                 self.begun.insert((partition, node));
                 // It may have found no file worth replacing.
                 self.compacted.insert((partition, node));
@@ -157,7 +219,7 @@ impl Invariant for CompactionActsInTime {
                 return Err((why, world.ignored_settings(topic, partition, kept.node)));
             }
         }
-        Ok(())
+        self.first.clone().map_or(Ok(()), Err)
     }
 
     fn judged(&self) -> u64 {

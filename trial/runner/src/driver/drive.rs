@@ -11,7 +11,7 @@ use super::setup::ReadyCluster;
 use crate::cluster;
 use crate::faults::Faults;
 use crate::faults::operator::Operator;
-use crate::nodes::{Nodes, disk_use};
+use crate::nodes::{Nodes, disk_use, durability, log_samples};
 use crate::results::WORKLOAD_BEGINS;
 use crate::view::ClusterView;
 use crate::workload::admin_log::{self, AdminLog};
@@ -44,6 +44,8 @@ impl Workload {
         world.count_points_anew();
         world.note(What::Note { text: WORKLOAD_BEGINS.into() });
         monitor.watch_truncations(&nodes);
+        durability::watch(&nodes);
+        log_samples::start(&nodes, scenario.length());
 
         let log = AdminLog::new(world, recorder);
         log.completed(log.requested(Order::Configure { settings: cluster::configuration(scenario) }));

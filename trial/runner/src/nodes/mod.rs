@@ -3,6 +3,9 @@
 //! A node is addressed by its index in [`Nodes`], called `member`.
 
 pub(crate) mod disk_use;
+pub(crate) mod durability;
+mod log_files;
+pub(crate) mod log_samples;
 pub(crate) mod stored_logs;
 
 use std::collections::BTreeMap;

@@ -60,10 +60,7 @@ pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>)
 
 /// The topic that a directory says it belongs to; that of the metadata log says nothing.
 pub(crate) fn owner(disk: &impl Disk, directory: &str) -> Option<TopicId> {
-    let bytes = read_file(disk, &format!("{directory}/partition.metadata")).ok()??;
-    let text = String::from_utf8(bytes).ok()?;
-    let id = text.lines().find_map(|line| line.strip_prefix("topic_id: "))?;
-    u128::from_str_radix(id, 16).ok().map(TopicId)
+    super::log_files::topic_id(&read_file(disk, &format!("{directory}/partition.metadata")).ok()??)
 }
 
 /// Whether the name has the form `topic-partition`.

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::clients::{Finishing, Kind, Processes, READING_MAX, SleepingConsumer, Stage, Starter, Unfinished};
 use super::member::one_of;
+use super::time_lookups::TimeLookups;
 use super::{ClientHost, Identity, WorkloadContext, key_of, polled, sleep_until};
 use crate::nodes::ClientStatus;
 
@@ -129,11 +130,15 @@ impl ConsumerTask {
         identity.invoke(&host, keys.clone());
         consumer.assign(begins);
         identity.ok(&host, keys);
-        let mut failed = None;
+        let (mut failed, mut lookups) = (None, TimeLookups::default());
         while !self.is_done(&host, &consumer, &partitions, failed.as_deref()) {
-            failed = poll(&self.context, &identity, &host, &mut consumer, POLL_WAIT).await.err();
+            let batches = poll(&self.context, &identity, &host, &mut consumer, POLL_WAIT).await;
+            if self.plan.looks.is_some() {
+                lookups.note(batches.as_deref().unwrap_or_default());
+            }
+            failed = batches.err();
             if let Some(looks) = self.plan.looks.filter(|_| looks_at.is_some_and(|at| at <= host.now())) {
-                look(&host, &mut consumer, &partitions).await;
+                look(&host, &mut consumer, &partitions, &mut lookups).await;
                 looks_at = Some(host.now() + one_of(&host, looks));
             }
             // After the run there is nothing to do but to read.
@@ -189,10 +194,18 @@ async fn list_offsets<H: ClientHost>(
     Some((start, end))
 }
 
-/// Lists the offsets of one of its partitions.
-async fn look<H: ClientHost>(host: &H, consumer: &mut client::Consumer<H>, partitions: &[TopicPartition]) {
-    if let Some(partition) = partitions.get(host.entropy() as usize % partitions.len().max(1)) {
-        list_offsets(host, consumer, partition).await;
+/// Lists the offsets of one of its partitions, and looks up a time in it.
+async fn look<H: ClientHost>(
+    host: &H,
+    consumer: &mut client::Consumer<H>,
+    partitions: &[TopicPartition],
+    lookups: &mut TimeLookups,
+) {
+    if let Some(partition) = partitions.get(host.entropy() as usize % partitions.len().max(1))
+        && let Some((start, _)) = list_offsets(host, consumer, partition).await
+    {
+        lookups.forget_below(partition, start);
+        lookups.look_up(host, consumer, partition).await;
     }
 }
 

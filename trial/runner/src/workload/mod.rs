@@ -19,6 +19,7 @@ pub(crate) mod security;
 pub(crate) mod streams;
 pub(crate) mod surges;
 pub mod tasks;
+mod time_lookups;
 pub(crate) mod worker;
 pub(crate) mod written;
 

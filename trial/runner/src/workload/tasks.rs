@@ -19,6 +19,7 @@ use sim::{Node, SimHost, World};
 use tokio::sync::watch;
 
 use super::consumer::{has_read, poll};
+use super::time_lookups::TimeLookups;
 use super::{Identity, WorkloadContext, client_config, key_of};
 use crate::nodes::ClientStatus;
 use crate::workload::changes::new_topic;
@@ -225,12 +226,15 @@ pub(crate) async fn read_all(host: SimHost, context: WorkloadContext, keeps_reco
     consumer.assign(partitions.iter().map(|partition| (partition.clone(), Position::Earliest)));
     identity.ok(&host, keys);
     let mut records: FinalRecords = partitions.iter().map(|partition| (partition.clone(), Vec::new())).collect();
+    let mut lookups = TimeLookups::default();
     while !has_read(&consumer, &partitions, &ends) {
         let batches = poll(&context, &identity, &host, &mut consumer, Duration::from_secs(1)).await;
+        lookups.note(batches.as_deref().unwrap_or_default());
         for batch in batches.into_iter().flatten().filter(|_| keeps_records) {
             records.entry(batch.partition).or_default().extend(batch.records);
         }
     }
+    lookups.look_up_in_all(&host, &mut consumer).await;
     ReadAll { process: identity.process(), ends, records }
 }
 

@@ -1,0 +1,52 @@
+//! What a broker counts as durable can be recovered from synced bytes and synced directory entries alone.
+//!
+//! The simulator compares each reported sync with its disk (`runner/nodes/durability`), so no power loss is needed. The
+//! run continues after a violation, to show whether a power loss then takes the records.
+
+use evidence::audit::Audit;
+use evidence::{Entry, Excuse, What};
+use model::Event;
+
+use crate::Clue;
+use crate::trace::{Frequent, Invariant, NodeId, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct DurableIsSynced {
+    first: Option<(String, Clue)>,
+    judged: u64,
+}
+
+impl Invariant for DurableIsSynced {
+    fn name(&self) -> &'static str {
+        "what counts as durable is synced"
+    }
+
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::Synced]
+    }
+
+    fn is_rolled_back_by_restore(&self) -> bool {
+        false
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::Synced { .. }) = entry.what {
+            self.judged += 1;
+        } else if self.first.is_none()
+            && let Some(Audit::NotDurable { partition, reason }) = Audit::of(&entry.what)
+            && !before.excuses(Excuse::DamagedLog, node, partition)
+        {
+            let (words, name, at) = (before.words(partition), before.name(node), entry.time.0 as f64 / 1e9);
+            self.first = Some((format!("{words}: at {at:.3} s {name} {reason}"), Clue::Event(entry.index)));
+        }
+        Ok(())
+    }
+
+    fn at_end(&self, _: &World) -> Result<(), (String, Clue)> {
+        self.first.clone().map_or(Ok(()), Err)
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}
