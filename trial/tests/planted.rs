@@ -1,6 +1,7 @@
 //! Each promise is shown to fail: a bug is planted, and a scenario must find it within so many seeds, by the promise that it breaks.
 
 mod scenarios_by_bug;
+mod without_luck;
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -465,8 +466,12 @@ fn every_hunting_ground_is_sound_without_its_bug() {
 
 #[test]
 fn every_bug_has_a_hunt_or_a_scenario() {
-    let planted: BTreeSet<Bug> =
-        HUNTED.iter().map(|hunt| hunt.bug).chain(scenarios_by_bug::all().iter().map(|case| case.bug)).collect();
+    let planted: BTreeSet<Bug> = HUNTED
+        .iter()
+        .map(|hunt| hunt.bug)
+        .chain(scenarios_by_bug::all().iter().map(|case| case.bug))
+        .chain(without_luck::bugs())
+        .collect();
     let forgotten: Vec<&str> =
         Bug::catalogue().iter().filter(|bug| !planted.contains(bug)).map(|bug| bug.name()).collect();
     assert!(forgotten.is_empty(), "nobody plants {forgotten:?}");
