@@ -71,3 +71,10 @@ fn each_scenario_passes_without_a_bug() {
     let texts: BTreeSet<&str> = CASES.iter().map(|(_, text, _)| *text).collect();
     texts.into_iter().for_each(|text| is_sound(&scenario(text), 1..=1));
 }
+
+#[test]
+fn too_few_brokers_for_the_offsets_topic_explain_refusals() {
+    let text = CLASSIC.replace(r#""billing""#, r#""billing", for = "18s""#)
+        + r#"cluster.config = { "offsets.topic.replication.factor" = 3 }"#;
+    is_sound(&scenario(&text), 1..=1);
+}

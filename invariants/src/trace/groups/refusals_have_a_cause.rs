@@ -49,6 +49,8 @@ pub(crate) struct RefusalsHaveACause {
     faults: BTreeSet<u32>,
     /// When a coordinator last had no memory for each key.
     full_at: BTreeMap<String, Time>,
+    /// The largest replication factor with which each broker would create an internal topic.
+    replicas_wanted: BTreeMap<NodeId, usize>,
     first: Option<(String, Clue)>,
     judged: u64,
 }
@@ -131,14 +133,19 @@ impl RefusalsHaveACause {
             Kind::Unavailable => {
                 self.full_at.get(key).is_some_and(|at| now.since(*at) <= GAP_MAX)
                     || internal().any(|id| !takes_writes(id, world))
-                    // The internal topic may need more brokers than there are.
-                    || request == "FindCoordinator" && world.servers().any(|node| !world.faults.is_up(node))
+                    || request == "FindCoordinator" && self.lacks_brokers(world)
             }
             Kind::Completing => world.partitions().any(|id| id != PartitionId::METADATA && !takes_writes(id, world)),
             Kind::Unstable => internal()
                 .flat_map(|id| world.replicas(id))
                 .any(|(_, replica)| replica.transactions.summary().is_none_or(|summary| !summary.open.is_empty())),
         }
+    }
+
+    /// True if too few brokers run to create an internal topic.
+    fn lacks_brokers(&self, world: &World) -> bool {
+        let running = self.replicas_wanted.keys().filter(|node| world.faults.is_up(**node)).count();
+        self.replicas_wanted.values().any(|wanted| running < *wanted)
     }
 
     fn on_refusal(&mut self, of: (NodeId, String, String), error: &str, entry: &Entry, world: &World) {
@@ -215,6 +222,10 @@ impl Invariant for RefusalsHaveACause {
                 if let Some(refusals) = self.refusals.get_mut(&(node, key, request)) {
                     (refusals.fenced_in_a_row, refusals.failed) = (0, None);
                 }
+            }
+            Some(Audit::LogsSampled { config, .. }) => {
+                let wanted = config.get("replicas of internal topics").and_then(|count| count.parse().ok());
+                self.replicas_wanted.insert(node, wanted.unwrap_or(1));
             }
             Some(Audit::CoordinatorFull { key }) => _ = self.full_at.insert(key, entry.time),
             _ => {}

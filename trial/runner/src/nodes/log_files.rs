@@ -10,7 +10,7 @@ use storage::inspect::{self, Content, LogFile};
 pub(super) const LOG_START: &str = "log-start-offset-checkpoint";
 /// Marks a copy that has not replaced its log yet.
 pub(super) const COPY_MARKER: &str = "partition.future";
-const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
+pub(super) const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
 
 /// A segment file. It remembers how far it has read, so that each batch header is read once.
 pub(super) struct SegmentFile {

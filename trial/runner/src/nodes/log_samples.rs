@@ -47,11 +47,13 @@ async fn sample_broker(nodes: Nodes, member: usize, interval: Duration) {
 }
 
 fn settings(config: &Config) -> BTreeMap<String, String> {
+    let internal_replicas = config.groups.replication_factor.max(config.transactions.replication_factor);
     let of_broker = [
         ("log.retention.check.interval.ms", config.retention_check_interval.as_millis().to_string()),
         ("log.cleaner.backoff.ms", config.cleaner_backoff.as_millis().to_string()),
         ("log.cleaner.io.max.bytes.per.second", config.cleaner_bytes_per_second_max.to_string()),
         ("log.dirs", config.log_directories.join(",")),
+        ("replicas of internal topics", internal_replicas.unwrap_or(1).to_string()),
     ];
     let of_topics =
         ["cleanup.policy", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms"];

@@ -75,6 +75,9 @@ impl Server {
         } else if log::depends_on(name) {
             self.logs.values_mut().filter(|log| log.directory() == Some(parent)).for_each(|log| log.note_change(name));
             self.has_changes = true;
+        } else if name == log_files::METADATA_DIRECTORY {
+            // It is set aside, and another log may take its name.
+            self.logs.remove(&PartitionId::METADATA);
         } else if name == log_files::COPY_MARKER || !parent.contains('/') {
             let has_moved = |log: &&mut Log| log.directory().is_none_or(|directory| directory == path);
             self.logs.values_mut().filter(has_moved).for_each(Log::forget_files);
