@@ -211,7 +211,10 @@ impl Fates {
         let faults = self.faults.values().filter(|(_, hit)| hit.as_ref().is_none_or(|hit| hit.contains(client)));
         let outages = self.outages.iter().map(|(_, period)| period);
         let mut periods: Vec<Range<Time>> = faults.map(|(period, _)| period).chain(outages).cloned().collect();
+        // Clients can hear of the first leader before it has started.
+        let mut first_starts = Vec::new();
         for (id, log) in written {
+            first_starts.extend(log.leaders.values().next().map(|(_, at, _)| *at..*at));
             periods.extend(log.leaders.values().skip(1).map(|(_, at, _)| *at..*at));
             let refusing = world.topic_names().get(&id.topic).and_then(|name| self.refusing.get(name));
             periods.extend(refusing.map(|since| *since..FOREVER));
@@ -220,7 +223,7 @@ impl Fates {
             .iter_mut()
             .filter(|period| period.end != FOREVER)
             .for_each(|period| period.end = period.end + TIME_TO_NOTICE);
-        periods
+        [periods, first_starts].concat()
     }
 }
 
