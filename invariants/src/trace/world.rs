@@ -111,7 +111,7 @@ pub(crate) struct World {
     /// Logs that have had a failed disk, a full disk or damaged files.
     pub(crate) troubled: BTreeMap<(PartitionId, NodeId), Time>,
     /// The replicas on each node's disk when the operator last saved it.
-    saved: BTreeMap<NodeId, BTreeMap<PartitionId, Replica>>,
+    saved: BTreeMap<NodeId, (Time, BTreeMap<PartitionId, Replica>)>,
     /// The start and end offsets of the old logs that the run began with, by topic name and partition.
     imported: BTreeMap<(String, i32), (Offset, Offset)>,
     pub(crate) orders: Orders,

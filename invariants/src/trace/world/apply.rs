@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Entry, Harm, OperatorStep, Order, What};
+use evidence::{Entry, Excuse, Harm, OperatorStep, Order, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, TopicId};
 
 use super::super::shadow::Batch;
@@ -53,7 +53,7 @@ impl World {
             }
             What::Operator(OperatorStep::DiskSaved) => {
                 let replicas = self.partitions_of(node).map(|(id, replica)| (id, replica.clone())).collect();
-                self.saved.insert(node, replicas);
+                self.saved.insert(node, (entry.time, replicas));
             }
             What::Operator(OperatorStep::DiskPutBack { directories }) => self.put_back(node, directories),
             What::Operator(OperatorStep::DisksInspected { logs }) => self.note_destroyed(node, logs),
@@ -116,7 +116,8 @@ impl World {
     /// Rolls the logs in these directories back to when the disk was saved.
     fn put_back(&mut self, node: NodeId, directories: &[String]) {
         let rolled_back_at = Some(self.now);
-        let mut saved = self.saved.remove(&node).unwrap_or_default();
+        let (saved_at, mut saved) = self.saved.remove(&node).unwrap_or_default();
+        let silent_loss = (self.started_at(node) < saved_at).then_some(Excuse::RolledBackDisk);
         for directory in directories {
             let partition = self.partition_of(&format!("{directory}/"));
             let Some((partition, old)) = partition.and_then(|partition| saved.remove_entry(&partition)) else {
@@ -125,7 +126,7 @@ impl World {
             let replica = self.replica_mut(partition, node);
             // Leaders may still count what the node reported from its newer disk.
             let (reached, reached_safely) = (replica.reached, replica.reached_safely);
-            *replica = Replica { reached, reached_safely, rolled_back_at, ..old };
+            *replica = Replica { reached, reached_safely, rolled_back_at, silent_loss, ..old };
         }
         self.life_ended(node);
     }
@@ -423,7 +424,7 @@ impl World {
         if before.as_ref().is_some_and(|before| before.leader_epoch == new.leader_epoch) && leader.is_some() {
             for broker in new.members.iter().filter(|broker| joins(broker)) {
                 if let Some(node) = self.node_of(*broker).filter(|_| self.is_complete(partition, *broker)) {
-                    self.replica_mut(partition, node).has_lost_unsynced = false;
+                    self.replica_mut(partition, node).silent_loss = None;
                 }
             }
         }
@@ -447,7 +448,7 @@ impl World {
         replica.leading_from = log_end;
         replica.following = None;
         if state.newest().is_none_or(|newest| newest.leader_epoch <= epoch) {
-            (state.may_be_unclean, replica.has_lost_unsynced) = (false, false);
+            (state.may_be_unclean, replica.silent_loss) = (false, None);
         }
         let Some(excuse) = excuse else { return };
         let last_unclean = state.unclean_epoch;
@@ -489,7 +490,9 @@ impl World {
         // Recovery ends with a sync.
         replica.on_disk = Some(log_end).filter(|_| !replica.is_hurt);
         replica.reached_safely = replica.reached_safely.max(log_end);
-        replica.has_lost_unsynced |= replica.lost_power && certain < from && is_synced_kept;
+        if replica.lost_power && certain < from && is_synced_kept {
+            replica.silent_loss.get_or_insert(Excuse::NotSynced);
+        }
         replica.lost_power = false;
         if log_end < from {
             let why = CutWhy::Recovery;

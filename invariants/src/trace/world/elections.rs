@@ -37,8 +37,14 @@ impl World {
         }
         let replica = self.replica(partition, node);
         let is_over_budget = self.power_losses_max.is_some_and(|most| most < self.power_losses);
-        if is_over_budget && replica.is_some_and(|log| log.has_lost_unsynced) {
+        if is_over_budget && replica.is_some_and(|log| log.silent_loss == Some(Excuse::NotSynced)) {
             return self.electable(partition).next().is_none().then_some(Excuse::NotSynced);
+        }
+        // A snapshot of a running broker looks like a crash, and nothing makes this one wait for its followers.
+        if self.unclean_election
+            && replica.is_some_and(|log| log.silent_loss == Some(Excuse::RolledBackDisk) && log.in_sync_min <= 1)
+        {
+            return Some(Excuse::RolledBackDisk);
         }
         // The last in-sync replica is elected with what a fault has left of its log.
         let is_damaged = self.troubled.contains_key(&(partition, node))

@@ -46,8 +46,8 @@ pub(crate) struct Replica {
     pub(crate) in_sync_at_most: BTreeSet<BrokerId>,
     /// The log has not been opened since a power loss.
     pub(crate) lost_power: bool,
-    /// A power loss has taken records that were not synced, and it has neither led nor rejoined the in-sync set since.
-    pub(super) has_lost_unsynced: bool,
+    /// What has taken records in a way that looks like a crash, if it has neither led nor rejoined the in-sync set since.
+    pub(super) silent_loss: Option<evidence::Excuse>,
     /// The lowest truncation since the last sync. A power loss may bring the old tail back in place of later appends.
     pub(super) cut_unsafely: Option<Offset>,
     /// The batches in the file that compaction is writing, each with its remaining offsets.
