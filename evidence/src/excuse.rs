@@ -67,13 +67,13 @@ excuses! {
         /// `damaged_file` has destroyed the last copy of acknowledged records.
         DestroyedRecords = "destroyed-records", covers: "the offsets of the batches that no disk has intact right after the fault";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
-        DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed";
+        DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or in sync again after the faults";
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
         RolledBackDisk = "rolled-back-disk", covers: "one replica, for its first role after the restore; offsets and fatal errors of its clients";
         /// A node stops to protect its data from a mistake of the operator.
         OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
         /// Segments roll and ids expire by the wall clock, which a fault has changed.
-        WrongClock = "wrong-clock", covers: "the nodes of the fault, from its start";
+        WrongClock = "wrong-clock", covers: "the segments of the fault's nodes; the ids that were idle during it";
         /// No healthy replica is certain to have all committed records. Below `metadata.version` 5, only the last
         /// in-sync set is.
         NoCompleteReplica = "no-complete-replica", covers: "one partition, while nodes are left broken";

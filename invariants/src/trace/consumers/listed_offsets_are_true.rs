@@ -51,6 +51,8 @@ pub(super) struct Bounds {
     pub(super) start_min: Offset,
     start_max: Offset,
     pub(super) end_min: Offset,
+    /// How many leaders had begun without committed records, unless an earlier one still led.
+    losses: Option<usize>,
 }
 
 impl Bounds {
@@ -63,11 +65,12 @@ impl Bounds {
             start_min: replicas().map(|replica| replica.start_min()).min()?,
             start_max: world.furthest_start(partition),
             end_min: ends.fold(state.high_watermark, Offset::min),
+            losses: Some(state.replaced.len()).filter(|_| !world.has_two_histories(partition)),
         })
     }
 
     fn check(&self, start: Offset, end: Offset, world: &World) -> Result<(), String> {
-        let Bounds { partition, start_min, start_max, end_min } = *self;
+        let Bounds { partition, start_min, start_max, end_min, .. } = *self;
         let start_max = start_max.max(world.furthest_start(partition));
         let high_watermark = world.high_watermark(partition);
         let has_transactions = world.replicas(partition).any(|(_, replica)| !replica.transactions.is_empty());
@@ -83,10 +86,13 @@ impl Bounds {
     }
 }
 
-pub(super) fn is_excused(partition: PartitionId, client: NodeId, world: &World) -> bool {
+pub(super) fn is_excused(bounds: &Bounds, client: NodeId, world: &World) -> bool {
+    let partition = bounds.partition;
+    let is_during_loss = world.has_two_histories(partition)
+        || bounds.losses != world.partition(partition).map(|state| state.replaced.len());
     let has_lost_records =
         |node| [Excuse::DamagedLog, Excuse::RolledBackDisk].iter().any(|one| world.excuses(*one, node, partition));
-    world.excuses(Excuse::UncleanElection, client, partition)
+    is_during_loss && world.excuses(Excuse::UncleanElection, client, partition)
         || world.namesakes(partition).any(|earlier| world.excuses(Excuse::DeletedTopic, client, earlier))
         || world.replicas(partition).any(|(node, _)| has_lost_records(node))
 }
@@ -102,7 +108,7 @@ impl Invariant for ListedOffsetsAreTrue {
             return Ok(());
         };
         self.judged += 1;
-        let result = bounds.check(start, end, before).unless(|| is_excused(bounds.partition, node, before));
+        let result = bounds.check(start, end, before).unless(|| is_excused(&bounds, node, before));
         result.map_err(|why| format!("{}: {} gets {why}", before.words(bounds.partition), before.name(node)))
     }
 

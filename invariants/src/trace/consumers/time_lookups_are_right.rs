@@ -10,7 +10,7 @@ use evidence::{Annotation, Entry, Excuse, What};
 use model::{Offset, PartitionId, Time};
 
 use super::listed_offsets_are_true::{Bounds, Requests, is_excused};
-use crate::trace::world::CutWhy;
+
 use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
@@ -57,11 +57,10 @@ fn is_lost(lookup: &TimeLookup, partition: PartitionId, world: &World) -> bool {
     let Some(state) = world.partition(partition) else { return false };
     let found = lookup.found.iter().flatten().map(|(offset, _)| *offset);
     found.chain(lookup.first_read).any(|offset| {
-        let mut cuts = state.cuts.iter().filter(|cut| cut.why == CutWhy::Recovery && !world.flush_on_commit);
-        let cut_at = cuts.find(|cut| (cut.to..cut.from).contains(&offset)).map(|cut| cut.time);
+        let replaced = state.replaced.values().find(|one| one.offsets.contains(&offset));
         let destroyed_at = state.destroyed_at.filter(|_| state.destroyed.contains(&offset));
         world.excuses_since(Excuse::DestroyedRecords, None, Some(partition), destroyed_at)
-            || world.excuses_since(Excuse::Claims, None, Some(partition), cut_at)
+            || replaced.is_some_and(|one| world.excuses_since(one.excuse, None, Some(partition), Some(one.at)))
     })
 }
 
@@ -86,7 +85,7 @@ impl Invariant for TimeLookupsAreRight {
             Err(error) => Err(format!("{error}, although it has just read the partition")),
         };
         self.judged += 1;
-        result.unless(|| is_excused(partition, node, before)).map_err(|why| {
+        result.unless(|| is_excused(&bounds, node, before)).map_err(|why| {
             let (words, name) = (before.words(partition), before.name(node));
             format!("{words}: {name} looks up timestamp {} and gets {why}", lookup.time.0)
         })

@@ -20,11 +20,18 @@ pub(crate) struct IdsExpireOnlyWhenIdle {
     judged: u64,
 }
 
-fn is_excused(world: &World) -> bool {
+fn is_excused(decided: Time, world: &World) -> bool {
     let topic = world.topics_by_name().get("__transaction_state");
     let excuses = [Excuse::WrongClock, Excuse::DamagedLog, Excuse::RolledBackDisk, Excuse::UncleanElection];
+    // The coordinator reads its clock before the decision is committed.
+    let since = Time::ZERO + decided.since(Time::ZERO + SLACK);
+    let applies = |excuse, node| excuse != Excuse::WrongClock || world.faults.has_had_wrong_clock(node, since);
     let mut logs = world.partitions().filter(|id| Some(&id.topic) == topic);
-    logs.any(|id| world.replicas(id).any(|(node, _)| excuses.iter().any(|excuse| world.excuses(*excuse, node, id))))
+    logs.any(|id| {
+        world
+            .replicas(id)
+            .any(|(node, _)| excuses.iter().any(|excuse| applies(*excuse, node) && world.excuses(*excuse, node, id)))
+    })
 }
 
 impl Invariant for IdsExpireOnlyWhenIdle {
@@ -43,7 +50,7 @@ impl Invariant for IdsExpireOnlyWhenIdle {
                     before.orders.configured("transactional.id.expiration.ms").and_then(|ms| ms.parse().ok());
                 let Some((decided, expiration)) = self.decided.remove(&producer).zip(expiration) else { return Ok(()) };
                 let idle = entry.time.since(decided);
-                if idle + SLACK < Duration::from_millis(expiration) && !is_excused(before) {
+                if idle + SLACK < Duration::from_millis(expiration) && !is_excused(decided, before) {
                     return Err(format!(
                         "{} expires the id of producer {producer} after {} ms, but transactional.id.expiration.ms is \
                          {expiration}",

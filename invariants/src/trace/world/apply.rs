@@ -425,6 +425,9 @@ impl World {
             for broker in new.members.iter().filter(|broker| joins(broker)) {
                 if let Some(node) = self.node_of(*broker).filter(|_| self.is_complete(partition, *broker)) {
                     self.replica_mut(partition, node).silent_loss = None;
+                    if self.faults.are_over() && self.faults.disk_failed_at(node).is_none() {
+                        self.troubled.remove(&(partition, node));
+                    }
                 }
             }
         }

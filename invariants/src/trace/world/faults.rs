@@ -16,6 +16,8 @@ pub(crate) struct Faults {
     failed_disks: BTreeMap<NodeId, Time>,
     /// Since when a disk has damaged bytes.
     damaged_disks: BTreeMap<NodeId, Time>,
+    /// The nodes whose clocks each fault has changed, and when it ended.
+    clocks: BTreeMap<(u32, NodeId), Option<Time>>,
     /// Servers that are stopped or paused.
     down: BTreeSet<NodeId>,
     /// When a server last stopped or started, or a fault that can hold servers up began or ended.
@@ -38,6 +40,10 @@ impl Faults {
 
     pub(crate) fn first(&self, effect: Effect, node: NodeId) -> Option<Time> {
         self.first.get(&(effect, node)).copied()
+    }
+
+    pub(crate) fn has_had_wrong_clock(&self, node: NodeId, since: Time) -> bool {
+        self.clocks.iter().any(|((_, of), ended)| *of == node && ended.is_none_or(|ended| since <= ended))
     }
 
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
@@ -67,7 +73,14 @@ impl World {
                 faults.active.insert(id, vec![(Effect::Unknown, node)]);
                 false
             }
-            What::FaultEnded { id } => faults.active.remove(&id).is_some(),
+            What::FaultEnded { id } => {
+                faults
+                    .clocks
+                    .iter_mut()
+                    .filter(|((of, _), _)| *of == id)
+                    .for_each(|(_, ended)| *ended = Some(entry.time));
+                faults.active.remove(&id).is_some()
+            }
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
                 is_server && faults.down.insert(node)
             }
@@ -96,6 +109,9 @@ impl World {
     fn begin_fault(&mut self, id: u32, mut effects: Vec<(Effect, NodeId)>) {
         for &(effect, node) in &effects {
             self.faults.first.entry((effect, node)).or_insert(self.now);
+            if effect == Effect::Clock {
+                self.faults.clocks.insert((id, node), None);
+            }
             if effect == Effect::DiskFailure {
                 self.faults.fail_disk(node, self.now);
             }
