@@ -46,4 +46,6 @@ pub use screen::{conclusion, overview};
 pub use snapshot::{CoordinatorStates, Snapshot, Subject};
 pub use terminal::{Terminal, View, details, terminal, verdicts};
 pub use titles::{title, with_title};
+#[doc(hidden)]
+pub use why::story::Story;
 pub use why::{Explanation, Jump, LaterFaults, Sample};

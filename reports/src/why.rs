@@ -1,6 +1,7 @@
 //! The result of `trial why`: the events that led to a failure, its probability over the run, and where that jumps.
 
 mod page;
+pub(crate) mod story;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};

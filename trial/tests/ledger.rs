@@ -190,3 +190,16 @@ fn a_producer_without_acknowledgements_finds_the_new_leader() {
     );
     assert!(finished.records().gone.len() < 20, "{}", finished.records().gone.len());
 }
+
+#[test]
+fn why_tells_the_story_of_the_lost_record() {
+    let home = tempfile::tempdir().unwrap();
+    crate::debugging::trial(
+        home.path(),
+        "run acks-one-loses --set claims.acks=all --seed 1 --set expect.broken=[] --report runs",
+        1,
+    );
+    let (out, _) = crate::debugging::trial(home.path(), "why runs/acks-one-loses-1 --no-forks", 0);
+    let steps = ["producer 1 sends it", "appends it", "acknowledges it", "becomes leader without it", "truncates it"];
+    assert!(steps.map(|step| out.rfind(step).unwrap_or_else(|| panic!("{step}: {out}"))).is_sorted(), "{out}");
+}

@@ -17,12 +17,18 @@ const MARGIN: f64 = 44.0;
 impl Explanation {
     /// `report` is the address of the failing run's page, to which events are linked.
     pub fn page(&self, run: &Run, report: &str) -> String {
+        self.page_with_story(run, None, report)
+    }
+
+    #[doc(hidden)]
+    pub fn page_with_story(&self, run: &Run, story: Option<&crate::Story>, report: &str) -> String {
+        let rows = self.findings(run).into_iter().chain(story.into_iter().flat_map(crate::Story::rows));
         let body = html! {
             p.scenario { (run.scenario.title) }
             h1 { (with_title(&self.failure)) }
             @if !self.curves.is_empty() { (PreEscaped(self.plot(run))) }
             dl {
-                @for (label, sentence, event) in self.findings(run) {
+                @for (label, sentence, event) in rows {
                     dt { (label) }
                     dd { (sentence) @if let Some(at) = event { " " a href={ (report) "#e=" (at) } { "Show it" } } }
                 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use evidence::{Entry, What};
 use invariants::Clue;
 use model::Time;
-use reports::Explanation;
+use reports::{Explanation, Story};
 use runner::{Branch, Finished, Fork, Reason};
 
 use self::search::{Search, Stop};
@@ -22,6 +22,7 @@ const TWINS_MAX: usize = 8;
 /// What is known so far about why a run failed.
 pub struct Inquiry<'a> {
     pub explanation: Explanation,
+    pub story: Option<Story>,
     original: &'a Finished,
     reason: Reason,
     /// A fork that has not failed by then is ended.
@@ -42,7 +43,12 @@ impl Inquiry<'_> {
             ..Explanation::default()
         };
         let until = symptom.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));
-        Some(Inquiry { explanation, original, reason, until })
+        let events = symptom
+            .map(|entry| entry.index)
+            .into_iter()
+            .chain(explanation.chain.iter().filter(|link| link.is_event).map(|link| link.event));
+        let story = Story::of(&original.run, &original.history, clue, events);
+        Some(Inquiry { explanation, story, original, reason, until })
     }
 
     /// Adds the curves and their jumps, from `forks` forks at each event, within `time`. Returns a fork that passes.
@@ -53,7 +59,7 @@ impl Inquiry<'_> {
         time: Duration,
         mut run_all: impl FnMut(&[Branch]) -> miette::Result<Vec<BranchResult>>,
     ) -> miette::Result<Option<Finished>> {
-        let Inquiry { explanation, original, reason, until } = self;
+        let Inquiry { explanation, original, reason, until, .. } = self;
         #[allow(clippy::disallowed_methods, reason = "the limit is in real time")]
         let started = Instant::now();
         let fail = |forks: &[Vec<Fork>]| {

@@ -8,7 +8,7 @@ use campaigns::why::Inquiry;
 use campaigns::workers::{Pool, shrink_run};
 use clap::Args;
 use miette::miette;
-use reports::Explanation;
+
 use serde_json::json;
 use trial::{Branch, Finished};
 
@@ -100,19 +100,19 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
         passing = inquiry.fork(&replay, arguments.forks, time, run_all)?;
         progress.finish_and_clear();
     }
-    present(&inquiry.explanation, &original, passing.as_ref(), &out, arguments.json)?;
+    present(&inquiry, &original, passing.as_ref(), &out, arguments.json)?;
     Ok(Exit::AsExpected)
 }
 
 fn present(
-    explanation: &Explanation,
+    Inquiry { explanation, story, .. }: &Inquiry<'_>,
     failing: &Finished,
     passing: Option<&Finished>,
     out: &Path,
     as_json: bool,
 ) -> miette::Result<()> {
     let (page, twins) = (out.join("why.html"), [out.join("passing"), out.join("failing")]);
-    write_file(&page, explanation.page(&failing.run, "failing/report.html").as_bytes())?;
+    write_file(&page, explanation.page_with_story(&failing.run, story.as_ref(), "failing/report.html").as_bytes())?;
     for (twin, folder) in [passing, Some(failing)].into_iter().zip(&twins) {
         twin.map(|twin| write_report(folder, twin)).transpose()?;
     }
@@ -121,6 +121,7 @@ fn present(
     if as_json {
         let mut object = json!(explanation);
         object["title"] = json!(explanation.failure.strip_prefix("violated: ").map(reports::title));
+        object["record"] = json!(story);
         object["cause"] = json!(cause);
         object["has_suspect"] = json!(explanation.has_suspect());
         object["is_cause_known"] = json!(explanation.is_cause_known());
@@ -132,6 +133,7 @@ fn present(
         return Ok(());
     }
     let mut text = explanation.text(&failing.run);
+    text.extend(story.as_ref().map(reports::Story::text));
     if let Some(check) = checks.iter().min_by_key(|check| check.abs_diff(cause)) {
         text += &format!("planted bug the nearest place where its check is skipped is just before event {check}\n");
     }
