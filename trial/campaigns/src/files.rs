@@ -27,9 +27,10 @@ pub fn folder(path: PathBuf) -> Result<PathBuf, String> {
 }
 
 /// A run as a JSON object, with what it showed.
-pub fn json(run: &Run, findings: &[Finding]) -> serde_json::Value {
+pub fn json(run: &Run, history: &History, findings: &[Finding]) -> serde_json::Value {
     let mut object = reports::json(run);
     object["findings"] = serde_json::json!(findings);
+    object["records"] = reports::records_json(history);
     object
 }
 
@@ -59,7 +60,7 @@ pub fn write_saved(
     manifest: &Manifest,
 ) -> miette::Result<PathBuf> {
     let saved = serde_json::json!(manifest);
-    let mut summary = json(run, &reports::findings(run, history));
+    let mut summary = json(run, history, &reports::findings(run, history));
     summary["saved"] = saved.clone();
     let page = folder.join("report.html");
     write_file(&page, reports::report_extended(scenario, run, history).as_bytes())?;

@@ -178,7 +178,7 @@ fn one(
     summary.add(&finished.run, &findings);
     let is_one_line = many && finished.is_as_expected();
     if arguments.json {
-        print(&format!("{}\n", super::json(&finished.run, &findings)));
+        print(&format!("{}\n", super::json(&finished.run, &finished.history, &findings)));
     } else if is_one_line {
         print(&in_short(&finished, &findings));
     } else if arguments.trace {
