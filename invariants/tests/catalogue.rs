@@ -618,7 +618,8 @@ fn memory_may_exceed_its_budget_only_by_what_producer_state_has_just_grown() {
     let used = |peak| Event::MemoryUsed { peak, budget: 65_536, waits: 0 };
     let (state, later) = (|bytes| Event::StateMeasured { bytes }, Duration::from_secs(1));
     let grown = || TraceBuilder::begin().says(1, state(9_000)).after(later).says(1, state(10_000));
-    grown().says(1, used(66_536)).after(later).says(1, used(66_536)).keeps();
+    let verdicts = grown().says(1, used(66_536)).after(later).says(1, used(66_536)).keeps();
+    assert_eq!(crate::trace_builder::outcome(&verdicts, BUDGET), Outcome::Allowed);
     grown().says(1, used(66_537)).breaks(BUDGET);
     grown().after(later).says(1, used(65_537)).breaks(BUDGET);
     grown().says(2, used(65_537)).breaks(BUDGET);

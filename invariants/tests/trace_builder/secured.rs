@@ -50,7 +50,8 @@ fn is_denied_by_lagging_broker(request: &str) -> TraceBuilder {
 
 #[test]
 fn newer_acls_may_deny_only_a_forwarded_request() {
-    is_denied_by_lagging_broker("CreateTopics").keeps();
+    let verdicts = is_denied_by_lagging_broker("CreateTopics").keeps();
+    assert_eq!(super::outcome(&verdicts, "access follows the ACLs"), invariants::Outcome::Allowed);
     is_denied_by_lagging_broker("Fetch").breaks("access follows the ACLs");
 }
 
