@@ -7,6 +7,10 @@ use serde_json::{Value, json};
 /// A label and a sentence for each thing to know.
 pub(crate) fn rows(figures: &Figures) -> Vec<(&'static str, String)> {
     let mut rows = Vec::new();
+    // A single loss is in the conclusion.
+    if 1 < figures.lost.iter().filter(|loss| loss.was_acknowledged).count() {
+        rows.push(("lost", format!("{} acknowledged records in all", lost(figures))));
+    }
     if 0 < figures.unacknowledged {
         rows.push(("acks=0", format!("{} sent without an acknowledgement", counted(figures.unacknowledged))));
     }
@@ -29,6 +33,10 @@ pub(crate) fn rows(figures: &Figures) -> Vec<(&'static str, String)> {
     rows
 }
 
+fn lost(figures: &Figures) -> u64 {
+    figures.lost.iter().filter(|loss| loss.was_acknowledged).map(|loss| loss.records).sum()
+}
+
 fn unread(Unread { reader, records, lost, deleted, offsets }: &Unread) -> String {
     let parts = [(*lost, "lost"), (*deleted, "deleted"), (records - lost - deleted, "still in the log")];
     let parts: Vec<String> =
@@ -46,6 +54,8 @@ pub fn records_json(history: &History) -> Value {
     let figures = Figures::of(history);
     let milliseconds = |wait: Option<std::time::Duration>| wait.map(|wait| wait.as_micros() as f64 / 1e3);
     let mut object = json!(figures);
+    object["lost"] = json!(lost(&figures));
+    object["duplicated"] = json!(figures.duplicated.values().flat_map(|counts| counts.values()).sum::<u64>());
     object["latency_ms"] = json!({
         "median": milliseconds(Wait::median(&figures.waits)),
         "max": milliseconds(figures.waits.last().map(|wait| wait.length)),

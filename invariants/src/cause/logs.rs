@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use evidence::audit::Audit;
 use evidence::{Entry, Key, NodeName, What};
 use model::Event::{self, Acked, Appended, Recovered, Synced, Truncated};
 use model::{Offset, PartitionId, Time};
@@ -12,6 +13,13 @@ impl<'a> Tracer<'a> {
     pub(super) fn recovery(&mut self, entry: &'a Entry, id: PartitionId, log: Range<Offset>) -> Option<()> {
         let past = self.before(entry.index);
         let earlier = || on(&entry.node, past).rev();
+        let unsynced = on(&entry.node, past).find_map(|entry| match Audit::of(&entry.what)? {
+            Audit::NotDurable { partition, .. } if partition == id => Some(entry),
+            _ => None,
+        });
+        if let Some(audit) = unsynced {
+            return self.link(audit, "the log counts as synced from here on, and is not");
+        }
         let synced_ends = earlier().filter_map(|entry| match entry.what {
             What::Witnessed(
                 Synced { partition, end }
