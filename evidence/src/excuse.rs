@@ -142,6 +142,9 @@ excuses! {
         ProducerState = "producer-state", covers: "one peak of one node, by as much as that state has just grown";
         /// The controller authorizes a forwarded request again, and has newer ACLs than the broker (KIP-590).
         NewerAcls = "newer-acls", covers: "the denial of that request";
+        /// DeleteRecords does not wait for a fenced broker. If that broker has not heard that it was replaced as leader, it
+        /// still serves the deleted records.
+        DeposedLeader = "deposed-leader", covers: "the offsets in its log, for a client that starts before it steps down";
     }
 }
 

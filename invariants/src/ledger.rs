@@ -16,7 +16,7 @@ use std::ops::Range;
 
 use evidence::history::{Row, Sent};
 use evidence::internal::{Discarded, Note, Replaced};
-use evidence::{Acks, Process, Table};
+use evidence::{Acks, Outcome, Process, Table};
 use model::Time;
 
 pub(crate) use self::explain::{Allowance, Subject};
@@ -35,6 +35,8 @@ pub(crate) struct Ledger<'a> {
     offsets_partitions: u32,
     /// When the final read began, and by record whether it got it.
     final_read: Option<(u64, Vec<bool>)>,
+    /// A record of the workload was acknowledged.
+    has_workload: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -56,6 +58,7 @@ struct Log<'a> {
     starts: &'a [(Time, i64)],
     destroyed: Option<(&'a [Range<i64>], Time)>,
     replaced: Vec<&'a Replaced>,
+    deposed: Vec<(&'a Range<i64>, Time)>,
     /// By the time of their acknowledgement.
     discarded: Vec<(Time, &'a Range<i64>, &'a Discarded)>,
     /// By client.
@@ -74,7 +77,10 @@ impl<'a> Ledger<'a> {
             internal: Vec::new(),
             offsets_partitions: 0,
             final_read: None,
+            has_workload: false,
         };
+        let mut written = table.rows().iter().filter(|row| row.outcome == Outcome::Ok && !table.sends(row).is_empty());
+        ledger.has_workload = written.any(|row| !ledger.client(row).is_probe);
         table.notes.iter().for_each(|note| _ = ledger.add(note));
         ledger.logs.iter_mut().for_each(|log| log.discarded.sort_by_key(|(at, ..)| *at));
         ledger
@@ -98,6 +104,7 @@ impl<'a> Ledger<'a> {
             }
             Note::Dropped { client, key, sent } => _ = self.log_mut(key)?.dropped.insert(client, sent),
             Note::Destroyed { key, offsets, at } => self.log_mut(key)?.destroyed = Some((offsets, *at)),
+            Note::Deposed { key, offsets, until } => self.log_mut(key)?.deposed.push((offsets, *until)),
             Note::Discarded(all) => {
                 self.log_mut(&all.key)?.discarded.extend(all.batches.iter().map(|(at, offsets)| (*at, offsets, all)));
             }
@@ -136,6 +143,11 @@ impl<'a> Ledger<'a> {
 
     pub(crate) fn client(&self, row: &Row) -> &Client<'a> {
         &self.clients[row.process as usize]
+    }
+
+    /// Probes are always checked, but counted only if nothing else was written.
+    pub(crate) fn is_counted(&self, row: &Row) -> bool {
+        !(self.has_workload && self.client(row).is_probe)
     }
 
     /// The operation that sent a record.

@@ -70,7 +70,14 @@ pub(crate) fn explained() -> Vec<(Excuse, String)> {
         consumers = [{ topics = ['orders'], group = 'g', from = 'latest' }]
         faults = [{ at = '4s', crash = 'consumer 1', for = '8s' }]";
     let late = "faults = [{ at = '3s', slow = { of = 'all brokers', to = 'producer 1', direction = 'out', latency = '4s' }, for = '1s' }]";
+    let deposed = "cluster = { brokers = 2, controllers = 1, duration = '18s' }
+        topics = [{ name = 'orders', replicas = 2, min_insync_replicas = 1 }]
+        producers = [{ topic = 'orders', for = '1s' }]
+        consumers = [{ topics = ['orders'], starts = '15s', count = 6 }]
+        faults = [{ at = '2s', partition = { split = 'leader of orders/0' }, for = '16s' }]
+        changes = [{ at = '13s', delete_records = 'orders' }]";
     vec![
+        (Excuse::DeposedLeader, deposed.into()),
         (Excuse::NotReplicated, crash("acks = '1', retries = 0")),
         (Excuse::NotAcknowledged, crash("acks = '0'")),
         (Excuse::UncleanElection, format!("{orders}{unclean}")),

@@ -106,6 +106,12 @@ pub enum Note {
         offsets: Vec<Range<i64>>,
         at: Time,
     },
+    /// A replaced leader kept these offsets, which the new leader had deleted, and led until this time.
+    Deposed {
+        key: String,
+        offsets: Range<i64>,
+        until: Time,
+    },
     Discarded(Discarded),
     Replaced(Replaced),
 }

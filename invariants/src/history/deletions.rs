@@ -34,6 +34,8 @@ struct Reader {
     has_it: bool,
     /// The furthest deletion before it could fetch anything.
     gone: Option<Deletion>,
+    /// The operation that assigned the key.
+    assigned: u32,
 }
 
 pub(super) fn judge(case: &mut Case<'_>) {
@@ -49,7 +51,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
             (Kind::Assign | Kind::Subscribe, Some(Detail::Keys(keys))) if row.outcome != Outcome::Fail => {
                 let begun = case.when(row.asked);
                 let keys = keys.iter().copied().filter(|key| deletions.0.contains_key(key));
-                given(&mut readers, row, keys, |key| deletions.before(key, begun));
+                given(&mut readers, (operation, row), keys, |key| deletions.before(key, begun));
             }
             (Kind::Poll | Kind::Txn, _) => {
                 for (key, reads) in table.lists(row).filter(|(key, _)| deletions.0.contains_key(key)) {
@@ -63,7 +65,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
                             "{value} was read at offset {offset} of {} by a consumer that started",
                             case.key(key)
                         );
-                        back(case, key, gone, operation, &what);
+                        back(case, (key, offset), gone, [reader.assigned, operation], &what);
                     }
                 }
             }
@@ -75,9 +77,9 @@ pub(super) fn judge(case: &mut Case<'_>) {
                     if start < gone.below {
                         back(
                             case,
-                            key,
+                            (key, start),
                             gone,
-                            operation,
+                            [operation; 2],
                             &format!("a lookup of {} returned start offset {start}", case.key(key)),
                         );
                     }
@@ -91,7 +93,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
 /// Replaces the process's assignment with these keys.
 fn given(
     readers: &mut BTreeMap<(u32, u32), Reader>,
-    row: &Row,
+    (operation, row): (u32, &Row),
     keys: impl Iterator<Item = u32>,
     gone: impl Fn(u32) -> Option<Deletion>,
 ) {
@@ -105,7 +107,7 @@ fn given(
         let reader = readers.entry((row.process, key)).or_default();
         reader.has_it = true;
         if row.kind == Kind::Assign && !had.contains(&key) {
-            reader.gone = gone(key);
+            (reader.gone, reader.assigned) = (gone(key), operation);
         }
     }
 }
@@ -148,10 +150,11 @@ impl Deletions {
     }
 }
 
-fn back(case: &mut Case<'_>, key: u32, gone: Deletion, operation: u32, what: &str) {
-    let subject = Subject { offsets: &[gone.below - 1], operations: &[operation], ..Subject::default() };
+/// `operations` are the one with which the client began, and the one that returned `offset`.
+fn back(case: &mut Case<'_>, (key, offset): (u32, i64), gone: Deletion, operations: [u32; 2], what: &str) {
+    let subject = Subject { offsets: &[gone.below - 1, offset], operations: &operations, ..Subject::default() };
     case.find_in(Anomaly::DeletedRead, key, subject, |case| {
         let why = format!("{what} after everything below offset {} had been deleted", gone.below);
-        (case.lines([gone.operation, operation]), why)
+        (case.lines([gone.operation, operations[1]]), why)
     });
 }

@@ -207,17 +207,18 @@ fn final_fate(case: &Case<'_>, ends: &[Ends], row: &Row, sent: Sent) -> Option<F
 
 fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     let (mut seen, mut missing) = (None, Vec::new());
+    let counted = u64::from(case.ledger.is_counted(row));
     // In an indeterminate send, only records that got an offset count.
     let is_ok_or_has_offset = |sent: &&Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
     for &sent in case.table.sends(row).iter().filter(is_ok_or_has_offset) {
         let Some(fate) = final_fate(case, ends, row, sent) else {
-            case.judged(&SURVIVE, 1);
+            case.judged(&SURVIVE, counted);
             seen = seen.or(case.logs.reader(sent.record));
             continue;
         };
         match fate {
             Fate::Gone => {
-                case.judged(&SURVIVE, 1);
+                case.judged(&SURVIVE, counted);
                 let key = case.table.records.key(sent.record);
                 // Records in holes were compacted away, so they do not count as expired.
                 if let Some(offset) = sent.offset().filter(|offset| *offset < case.logs.of(key).start) {

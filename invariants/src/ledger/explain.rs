@@ -98,7 +98,14 @@ impl<'a> Ledger<'a> {
             }
             Anomaly::StaleRead { .. } | Anomaly::DeletedRead => {
                 let has_deleted = |one: &Replaced| offsets.iter().any(|offset| one.undeleted.contains(offset));
-                replaced().or_else(|| self.replaced(key, during.end, has_deleted))
+                replaced().or_else(|| self.replaced(key, during.end, has_deleted)).or_else(|| {
+                    let mut deposed =
+                        self.logs[key as usize].deposed.iter().filter(|_| anomaly == Anomaly::DeletedRead);
+                    let is_served = deposed.any(|(kept, until)| {
+                        during.start <= *until && offsets.last().is_some_and(|seen| kept.contains(seen))
+                    });
+                    is_served.then_some((Excuse::DeposedLeader, during.start))
+                })
             }
             Anomaly::CommitRegression => self.lost_offsets(self.table.groups.get(group?), &during),
             Anomaly::DoubleOwnership => self.lost_group(self.table.groups.get(group?), &during),

@@ -40,6 +40,8 @@ struct Log {
     /// Each leader's node, and the time and the event of its start.
     leaders: BTreeMap<LeaderEpoch, (NodeId, Time, u64)>,
     starts: Vec<(Time, i64)>,
+    /// The replaced leaders that have missed a deletion: the offsets that they kept, and when they stepped down.
+    deposed: Vec<(NodeId, Range<i64>, Time)>,
 }
 
 struct Acknowledged {
@@ -134,6 +136,12 @@ impl Fates {
 
     /// Takes the same entry after the world has.
     pub(crate) fn observe_log_starts(&mut self, entry: &Entry, world: &World) {
+        if matches!(
+            entry.what,
+            What::NodeStarted | What::Witnessed(Event::BecameFollower { .. } | Event::BecameLeader { .. })
+        ) {
+            self.end_deposed(entry.time, world);
+        }
         let moved = match entry.what {
             What::Witnessed(
                 Event::LogStartAdvanced { partition, .. }
@@ -144,10 +152,22 @@ impl Fates {
             _ => return,
         };
         for partition in moved {
-            let (start, starts) = (world.furthest_start(partition).0, &mut self.log(partition).starts);
-            if starts.last().map_or(0, |(_, last)| *last) < start {
-                starts.push((entry.time, start));
+            let (start, log) = (world.furthest_start(partition).0, self.log(partition));
+            if log.starts.last().map_or(0, |(_, last)| *last) < start {
+                log.starts.push((entry.time, start));
+                let deposed =
+                    world.replicas(partition).filter(|(node, _)| is_deposed(&log.leaders, partition, *node, world));
+                log.deposed.extend(
+                    deposed.map(|(node, replica)| (node, replica.start.0..start.min(replica.end.0 + 1), FOREVER)),
+                );
             }
+        }
+    }
+
+    fn end_deposed(&mut self, now: Time, world: &World) {
+        for (partition, Log { deposed, leaders, .. }) in &mut self.logs {
+            let ended = deposed.iter_mut().filter(|(node, ..)| !is_deposed(leaders, *partition, *node, world));
+            ended.for_each(|(.., until)| *until = now.min(*until));
         }
     }
 
@@ -183,6 +203,11 @@ impl Fates {
                 continue;
             }
             notes.extend(log.discarded(id, key, world).map(Note::Discarded));
+            notes.extend(log.deposed.iter().cloned().map(|(_, offsets, until)| Note::Deposed {
+                key: key.clone(),
+                offsets,
+                until,
+            }));
             if !log.starts.is_empty() {
                 let is_compacted = !state.gone.is_empty();
                 notes.push(Note::LogStarts { key: key.clone(), starts: log.starts.clone(), is_compacted });
@@ -294,6 +319,12 @@ impl Log {
 fn holds(world: &World, partition: PartitionId, node: NodeId, batch: &Batch) -> Option<bool> {
     let replica = world.replica(partition, node)?;
     if replica.end < batch.end { Some(false) } else { Some(replica.log.holding(batch.base)?.agrees_with(batch)) }
+}
+
+/// Whether `node` still leads an older epoch than the last of `leaders`.
+fn is_deposed<T>(leaders: &BTreeMap<LeaderEpoch, T>, partition: PartitionId, node: NodeId, world: &World) -> bool {
+    let leading = world.replica(partition, node).and_then(|replica| replica.leading);
+    leading.is_some_and(|epoch| leaders.range(epoch.next()..).next().is_some())
 }
 
 fn is_committed(world: &World, partition: PartitionId, batch: &Batch) -> bool {
