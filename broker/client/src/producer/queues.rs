@@ -23,6 +23,8 @@ pub(super) struct Queue {
     pub(super) retry_at: Time,
     /// Why the last attempt wrote nothing, which also holds up the batches behind it.
     pub(super) blocked_by: Option<Box<Reason>>,
+    /// The number of metadata refreshes before the partition was found to be missing.
+    pub(super) missing_since: Option<u64>,
 }
 
 /// The queues by topic, then partition. Every record needs a lookup, so the nesting minimizes name comparisons.

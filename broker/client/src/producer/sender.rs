@@ -83,6 +83,7 @@ pub(super) struct Sender<H: Host> {
     /// The earliest time for the next metadata refresh.
     refresh_at: Time,
     refresh_needed: bool,
+    refreshes: u64,
     /// With `acks=0` no response reports a new leader, so the first record after this time refreshes the metadata.
     metadata_expires_at: Time,
     refreshing: Option<Task>,
@@ -122,6 +123,7 @@ impl<H: Host> Sender<H> {
             refresh_needed: false,
             metadata_expires_at: Time::ZERO,
             refreshing: None,
+            refreshes: 0,
             refreshed: mpsc::unbounded_channel(),
             done: mpsc::unbounded_channel(),
         }
@@ -359,7 +361,10 @@ impl<H: Host> Sender<H> {
                 let count = self.cluster.partition_count(&partition.topic);
                 // A partition that has had a leader is missing only from the metadata of a broker that lags.
                 let was_sent = 0 < batch.failed_attempts || !queue.in_flight.is_empty();
-                if !was_sent && count.is_some_and(|count| !(0..count).contains(&partition.partition)) {
+                let is_missing = !was_sent && count.is_some_and(|count| !(0..count).contains(&partition.partition));
+                // It may be new, and the first refresh may have been under way already.
+                if is_missing && *queue.missing_since.get_or_insert(self.refreshes) + 2 <= self.refreshes {
+                    queue.missing_since = None;
                     let reason = Reason::NoPartition(partition.partition);
                     for batch in queue.ready.drain(..) {
                         break_off(&mut self.sequences, &batch, &reason);
@@ -562,6 +567,7 @@ impl<H: Host> Sender<H> {
     fn learn(&mut self, refreshed: Refreshed) {
         let host = self.cluster.host();
         self.refreshing = None;
+        self.refreshes += 1;
         self.refresh_needed = false;
         self.refresh_at = host.now() + self.refresh_backoff.next(host.entropy());
         if let Ok(errors) = refreshed {
