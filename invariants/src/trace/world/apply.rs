@@ -459,7 +459,8 @@ impl World {
         let required = state.committed_before(epoch);
         let agreed =
             replica.log.conflict(&state.canonical, Offset::ZERO, required).map_or(log_end, |(ours, _)| ours.base);
-        let end = agreed.min(log_end).min(required);
+        let is_unknown = |from: &Offset| excuse == Excuse::NotSynced && replica.log.holding(*from).is_none();
+        let end = agreed.min(log_end).min(required).min(replica.uncut_from.filter(is_unknown).unwrap_or(log_end));
         if end < required || last_unclean != state.unclean_epoch {
             // After an earlier loss, producers have sent their open batches again with new sequence numbers. This
             // leader's uncommitted records may be the originals.
@@ -494,6 +495,8 @@ impl World {
         replica.on_disk = Some(log_end).filter(|_| !replica.is_hurt);
         replica.reached_safely = replica.reached_safely.max(log_end);
         if replica.lost_power && certain < from && is_synced_kept {
+            let earlier = replica.silent_loss.and(replica.uncut_from);
+            replica.uncut_from = earlier.into_iter().chain(uncertain_from).min();
             replica.silent_loss.get_or_insert(Excuse::NotSynced);
         }
         replica.lost_power = false;
