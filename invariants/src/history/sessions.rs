@@ -248,10 +248,15 @@ fn passed_over(
     last: (i64, Option<u32>),
     next: (i64, u32),
 ) {
-    let subject = Subject { offsets: &[skipped, last.0], operations: &[next.1], ..Subject::default() };
+    let stands = case.logs.of(key).at(skipped);
+    let subject = Subject {
+        offsets: &[skipped, last.0],
+        records: stands.as_slice(),
+        operations: &[next.1],
+        ..Subject::default()
+    };
     case.find_in(anomaly, key, subject, |case| {
         let process = case.table.process(row.process);
-        let stands = case.logs.of(key).at(skipped);
         let value = stands.map_or(String::new(), |record| format!(", which holds {}", case.value(record)));
         let why = format!(
             "process {process} read offset {} of {} right after offset {}, skipping offset {skipped}{value}",

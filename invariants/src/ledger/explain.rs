@@ -80,16 +80,16 @@ impl<'a> Ledger<'a> {
             Anomaly::NonmonotonicSend | Anomaly::IntNonmonotonicSend => {
                 sends.find_map(|(row, sent)| self.displacement(row, sent)).or_else(replaced)
             }
-            Anomaly::InconsistentOffset
-            | Anomaly::RealtimeOrder
-            | Anomaly::IntNonmonotonicPoll
-            | Anomaly::IntPollSkip => replaced(),
+            Anomaly::InconsistentOffset | Anomaly::RealtimeOrder | Anomaly::IntNonmonotonicPoll => replaced(),
+            Anomaly::IntPollSkip => {
+                replaced().or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent)))
+            }
             Anomaly::NonmonotonicPoll { .. } => replaced().or_else(|| {
                 self.replaced(key, during.end, |one| offsets.iter().all(|offset| one.undeleted.contains(offset)))
             }),
-            Anomaly::PollSkip { .. } => {
-                replaced().or_else(|| self.reset(rows().next_back()?, key, offsets.last()?.saturating_add(1)))
-            }
+            Anomaly::PollSkip { .. } => replaced()
+                .or_else(|| self.reset(rows().next_back()?, key, offsets.last()?.saturating_add(1)))
+                .or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent))),
             // The end offset does not include what only the leader has.
             Anomaly::StaleRead { .. }
                 if sends.any(|(row, _)| self.client(row).is_declared && !self.client(row).terms.acks_all) =>

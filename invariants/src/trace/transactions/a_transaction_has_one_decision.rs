@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Excuse, What};
-use model::{Event, Offset, PartitionId, ProducerId};
+use model::{Event, Offset, PartitionId, ProducerId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
@@ -24,6 +24,8 @@ pub(crate) struct ATransactionHasOneDecision {
     markers: BTreeMap<(PartitionId, Offset), bool>,
     /// Every decision in an epoch that its producer kept.
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
+    /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
+    reversed: BTreeMap<(ProducerId, i16), Time>,
     judged: u64,
 }
 
@@ -32,6 +34,17 @@ struct Decided {
     is_commit: bool,
     /// At least one log has the marker.
     has_marker: bool,
+    at: Time,
+}
+
+/// True if the transaction log has lost committed records since a decision.
+fn excuses_lost_decision(decided_at: Time, world: &World) -> bool {
+    world.partitions().filter(|id| world.words(*id).starts_with("__transaction_state/")).any(|id| {
+        let mut losses = world.partition(id).into_iter().flat_map(|state| state.replaced.values());
+        losses
+            .find(|loss| !loss.offsets.is_empty() && decided_at <= loss.until)
+            .is_some_and(|loss| world.excuses_since(loss.excuse, None, Some(id), Some(loss.at)))
+    })
 }
 
 fn word(is_commit: bool) -> &'static str {
@@ -54,11 +67,16 @@ impl Invariant for ATransactionHasOneDecision {
                 ..
             }) => {
                 self.judged += 1;
-                let decided = Decided { is_commit, has_marker: false };
-                let before = self.decided.insert((producer, epoch, keeps_epoch), decided);
+                let decided = Decided { is_commit, has_marker: false, at: entry.time };
+                let earlier = self.decided.insert((producer, epoch, keeps_epoch), decided);
                 self.outcomes.extend(keeps_epoch.then_some((producer, epoch, is_commit)));
                 let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
-                if before.is_some_and(|before| before.is_commit != is_commit && !may_differ(&before)) {
+                if let Some(earlier) = earlier.filter(|earlier| earlier.is_commit != is_commit && !may_differ(earlier))
+                {
+                    if excuses_lost_decision(earlier.at, before) {
+                        self.reversed.entry((producer, epoch)).or_insert(earlier.at);
+                        return Ok(());
+                    }
                     let (now, then) = (word(is_commit), word(!is_commit));
                     return Err(format!(
                         "{name} decides that the transaction of producer {producer}, epoch {epoch}, is {now}, but it \
@@ -113,6 +131,9 @@ impl Invariant for ATransactionHasOneDecision {
                     }
                     (None, None) => "no coordinator has decided that".into(),
                 };
+                if self.reversed.get(&(producer, epoch)).is_some_and(|at| excuses_lost_decision(*at, before)) {
+                    return Ok(());
+                }
                 return Err(format!(
                     "{partition}: a marker on {name} says that the transaction of producer {producer}, epoch {epoch}, \
                      is {}, but {why}",
