@@ -190,6 +190,11 @@ impl Watch {
         is_excused
     }
 
+    /// Holds every topic to this `min.insync.replicas`, whatever its own setting is.
+    pub fn require_in_sync(&mut self, replicas: usize) {
+        self.world.claimed_in_sync = replicas;
+    }
+
     /// A client uses weaker `acks` than the scenario's own producers.
     pub fn lower_acks(&mut self, acks: Acks) {
         if self.expectations.claims.acks == Acks::All {

@@ -68,6 +68,8 @@ impl NodeId {
 pub(crate) struct World {
     unclean_election: bool,
     pub(crate) flush_on_commit: bool,
+    /// A stated claim: so many replicas have each record that is acknowledged with `acks=all`.
+    pub(crate) claimed_in_sync: usize,
     /// Without it: how many power losses of servers no committed record may be lost in. None for any number.
     power_losses_max: Option<u32>,
     pub(crate) power_losses: u32,

@@ -56,6 +56,14 @@ impl AcksAreHonest {
                 replica.in_sync_min
             ));
         }
+        if (1..world.claimed_in_sync).contains(&replica.in_sync.len()) && !world.is_internal(partition) {
+            return Err(format!(
+                "{partition}: {} acknowledges {base}..{end} with {} in sync, but the claim is {}",
+                world.name(node),
+                replica.in_sync.len(),
+                world.claimed_in_sync
+            ));
+        }
         if !self.flush_on_commit {
             return Ok(());
         }

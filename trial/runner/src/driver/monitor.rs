@@ -72,6 +72,9 @@ impl Monitor {
         if scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_))) {
             invariants.expect_programs();
         }
+        if let Some(replicas) = scenario.claims.min_insync_replicas {
+            invariants.require_in_sync(replicas as usize);
+        }
         if scenario.cluster.buggify {
             invariants.expect_rare_paths();
         }
