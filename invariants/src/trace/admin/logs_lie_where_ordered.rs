@@ -190,7 +190,16 @@ impl Invariant for LogsLieWhereOrdered {
                 let is_done = places.iter().any(|(given, _)| given.done.is_some());
                 let mut places: BTreeSet<BTreeSet<BrokerId>> = places.into_iter().map(|(_, to)| to).collect();
                 let holders = match places.pop_first() {
-                    None => Holders::SoMany(replicas),
+                    None if index < partitions => Holders::SoMany(replicas),
+                    // An added partition gets as many replicas as the others have at that time.
+                    None => Holders::SoMany(
+                        world
+                            .orders
+                            .all()
+                            .filter_map(|order| place(order, topic, 0))
+                            .map(|to| to.len())
+                            .fold(replicas, usize::min),
+                    ),
                     Some(to) if places.is_empty() && is_done => Holders::These(to),
                     Some(_) => Holders::Unknown,
                 };

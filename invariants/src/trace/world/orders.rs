@@ -34,6 +34,10 @@ impl Orders {
         self.0.is_empty()
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Order> {
+        self.0.values().map(|given| &given.order)
+    }
+
     pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = &Order> {
         self.0.values().filter(|given| given.done.is_none()).map(|given| &given.order)
     }
