@@ -211,9 +211,11 @@ struct Attempt {
     is_acknowledged: bool,
 }
 
-/// A send with `acks=0` succeeds whether or not its partition takes writes.
+/// A send with `acks=0` succeeds whether or not its partition takes writes. The simulator's clients time out, so one of
+/// them has no response only if it was stopped.
 fn awaits_response(ledger: &Ledger<'_>, row: &Row) -> bool {
-    ledger.client(row).terms.acks != evidence::Acks::None
+    let client = ledger.client(row);
+    client.terms.acks != evidence::Acks::None && (row.told.is_some() || client.name.is_none())
 }
 
 /// By key.
