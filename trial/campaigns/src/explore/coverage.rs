@@ -58,7 +58,7 @@ impl Failure {
     }
 
     pub fn fatal(reason: &Reason, replay: &Replay, forks: &[Fork]) -> Failure {
-        let mut command = format!("trial run {} --seed {}", replay.options.source, replay.seed);
+        let mut command = format!("trial run {} --seed {}", quoted(&replay.options.source), replay.seed);
         command.extend(replay.options.plant.map(|bug| format!(" --plant {}", bug.name())));
         command.extend(forks.iter().map(|fork| format!(" --fork {}", quoted(fork))));
         Failure { reason: reason.to_string(), faults: Vec::new(), replay: command, folder: None }

@@ -54,7 +54,9 @@ impl Manifest {
     /// Every release has saved the options of a run in its replay command. None unless that is a simulated `trial run`.
     fn read_command(&mut self, run: &Run) -> Option<()> {
         // The source is not quoted, so it is not split into words.
-        let mut words = shlex::split(run.replay.strip_prefix(&format!("trial run {} ", run.source))?)?.into_iter();
+        // Earlier releases did not quote the path.
+        let after = |path: &str| run.replay.strip_prefix(&format!("trial run {path} "));
+        let mut words = shlex::split(after(&run.source).or_else(|| after(&runner::quoted(&run.source)))?)?.into_iter();
         while let Some(option) = words.next() {
             match option.as_str() {
                 "--seed" => _ = words.next(),

@@ -207,7 +207,7 @@ fn with_topic_names(mut verdicts: Vec<Verdict>, topics: &BTreeMap<TopicId, Strin
 fn replay_command(options: &Options, clients: Clients, seed: u64) -> String {
     let settings: String = options.settings.iter().map(|setting| format!(" --set {}", quoted(setting))).collect();
     let plant = options.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
-    let mut command = format!("trial run {} --seed {seed}{settings}{plant}", options.source);
+    let mut command = format!("trial run {} --seed {seed}{settings}{plant}", quoted(&options.source));
     if let Clients::Simulated(branch, _) = clients {
         command.extend(branch.forks.iter().map(|fork| format!(" --fork {}", quoted(fork))));
         command.extend(options.to_the_end.then_some(" --keep-going"));
