@@ -56,6 +56,7 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     author.settings(topics);
     author.producers(topics);
     author.consumers(topics);
+    author.reshape();
     for _ in 0..author.dice.draw(1..=4) {
         author.fault();
     }
@@ -164,10 +165,31 @@ impl Author {
             self.clients.push(format!("consumer {number}"));
         }
         if let [from, to] = topics
-            && self.dice.one_in(5)
+            && self.dice.one_in(3)
         {
-            self.table("pipelines", &format!("name = 'copier'; from = '{from}'; to = '{to}'; works = '500ms'"));
+            let works = self.dice.pick(&["", "works = '500ms'"]);
+            self.table("pipelines", &format!("name = 'copier'; from = '{from}'; to = '{to}'; {works}"));
             self.clients.push("pipeline 1".into());
+        }
+    }
+
+    fn has_followers(&self) -> bool {
+        self.servers.iter().any(|one| one == "followers of orders/0")
+    }
+
+    fn reshape(&mut self) {
+        if 2 < self.brokers
+            && self.has_followers()
+            && !self.tables.contains("min_insync_replicas = 3")
+            && self.dice.one_in(6)
+        {
+            let at = self.moment();
+            self.table("changes", &format!("at = '{at}ms'; reassign = {{ topic = 'orders', to = [3, 1] }}"));
+        }
+        // A scenario cannot add partitions to a topic with keys.
+        if !self.tables.contains("keys =") && self.dice.one_in(3) {
+            let at = self.moment();
+            self.table("changes", &format!("at = '{at}ms'; add_partitions = {{ topic = 'orders', to = 4 }}"));
         }
     }
 
@@ -189,13 +211,14 @@ impl Author {
                 "slow = { of = 'all brokers', to = 'all brokers', latency = '50ms..200ms' }".into()
             }
             // The leader goes on alone, and is gone when its followers return.
-            5 | 6 if self.servers.iter().any(|one| one == "followers of orders/0") => {
+            5 | 6 if self.has_followers() => {
                 self.table(
                     "faults",
                     &format!("at = '{}ms'; {stop} = 'leader of orders/0'; for = '15s'", at + lasts.min(5_000) * 3 / 4),
                 );
                 "crash = 'followers of orders/0'".into()
             }
+            7 => return self.table("faults", &format!("every = '7s'; {stop} = '{server}'; for = '1s'")),
             _ => format!("{stop} = '{server}'"),
         };
         self.table("faults", &format!("at = '{at}ms'; {kind}; for = '{lasts}ms'"));
