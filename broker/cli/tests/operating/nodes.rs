@@ -68,7 +68,9 @@ impl Nodes {
     }
 
     pub(crate) fn call_with(&self, command: &str, input: &str) -> Output {
-        let bootstrap = ALL.iter().map(|&node| self.address(node)).collect::<Vec<_>>().join(",");
+        // A broker of another test may have taken the port of a node that was never started.
+        let configured = ALL.iter().filter(|node| self.path(&format!("node-{node}.toml")).exists());
+        let bootstrap = configured.map(|&node| self.address(node)).collect::<Vec<_>>().join(",");
         run_with(&command.split(' ').chain(["--bootstrap", &bootstrap]).collect::<Vec<_>>(), input)
     }
 
