@@ -81,15 +81,25 @@ impl<'a> Ledger<'a> {
                 sends.find_map(|(row, sent)| self.displacement(row, sent)).or_else(replaced)
             }
             Anomaly::InconsistentOffset | Anomaly::RealtimeOrder | Anomaly::IntNonmonotonicPoll => replaced(),
-            Anomaly::IntPollSkip => {
-                replaced().or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent)))
-            }
             Anomaly::NonmonotonicPoll { .. } => replaced().or_else(|| {
                 self.replaced(key, during.end, |one| offsets.iter().all(|offset| one.undeleted.contains(offset)))
             }),
-            Anomaly::PollSkip { .. } => replaced()
-                .or_else(|| self.reset(rows().next_back()?, key, offsets.last()?.saturating_add(1)))
-                .or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent))),
+            Anomaly::PollSkip { .. } | Anomaly::IntPollSkip => {
+                // The consumer may have passed a marker, whose offset went to a record after a later loss.
+                let reused = || {
+                    self.replaced(key, Time(u64::MAX), |one| {
+                        offsets.first().is_some_and(|skipped| one.offsets.contains(skipped))
+                    })
+                };
+                let reset = || {
+                    self.reset(rows().next_back()?, key, offsets.last()?.saturating_add(1))
+                        .filter(|_| anomaly != Anomaly::IntPollSkip)
+                };
+                replaced()
+                    .or_else(reused)
+                    .or_else(reset)
+                    .or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent)))
+            }
             // The end offset does not include what only the leader has.
             Anomaly::StaleRead { .. }
                 if sends.any(|(row, _)| self.client(row).is_declared && !self.client(row).terms.acks_all) =>
