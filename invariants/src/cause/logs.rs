@@ -18,7 +18,10 @@ impl<'a> Tracer<'a> {
             _ => None,
         });
         if let Some(audit) = unsynced {
-            return self.link(audit, "the log counts as synced from here on, and is not");
+            self.link(audit, "the log counts as synced from here on, and is not");
+            let before = on(&entry.node, past).rev().skip_while(|later| audit.time <= later.time);
+            let mut writes = before.filter(|earlier| matches!(earlier.what, What::Witnessed(Appended { partition, .. } | Synced { partition, .. }) if partition == id));
+            return self.link(writes.next()?, "the last write or sync of this log before that");
         }
         let synced_ends = earlier().filter_map(|entry| match entry.what {
             What::Witnessed(
