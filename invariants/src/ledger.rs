@@ -41,7 +41,7 @@ pub(crate) struct Ledger<'a> {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Client<'a> {
-    name: Option<&'a str>,
+    pub(crate) name: Option<&'a str>,
     pub(crate) terms: Terms,
     /// Its settings and each of its retries are known.
     is_declared: bool,
@@ -80,7 +80,8 @@ impl<'a> Ledger<'a> {
             has_workload: false,
         };
         let mut written = table.rows().iter().filter(|row| row.outcome == Outcome::Ok && !table.sends(row).is_empty());
-        ledger.has_workload = written.any(|row| !ledger.client(row).is_probe);
+        ledger.has_workload =
+            written.any(|row| !ledger.client(row).is_probe && ledger.client(row).terms.acks != Acks::None);
         table.notes.iter().for_each(|note| _ = ledger.add(note));
         ledger.logs.iter_mut().for_each(|log| log.discarded.sort_by_key(|(at, ..)| *at));
         ledger
@@ -145,9 +146,10 @@ impl<'a> Ledger<'a> {
         &self.clients[row.process as usize]
     }
 
-    /// Probes are always checked, but counted only if nothing else was written.
+    /// Probes are always checked, but counted only if nothing else was acknowledged.
     pub(crate) fn is_counted(&self, row: &Row) -> bool {
-        !(self.has_workload && self.client(row).is_probe)
+        let client = self.client(row);
+        !(self.has_workload && client.is_probe || client.is_declared && client.terms.acks == Acks::None)
     }
 
     /// The operation that sent a record.

@@ -94,7 +94,11 @@ fn what_the_settings_cost_passes_with_its_own_excuse_and_the_true_count() {
         assert!(has_used(&finished, excuse), "{excuse}: {:?}", finished.branch.excuses);
         let findings = reports::findings(&finished.run, &finished.history);
         let lost = findings.iter().filter(|finding| finding.kind == reports::FindingKind::Lost);
-        let gone = if excuse == Excuse::OffsetReset { 0 } else { finished.records().gone.len() as u64 };
+        let gone = if matches!(excuse, Excuse::OffsetReset | Excuse::DeposedLeader) {
+            0
+        } else {
+            finished.records().gone.len() as u64
+        };
         assert_eq!(lost.map(|finding| finding.amount).sum::<u64>(), gone, "{excuse}");
     }
 }
@@ -142,6 +146,7 @@ fn an_unclean_election_may_not_pass_over_a_complete_replica() {
 fn log_append_time_exempts_only_its_own_topic() {
     let text = "topics = [{ name = 't' }, { name = 'other' }]
         producers = [{ topic = 't', compression = 'gzip', for = '2s' }]
+        cluster.buggify = true # Some records then have earlier timestamps.
         changes = [
           { at = '0s', alter_topic = { topic = 't', settings = { 'compression.type' = 'lz4' } } },
           { at = '0s', alter_topic = { topic = 'other', settings = { 'message.timestamp.type' = 'LogAppendTime' } } },
@@ -209,4 +214,55 @@ fn why_tells_the_story_of_the_lost_record() {
     let (out, _) = crate::debugging::trial(home.path(), "why runs/acks-one-loses-1 --no-forks", 0);
     let steps = ["producer 1 sends it", "appends it", "acknowledges it", "becomes leader without it", "truncates it"];
     assert!(steps.map(|step| out.rfind(step).unwrap_or_else(|| panic!("{step}: {out}"))).is_sorted(), "{out}");
+}
+
+const TWO_TOPICS: &str = "topics = [{ name = 'orders' }, { name = 'copies' }]
+producers = [{ topic = 'orders', rate = '20/s', for = '8s' }]
+";
+
+#[test]
+fn a_claim_of_more_in_sync_replicas_is_checked() {
+    let text = |count| {
+        format!(
+            "{TWO_TOPICS}claims.min_insync_replicas = {count}\nfaults = [{{ at = '1s', restart = 'follower of orders/0', for = '5s' }}]"
+        )
+    };
+    passes(&text(2));
+    let finished = trial::run_extended(&parse(&text(3)), 1, &Options::default());
+    assert_eq!(outcome(&finished, "acks are honest"), Outcome::Broken);
+}
+
+#[test]
+fn partitions_that_are_added_after_a_reassignment_take_writes() {
+    let changes = "changes = [
+        { at = '1s', reassign = { topic = 'orders', to = [3, 1] } },
+        { at = '4s', add_partitions = { topic = 'orders', to = 3 } },
+    ]";
+    let records = reports::records_json(&passes(&format!("{TWO_TOPICS}{changes}")).history);
+    assert_eq!(records["failed"].to_string(), "[]");
+}
+
+#[test]
+fn workers_count_as_readers_and_a_stopped_pipeline_as_no_outage() {
+    let clients = "workers = [{ group = 'w', topic = 'orders' }]
+        pipelines = [{ name = 'copier', from = 'orders', to = 'copies', for = '3s' }]
+        expect = { unread_at_most = 0, unavailable_at_most = '2s' }";
+    passes(&format!("{TWO_TOPICS}{clients}"));
+}
+
+#[test]
+fn a_power_loss_without_syncs_may_undo_a_decision_or_a_truncation() {
+    let decision = "topics = [{ name = 'o', partitions = 2 }, { name = 'p' }]
+        pipelines = [{ name = 'c', from = 'o', to = 'p' }]
+        faults = [{ at = '8s', power_loss = 'all brokers', for = '2s' }]";
+    let truncation = "topics = [{ name = 'o' }]
+        consumers = [{ topics = ['o'], looks = '200ms', rack = 'b' }, { topics = ['o'], group = 'g', count = 2 }]
+        faults = [{ every = '7s', power_loss = 'all brokers', for = '1s' }]
+        changes = [{ at = '6s', delete_records = 'o' }]
+        cluster.racks = ['a', 'b', 'c']";
+    let common = "cluster.flush_policy = 'os'\nproducers = [{ topic = 'o', rate = '20/s', for = '20s' }]";
+    for (text, seed) in [decision, truncation].into_iter().flat_map(|text| (1..=3).map(move |seed| (text, seed))) {
+        let finished = trial::run_extended(&parse(&format!("{common}\n{text}")), seed, &Options::default());
+        assert!(finished.is_as_expected(), "{:?}", finished.reasons());
+    }
 }

@@ -184,7 +184,10 @@ impl<'a> Counter<'a> {
     }
 
     fn is_acknowledged(&self, row: &Row, sent: Sent) -> bool {
-        has_succeeded(row, sent) && (sent.offset().is_some() || self.ledger.client(row).terms.acks != Acks::None)
+        // The terms may be a stricter claim. Of our own producers, only an idempotent one can get a response without an offset.
+        let client = self.ledger.client(row);
+        let may_lack_offset = client.terms.acks != Acks::None && (!client.is_declared || client.terms.idempotent);
+        has_succeeded(row, sent) && (sent.offset().is_some() || may_lack_offset)
     }
 
     /// Each delivery of a workload's record: to which client, and when. The history has no times for share groups.

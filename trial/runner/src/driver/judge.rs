@@ -86,7 +86,9 @@ pub(super) fn judge(
     if let Some((start, end)) = workload {
         missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end, sent));
     }
-    missed.extend(bounds::missed_by_consumers(&scenario.expect, || Records::of(&history, &consumers, last_reader)));
+    missed.extend(bounds::missed_by_consumers(&scenario.expect, || {
+        Records::of(&history, &table.notes, &consumers, last_reader)
+    }));
 
     // Only now, because the scenario's expectations are about its own clients.
     if let Some(external) = external.filter(|external| !external.operations.is_empty()) {

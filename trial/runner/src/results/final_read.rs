@@ -44,7 +44,7 @@ pub(crate) fn judge(run: &mut Run, history: &History, last_reader: Option<u64>) 
 fn lacks_acknowledgements(scenario: &Scenario, history: &History) -> bool {
     let is_lost = |topic: &str| scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(topic));
     scenario.producers.iter().any(|producer| !is_lost(&producer.topic))
-        && Records::of(history, &[], None).acknowledged.is_empty()
+        && Records::of(history, &[], &[], None).acknowledged.is_empty()
 }
 
 fn missing(scenario: &Scenario, history: &History, reader: u64) -> BTreeMap<Key, u64> {

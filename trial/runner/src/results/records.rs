@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use evidence::internal::Note;
 use evidence::{Action, History, Key, MicroOperation, Outcome, Process, Value};
 use model::Time;
 
@@ -35,14 +36,19 @@ pub struct Records {
 impl Finished {
     /// What became of this run's records.
     pub fn records(&self) -> Records {
-        Records::of(&self.history, &self.consumers, self.last_reader)
+        Records::of(&self.history, &self.history.notes(), &self.consumers, self.last_reader)
     }
 }
 
 impl Records {
     /// `consumers`: for each consumer, or group of them, the processes of the history that it was. `last_reader`: the process that read
     /// everything in the end, if one did.
-    pub(crate) fn of(history: &History, consumers: &[BTreeSet<u64>], last_reader: Option<u64>) -> Records {
+    pub(crate) fn of(
+        history: &History,
+        notes: &[Note],
+        consumers: &[BTreeSet<u64>],
+        last_reader: Option<u64>,
+    ) -> Records {
         let mut records = Records::default();
         let mut readers: Vec<Reader> = consumers.iter().map(|_| Reader::default()).collect();
         let (mut since, mut last) = (None, Reader::default());
@@ -75,7 +81,16 @@ impl Records {
         let twice: BTreeSet<&(Key, i64)> = twice.map(|((_, of), _)| of).collect();
         let is_source = |(_, places): &(&i64, &BTreeSet<(Key, i64)>)| places.iter().any(|place| twice.contains(place));
         records.results_twice = last.places.iter().filter(is_source).map(|(number, _)| *number).collect();
-        let is_unread = |number: &&i64| readers.iter().all(|reader| !reader.places.contains_key(*number));
+        let mut shared = BTreeSet::new();
+        for note in notes {
+            if let Note::Delivered { key, offsets, .. } = note {
+                shared.extend(offsets.iter().map(|offset| (Key::from(key.as_str()), *offset)));
+            }
+        }
+        let is_unread = |number: &&i64| {
+            readers.iter().all(|reader| !reader.places.contains_key(*number))
+                && last.places.get(*number).is_none_or(|places| places.is_disjoint(&shared))
+        };
         records.unread = records.acknowledged.keys().filter(is_unread).copied().collect();
         if last_reader.is_some() {
             let is_gone = |number: &&i64| !last.places.contains_key(*number);
@@ -181,6 +196,6 @@ mod tests {
             out_of_order: [first].into(),
             silence: Duration::from_secs(7),
         };
-        assert_eq!(Records::of(&recorder.into_history(), &[[1, 2].into()], Some(4)), expected);
+        assert_eq!(Records::of(&recorder.into_history(), &[], &[[1, 2].into()], Some(4)), expected);
     }
 }
