@@ -195,6 +195,12 @@ impl Watch {
         self.world.claimed_in_sync = replicas;
     }
 
+    /// The open transactions whose decision or marker an allowed loss may have taken: partition and first offset.
+    #[doc(hidden)]
+    pub fn orphaned_transactions(&self) -> Vec<(String, model::Offset)> {
+        self.world.orphaned_transactions().into_iter().map(|(id, first)| (self.world.words(id), first)).collect()
+    }
+
     /// A client uses weaker `acks` than the scenario's own producers.
     pub fn lower_acks(&mut self, acks: Acks) {
         if self.expectations.claims.acks == Acks::All {

@@ -28,6 +28,7 @@ mod elections;
 mod excuses;
 mod faults;
 mod kept;
+mod lost_decisions;
 mod orders;
 mod partition;
 mod remote;

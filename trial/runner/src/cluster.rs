@@ -3,6 +3,7 @@
 //! Brokers are the nodes `broker 1`, `broker 2`, …; controllers on nodes of their own are numbered on from them:
 //! `controller 4`, …. A node's name is its host name too, and each listens on port 9092.
 
+pub(crate) mod claims;
 pub mod security;
 mod settings;
 

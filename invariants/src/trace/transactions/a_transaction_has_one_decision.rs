@@ -37,16 +37,6 @@ struct Decided {
     at: Time,
 }
 
-/// True if the transaction log has lost committed records since a decision.
-fn excuses_lost_decision(decided_at: Time, world: &World) -> bool {
-    world.partitions().filter(|id| world.words(*id).starts_with("__transaction_state/")).any(|id| {
-        let mut losses = world.partition(id).into_iter().flat_map(|state| state.replaced.values());
-        losses
-            .find(|loss| !loss.offsets.is_empty() && decided_at <= loss.until)
-            .is_some_and(|loss| world.excuses_since(loss.excuse, None, Some(id), Some(loss.at)))
-    })
-}
-
 fn word(is_commit: bool) -> &'static str {
     if is_commit { "committed" } else { "aborted" }
 }
@@ -73,7 +63,7 @@ impl Invariant for ATransactionHasOneDecision {
                 let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
                 if let Some(earlier) = earlier.filter(|earlier| earlier.is_commit != is_commit && !may_differ(earlier))
                 {
-                    if excuses_lost_decision(earlier.at, before) {
+                    if before.excuses_lost_decision(earlier.at) {
                         self.reversed.entry((producer, epoch)).or_insert(earlier.at);
                         return Ok(());
                     }
@@ -131,7 +121,11 @@ impl Invariant for ATransactionHasOneDecision {
                     }
                     (None, None) => "no coordinator has decided that".into(),
                 };
-                if self.reversed.get(&(producer, epoch)).is_some_and(|at| excuses_lost_decision(*at, before)) {
+                if self.reversed.get(&(producer, epoch)).is_some_and(|at| before.excuses_lost_decision(*at)) {
+                    return Ok(());
+                }
+                if !is_commit && (is_copy || before.excuses_abort(node, partition, producer)) {
+                    self.markers.insert((partition, offset), false);
                     return Ok(());
                 }
                 return Err(format!(

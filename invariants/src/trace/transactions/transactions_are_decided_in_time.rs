@@ -42,7 +42,13 @@ impl Invariant for TransactionsAreDecidedInTime {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
-            What::Witnessed(Event::TransactionMarked { .. }) => self.judged += 1,
+            What::Witnessed(Event::TransactionMarked { partition, producer, is_commit, .. }) => {
+                self.judged += 1;
+                // The verdict says so if the simulator had to abort a transaction.
+                if !is_commit {
+                    before.excuses_abort(node, partition, producer);
+                }
+            }
             What::Witnessed(Event::TransactionDecided { producer, is_commit, .. }) => {
                 self.decided.entry(producer).or_default().push((entry.time, node, is_commit));
             }

@@ -9,7 +9,6 @@
 //! The first three run inside the simulation. The `monitor` checks each trace event meanwhile, and the first violation
 //! of an invariant ends them.
 
-pub(crate) mod claims;
 mod degraded;
 pub mod drive;
 mod forks;
@@ -183,7 +182,7 @@ pub fn simulate_on(
     let scenario = adapted.as_ref().unwrap_or(original);
     #[allow(clippy::disallowed_methods, reason = "reports say how long a run took in real time")]
     let started = Instant::now();
-    let recorder = Recorder::new(claims::claims(scenario));
+    let recorder = Recorder::new(crate::cluster::claims::claims(scenario));
     let new_monitor = || Monitor::new(scenario, options, clients, real.as_ref());
     let monitor = new_monitor();
     let (forks, code) = match clients {

@@ -10,8 +10,9 @@ use model::{Time, TopicId};
 use scenarios::{ChangeKind, ExtendedScenario};
 use sim::Confined;
 
-use super::{Clients, Options, claims};
+use super::{Clients, Options};
 use crate::cluster;
+use crate::cluster::claims;
 use crate::nodes::{Nodes, stored_logs};
 use crate::real::RealCluster;
 use crate::results::WORKLOAD_BEGINS;
@@ -181,6 +182,14 @@ impl Monitor {
     /// Whether the nodes that must recover have converged.
     pub(super) fn has_converged(&self) -> bool {
         self.0.lock().observations.as_ref().is_none_or(|observations| observations.invariants.stalls().is_empty())
+    }
+
+    pub(super) fn orphaned_transactions(&self) -> Vec<(String, model::Offset)> {
+        self.0
+            .lock()
+            .observations
+            .as_ref()
+            .map_or(Vec::new(), |observations| observations.invariants.orphaned_transactions())
     }
 
     /// The current id of each topic.

@@ -47,7 +47,7 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
         + settling_time(scenario).unwrap_or_default()
         + drain
         + unprobed
-        + 2 * IN_FLIGHT_MAX
+        + 3 * IN_FLIGHT_MAX
         + 2 * convergence_max(scenario)
         + readings * READING_MAX
 }
@@ -66,6 +66,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
         return;
     }
     converge(simulation, &mut workload, &conditions).await;
+    abort_orphaned_transactions(simulation, &workload).await;
 
     finish_clients(simulation, &mut workload, Stage::Converged, None).await;
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
@@ -87,6 +88,15 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
+}
+
+/// Does what an operator must do after an allowed loss, so that the rest of each log can be read and judged.
+async fn abort_orphaned_transactions(simulation: &Simulation, workload: &Workload) {
+    let (orphans, context) = (simulation.monitor.orphaned_transactions(), workload.context.clone());
+    if !orphans.is_empty() {
+        let abort = move |host| tasks::abort_if_hanging(host, context.clone(), orphans.clone());
+        tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, abort).await;
+    }
 }
 
 /// Has every coordinator compare its state with its log.

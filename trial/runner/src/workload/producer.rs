@@ -20,7 +20,7 @@ use sim::Stream;
 
 use super::clients::{Finishing, IN_FLIGHT_MAX, Kind, Stage, Starter, Unfinished};
 use super::{ClientHost, Identity, WorkloadContext, sleep_until};
-use crate::driver::claims;
+use crate::cluster::claims;
 use crate::nodes::ClientStatus;
 use crate::workload::old_producer::OldProducer;
 

@@ -249,6 +249,16 @@ pub(crate) async fn hanging_transactions(host: SimHost, context: WorkloadContext
     found.into_iter().flatten().map(describe).collect()
 }
 
+/// Aborts those of these transactions that no coordinator knows. An invariant reports one that stays open.
+pub(crate) async fn abort_if_hanging(host: SimHost, context: WorkloadContext, orphans: Vec<(String, Offset)>) {
+    let admin = Admin::new(host.clone(), context.client(&host));
+    for one in admin.hanging_transactions().await.unwrap_or_default() {
+        if orphans.contains(&(one.partition.to_string(), one.first)) {
+            let _refused = admin.abort_hanging_transaction(&one).await;
+        }
+    }
+}
+
 /// The result of [`read_all`].
 pub(crate) struct ReadAll {
     /// The history process that read.

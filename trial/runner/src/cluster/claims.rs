@@ -37,7 +37,7 @@ fn derived_claims(scenario: &Scenario) -> Claims {
 }
 
 /// The derived claims, overridden by the scenario's `[claims]`.
-pub(super) fn claims(scenario: &Scenario) -> Claims {
+pub(crate) fn claims(scenario: &Scenario) -> Claims {
     let (derived, stated) = (derived_claims(scenario), &scenario.claims);
     Claims {
         acks: stated.acks.map_or(derived.acks, history_acks),
@@ -86,7 +86,7 @@ fn claimed_flush_policy(scenario: &Scenario) -> FlushPolicy {
     scenario.claims.flush_policy.unwrap_or(scenario.cluster.flush_policy)
 }
 
-pub(super) fn expectations(scenario: &Scenario) -> Expectations {
+pub(crate) fn expectations(scenario: &Scenario) -> Expectations {
     Expectations {
         claims: claims(scenario),
         flush_on_commit: claimed_flush_policy(scenario) == FlushPolicy::Commit,
@@ -96,7 +96,7 @@ pub(super) fn expectations(scenario: &Scenario) -> Expectations {
 }
 
 /// The same for simulated brokers.
-pub(super) fn traced_expectations(scenario: &Scenario) -> Expectations {
+pub(crate) fn traced_expectations(scenario: &Scenario) -> Expectations {
     let mut expectations = expectations(scenario);
     expectations.flush_on_commit |= scenario.cluster.flush_policy == FlushPolicy::Commit;
     // One power loss is enough if the other replicas have crashed: no controller can tell the two apart.
