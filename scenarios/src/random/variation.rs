@@ -12,7 +12,7 @@ use crate::words::Span;
 const TOPIC: &str = "unrelated";
 
 /// The scenario with about half of these: weak producers, unused claims, a fault and a request at the very start, and
-/// another title. It always gets another topic. A change that is not valid in this scenario is left out.
+/// another title. It also gets another topic. A change that is not valid in this scenario is left out.
 pub fn vary(original: &ExtendedScenario, seed: u64) -> ExtendedScenario {
     let (mut dice, mut scenario) = (Dice::new(seed, b"vary    "), original.clone());
     scenario.cluster.duration = Some(Span(original.length()));
@@ -47,7 +47,9 @@ pub fn vary(original: &ExtendedScenario, seed: u64) -> ExtendedScenario {
         format!("log_dir_moves = [{{ at = '0s', topic = '{TOPIC}', to = 2 }}]"),
         "title = 'LogAppendTime, compact, acks = 0, unclean.leader.election.enable, flush.policy = os'".into(),
     ];
-    for change in [topic].into_iter().chain(changes.into_iter().filter(|_| dice.one_in(2))) {
+    // Old transactions take turns among all topics, so another topic would change the workload.
+    let topic = Some(topic).filter(|_| original.old.aborted_transactions.is_none());
+    for change in topic.into_iter().chain(changes.into_iter().filter(|_| dice.one_in(2))) {
         scenario = with(&scenario, &change).unwrap_or(scenario);
     }
     scenario
