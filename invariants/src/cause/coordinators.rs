@@ -70,10 +70,12 @@ impl<'a> Tracer<'a> {
         let mut changes = self.changes.iter().rev().filter(|change| change.time <= until && change.field == *field);
         let last = changes.next()?;
         self.link_change(last);
-        let previous = changes.next().filter(|_| self.is_load(last))?;
+        let previous = if self.is_load(last) { changes.next()? } else { last };
         let mut at_once = self.after(previous.event).iter().take_while(|entry| entry.time == previous.time);
         if find!(at_once, Event::Appended { partition, .. } if partition == previous.partition).is_none() {
-            self.link_change(previous);
+            if self.is_load(last) {
+                self.link_change(previous);
+            }
             self.chain.last_mut()?.note += ", and writes no record";
         }
         Some(())
