@@ -20,7 +20,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
     let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 71);
+    assert_eq!(trace.len(), 74);
     // Of what nobody bore witness here, nothing is claimed.
     let unknown = [
         "leaders count what followers have",
@@ -83,6 +83,8 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "an active task has one owner",
         "tiered storage keeps its records",
         "tiered storage settles",
+        "repeated refusals have a cause",
+        "lookups by time find the first record",
     ];
     for verdict in trace {
         let expected = if unknown.contains(&verdict.promise) { Outcome::Unknown } else { Outcome::Kept };

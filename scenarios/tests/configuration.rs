@@ -10,7 +10,8 @@ use crate::schema_check;
 /// A scenario whose `[cluster.config]` has `lines`, from line 9 on.
 fn text(lines: &str) -> String {
     format!(
-        "title = \"Keys\"\nteaches = \"Keys.\"\n[[topics]]\nname = \"orders\"\n[[producers]]\ntopic = \"orders\"\n\
+        "title = \"Keys\"\nteaches = \"Keys.\"\n\ntopics = [{{ name = \"orders\", partitions = 1, replicas = 3, min_insync_replicas = 2 }}]\n\
+         [[producers]]\ntopic = \"orders\"\n\
          rate = \"10/s\"\n[cluster.config]\n{lines}\n"
     )
 }
