@@ -73,7 +73,7 @@ excuses! {
         /// A node stops to protect its data from a mistake of the operator.
         OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
         /// Segments roll and ids expire by the wall clock, which a fault has changed.
-        WrongClock = "wrong-clock", covers: "the segments of the fault's nodes; the ids that were idle during it";
+        WrongClock = "wrong-clock", covers: "the segments that were begun before the fault ended, or soon after; the ids that were idle during it";
         /// No healthy replica is certain to have all committed records. Below `metadata.version` 5, only the last
         /// in-sync set is.
         NoCompleteReplica = "no-complete-replica", covers: "one partition, while nodes are left broken";

@@ -16,10 +16,10 @@ use std::ops::Range;
 
 use evidence::history::{Row, Sent};
 use evidence::internal::{Discarded, Note, Replaced};
-use evidence::{Acks, Outcome, Process, Table};
+use evidence::{Acks, Excuse, Outcome, Process, Table};
 use model::Time;
 
-pub(crate) use self::explain::{Allowance, Subject};
+pub(crate) use self::explain::{Allowance, Subject, partition_of_id};
 pub use self::figures::{Failure, Figures, Loss, Unread, Wait, totals};
 pub use self::story::{Step, story};
 use crate::history::Terms;
@@ -30,9 +30,9 @@ pub(crate) struct Ledger<'a> {
     clients: Vec<Client<'a>>,
     /// By key.
     logs: Vec<Log<'a>>,
-    /// The losses of internal topics, and how many partitions `__consumer_offsets` has.
+    /// The losses of internal topics, and how many partitions each topic has.
     internal: Vec<&'a Replaced>,
-    offsets_partitions: u32,
+    partitions: BTreeMap<&'a str, u32>,
     /// When the final read began, and by record whether it got it.
     final_read: Option<(u64, Vec<bool>)>,
     /// A record of the workload was acknowledged.
@@ -47,6 +47,7 @@ pub(crate) struct Client<'a> {
     is_declared: bool,
     pub(crate) is_probe: bool,
     group: Option<&'a str>,
+    transactional_id: Option<&'a str>,
     resets_to_latest: bool,
     disturbed: &'a [Range<Time>],
 }
@@ -61,8 +62,8 @@ struct Log<'a> {
     deposed: Vec<(&'a Range<i64>, Time)>,
     /// By the time of their acknowledgement.
     discarded: Vec<(Time, &'a Range<i64>, &'a Discarded)>,
-    /// By client.
-    dropped: BTreeMap<&'a str, &'a [Time]>,
+    /// A client, when it sent the batches, and the election that lost them.
+    dropped: Vec<(&'a str, &'a [Time], Option<Allowance>)>,
     /// By value: the error before each retry, and whether that attempt may have written the record.
     retries: BTreeMap<String, Vec<(&'a str, bool)>>,
 }
@@ -75,7 +76,7 @@ impl<'a> Ledger<'a> {
             clients: clients(table),
             logs,
             internal: Vec::new(),
-            offsets_partitions: 0,
+            partitions: BTreeMap::new(),
             final_read: None,
             has_workload: false,
         };
@@ -92,7 +93,7 @@ impl<'a> Ledger<'a> {
         match note {
             Note::Traced { keys } => {
                 for key in keys {
-                    self.offsets_partitions += u32::from(key.starts_with("__consumer_offsets/"));
+                    *self.partitions.entry(key.rsplit_once('/').map_or(key, |(topic, _)| topic)).or_default() += 1;
                     self.log_mut(key).into_iter().for_each(|log| log.is_traced = true);
                 }
             }
@@ -103,7 +104,7 @@ impl<'a> Ledger<'a> {
                 let log = self.log_mut(key)?;
                 (log.starts, log.is_compacted) = (starts, *is_compacted);
             }
-            Note::Dropped { client, key, sent } => _ = self.log_mut(key)?.dropped.insert(client, sent),
+            Note::Dropped { client, key, sent, lost_in } => self.log_mut(key)?.dropped.push((client, sent, *lost_in)),
             Note::Destroyed { key, offsets, at } => self.log_mut(key)?.destroyed = Some((offsets, *at)),
             Note::Deposed { key, offsets, until } => self.log_mut(key)?.deposed.push((offsets, *until)),
             Note::Discarded(all) => {
@@ -170,13 +171,14 @@ impl<'a> Ledger<'a> {
         during.find(|(_, offsets, _)| offsets.contains(&offset)).map(|(.., discarded)| *discarded)
     }
 
-    /// Whether a record with `acks=0` met a disturbance, and was never committed.
-    pub(crate) fn is_dropped(&self, row: &Row, sent: Sent) -> bool {
-        let times = self.client(row).name.and_then(|name| self.log_of(sent.record).dropped.get(name));
+    /// Why a record with `acks=0` is not in the committed log.
+    pub(crate) fn dropped(&self, row: &Row, sent: Sent) -> Option<Allowance> {
         let period = period(row);
-        times
-            .and_then(|times| times.get(times.partition_point(|at| *at < period.start)))
-            .is_some_and(|at| *at <= period.end)
+        let (.., lost_in) = self.log_of(sent.record).dropped.iter().find(|(client, times, _)| {
+            let next = times.get(times.partition_point(|at| *at < period.start));
+            self.client(row).name == Some(client) && next.is_some_and(|at| *at <= period.end)
+        })?;
+        lost_in.or(Some((Excuse::NotAcknowledged, period.start)))
     }
 
     /// When a fault destroyed the last copy of the record at this offset.
@@ -223,6 +225,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         is_declared: false,
         is_probe: false,
         group: None,
+        transactional_id: None,
         resets_to_latest: false,
         disturbed: &[],
     };
@@ -232,6 +235,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         | Note::Producer { client: name, .. }
         | Note::Consumer { client: name, .. }
         | Note::Probe { client: name }
+        | Note::Transactional { client: name, .. }
         | Note::Disturbed { client: name, .. }) = note
         else {
             continue;
@@ -246,6 +250,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
             Note::Consumer { group, resets_to_latest, .. } => {
                 (client.group, client.resets_to_latest) = (group.as_deref(), *resets_to_latest)
             }
+            Note::Transactional { id, .. } => client.transactional_id = Some(id),
             Note::Disturbed { periods, .. } => client.disturbed = periods,
             _ => client.is_probe = true,
         }

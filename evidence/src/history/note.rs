@@ -31,6 +31,11 @@ pub enum Note {
         acks: Acks,
         idempotent: bool,
     },
+    /// The client writes its transactions with this transactional id.
+    Transactional {
+        client: String,
+        id: String,
+    },
     /// The client reads these topics, alone or in a group.
     Consumer {
         client: String,
@@ -99,6 +104,9 @@ pub enum Note {
         client: String,
         key: String,
         sent: Vec<Time>,
+        /// They were committed after all, and lost in this election.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        lost_in: Option<(Excuse, Time)>,
     },
     /// A fault has left no copy of the records at these offsets.
     Destroyed {
@@ -142,6 +150,12 @@ pub struct Replaced {
     pub offsets: Range<i64>,
     /// Deleted offsets that it has brought back.
     pub undeleted: Range<i64>,
+    /// When the first of those offsets was committed.
+    #[serde(default)]
+    pub since: Time,
+    /// The transactions below this offset have their markers in its log.
+    #[serde(default)]
+    pub stable: i64,
     /// When it began, and the last time that an earlier leader still committed.
     pub at: Time,
     pub until: Time,

@@ -185,7 +185,7 @@ fn final_fate(case: &Case<'_>, ends: &[Ends], row: &Row, sent: Sent) -> Option<F
     // Another attempt may have written a copy that has lasted.
     let has_other_copy = read_at.is_some() && read_at != sent.offset();
     if !has_other_copy
-        && (ledger.discarded(row, sent).is_some() || is_in_final_read.is_some() && ledger.is_dropped(row, sent))
+        && (ledger.discarded(row, sent).is_some() || is_in_final_read.is_some() && ledger.dropped(row, sent).is_some())
     {
         return Some(Fate::Discarded);
     }

@@ -8,15 +8,19 @@
 //! | a consumer skips or repeats | an election that replaced those offsets, or a reset from a position that was out of range |
 //! | a group's offsets go back | a loss in its partition of `__consumer_offsets` |
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use evidence::history::{Kind, Row, Sent};
 use evidence::internal::Replaced;
-use evidence::{Acks, Excuse};
+use evidence::{Acks, Excuse, Outcome};
 use model::Time;
 
 use super::{Ledger, period};
 use crate::history::{Anomaly, Gravity, Terms};
+
+const OFFSETS: &str = "__consumer_offsets";
+const TRANSACTIONS: &str = "__transaction_state";
 
 /// What an anomaly is about, as far as that applies.
 #[derive(Clone, Copy, Default)]
@@ -156,8 +160,8 @@ impl<'a> Ledger<'a> {
             let is_claimed = |excuse: &Excuse| *excuse == Excuse::NotReplicated && self.client(row).terms.acks_all;
             return discarded.excuse.filter(|excuse| !is_claimed(excuse)).map(|excuse| (excuse, discarded.at));
         }
-        if self.is_dropped(row, sent) {
-            return Some((Excuse::NotAcknowledged, period(row).start));
+        if let Some(allowance) = self.dropped(row, sent) {
+            return Some(allowance);
         }
         let was_there = |one: &Replaced| {
             period(row).start <= one.until && sent.offset().is_some_and(|offset| one.offsets.contains(&offset))
@@ -178,9 +182,16 @@ impl<'a> Ledger<'a> {
 
     /// The loss of a transaction's marker or of its decision, either of which can reverse its outcome.
     fn lost_transaction(&self, row: &Row, sent: Sent) -> Option<Allowance> {
-        let of_state = self.internal.iter().filter(|one| one.key.starts_with("__transaction_state/"));
-        let mut losses = self.log_of(sent.record).replaced.iter().chain(of_state).filter(|_| row.kind == Kind::Txn);
-        losses.find(|one| !one.offsets.is_empty() && period(row).start <= one.until).map(|one| (one.excuse, one.at))
+        if row.kind != Kind::Txn {
+            return None;
+        }
+        let (client, during) = (self.client(row), period(row));
+        // The coordinator stores a commit before it confirms it. It may abort a transaction at any time.
+        let decided_by = if row.outcome == Outcome::Ok { during.end } else { Time(u64::MAX) };
+        let of_state = self.losses_of(TRANSACTIONS, client.transactional_id).filter(|one| one.since <= decided_by);
+        let of_log = self.log_of(sent.record).replaced.iter().copied();
+        let of_log = of_log.filter(|one| !one.offsets.is_empty() && sent.offset().is_none_or(|at| one.stable <= at));
+        of_log.chain(of_state).find(|one| during.start <= one.until).map(|one| (one.excuse, one.at))
     }
 
     /// An election up to `time` that has changed the log in this way.
@@ -198,29 +209,37 @@ impl<'a> Ledger<'a> {
 
     /// A loss of a group's state in this period, or of a transaction that may have had its offsets.
     pub(crate) fn lost_offsets(&self, group: &str, during: &Range<Time>) -> Option<Allowance> {
-        let is_transactional = || {
-            self.table
-                .rows()
-                .iter()
-                .any(|row| row.kind == Kind::Txn && self.client(row).group.is_none_or(|own| own == group))
-        };
-        let of_transactions = || self.lost_state(|key| key.starts_with("__transaction_state/"), during);
-        self.lost_group(group, during).or_else(|| of_transactions().filter(|_| is_transactional()))
+        self.internal.first()?;
+        self.lost_group(group, during).or_else(|| {
+            let writers = self.table.rows().iter().filter(|row| row.kind == Kind::Txn).map(|row| self.client(row));
+            let members = writers.filter(|client| client.group.is_none_or(|own| own == group));
+            let ids: BTreeSet<Option<&str>> = members.map(|client| client.transactional_id).collect();
+            ids.into_iter().find_map(|id| self.lost_state(TRANSACTIONS, id, during))
+        })
     }
 
     pub(crate) fn lost_group(&self, group: &str, during: &Range<Time>) -> Option<Allowance> {
-        self.internal.first()?;
-        // Kafka places a group by Java's `String.hashCode`.
-        let hash = group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-        let own = format!(
-            "__consumer_offsets/{}",
-            hash.checked_abs().unwrap_or(0).unsigned_abs().checked_rem(self.offsets_partitions)?
-        );
-        self.lost_state(|key| key == own, during)
+        self.lost_state(OFFSETS, Some(group), during)
     }
 
-    fn lost_state(&self, is_own: impl Fn(&str) -> bool, during: &Range<Time>) -> Option<Allowance> {
-        let mut losses = self.internal.iter().filter(|one| is_own(&one.key));
+    fn lost_state(&self, topic: &str, id: Option<&str>, during: &Range<Time>) -> Option<Allowance> {
+        let mut losses = self.losses_of(topic, id);
         losses.find(|one| during.start <= one.until && one.at <= during.end).map(|one| (one.excuse, one.at))
     }
+
+    /// The losses in the partition of an internal topic that has this id, or in all if the id is unknown.
+    fn losses_of(&self, topic: &str, id: Option<&str>) -> impl Iterator<Item = &'a Replaced> {
+        let own = id.and_then(|id| partition_of_id(id, *self.partitions.get(topic)?));
+        self.internal.iter().copied().filter(move |one| {
+            one.key
+                .rsplit_once('/')
+                .is_some_and(|(of, index)| of == topic && own.is_none_or(|own| index.parse() == Ok(own)))
+        })
+    }
+}
+
+/// Kafka places a group or a transactional id by Java's `String.hashCode`.
+pub(crate) fn partition_of_id(id: &str, partitions: u32) -> Option<u32> {
+    let hash = id.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+    hash.checked_abs().unwrap_or(0).unsigned_abs().checked_rem(partitions)
 }

@@ -10,6 +10,7 @@ use model::{Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use super::shadow::Batch;
 use super::{NodeId, World};
+use crate::ledger::Allowance;
 
 /// A producer with `acks=0` learns of a failure only by sending: one batch is refused, the next finds the connection
 /// closed, and the third asks for metadata.
@@ -192,6 +193,8 @@ impl Fates {
                     key: key.clone(),
                     offsets,
                     undeleted,
+                    since: state.committed_at(one.offsets.start).map_or(one.at, |at| at.min(one.at)),
+                    stable: one.stable.0,
                     at: one.at,
                     until: one.until,
                     excuse: one.excuse,
@@ -218,9 +221,14 @@ impl Fates {
             let written = || self.logs.iter().filter(|(_, log)| log.sent.iter().any(|(by, ..)| *by == node));
             let periods = self.disturbances(world.name(node), written(), world);
             for (id, log) in written() {
-                let sent = log.dropped(*id, node, &periods, world);
-                let key = keys.get(id).filter(|_| !sent.is_empty());
-                notes.extend(key.map(|key| Note::Dropped { client: client.into(), key: key.clone(), sent }));
+                for (lost_in, sent) in log.dropped(*id, node, &periods, world) {
+                    notes.extend(keys.get(id).map(|key| Note::Dropped {
+                        client: client.into(),
+                        key: key.clone(),
+                        sent,
+                        lost_in,
+                    }));
+                }
             }
             notes.push(Note::Disturbed { client: client.into(), periods });
         }
@@ -282,9 +290,16 @@ impl Log {
         all.into_values()
     }
 
-    /// When `client` sent the batches that are not committed, and that one of `periods` can have hit.
-    fn dropped(&self, id: PartitionId, client: NodeId, periods: &[Range<Time>], world: &World) -> Vec<Time> {
-        let Some(state) = world.partition(id) else { return Vec::new() };
+    /// When `client` sent the batches that are not committed, by the election that lost them. Without an
+    /// election, only those that one of `periods` can have hit.
+    fn dropped(
+        &self,
+        id: PartitionId,
+        client: NodeId,
+        periods: &[Range<Time>],
+        world: &World,
+    ) -> BTreeMap<Option<Allowance>, Vec<Time>> {
+        let Some(state) = world.partition(id) else { return BTreeMap::new() };
         let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
         let mut ends: BTreeMap<u32, Offset> = committed.map(|batch| (batch.crc, batch.end)).collect();
         for (sent, stored) in &self.recompressed {
@@ -299,18 +314,19 @@ impl Log {
         }
         let sent: Vec<(Time, u32)> =
             self.sent.iter().filter(|(by, ..)| *by == client).map(|&(_, at, crc)| (at, crc)).collect();
-        let (mut dropped, mut next_commit) = (Vec::new(), FOREVER);
+        let (mut dropped, mut next_commit) = (BTreeMap::<_, Vec<Time>>::new(), FOREVER);
         for (index, (at, crc)) in sent.iter().enumerate().rev() {
             if let Some(&end) = ends.get(crc) {
                 next_commit = lasting.range((end, Time::ZERO)..).next().map_or(FOREVER, |(_, at)| *at);
                 continue;
             }
             let (since, _) = sent[index.saturating_sub(BATCHES_TO_NOTICE)];
-            if periods.iter().any(|period| period.start <= next_commit && since <= period.end) {
-                dropped.push(*at);
+            let lost_in = world.losses(id).find(|loss| loss.batches.contains(crc)).map(|loss| (loss.excuse, loss.at));
+            if lost_in.is_some() || periods.iter().any(|period| period.start <= next_commit && since <= period.end) {
+                dropped.entry(lost_in).or_default().push(*at);
             }
         }
-        dropped.reverse();
+        dropped.values_mut().for_each(|times| times.reverse());
         dropped
     }
 }

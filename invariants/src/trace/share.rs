@@ -1,7 +1,8 @@
 //! Invariants of share groups. Each is a [`Rule`] about one share-partition in one state epoch, since a reset makes all
 //! records new.
 //!
-//! An unclean election that loses records or share state excuses all of them, except that the group must catch up.
+//! An allowed loss of records or share state excuses a rule that fails before the group has passed the records of that
+//! time. The group must still catch up.
 
 mod confirmed_is_final;
 mod delivery_counts;
@@ -17,7 +18,7 @@ pub(super) use confirmed_is_final::ConfirmedIsFinal;
 pub(super) use delivery_counts::DeliveryCounts;
 pub(super) use every_record_is_finished::EveryRecordIsFinished;
 use evidence::{Entry, What};
-use model::{Event, Offset, PartitionId, ShareEvent, ShareProgress};
+use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareProgress, ShareStep};
 pub(super) use one_holder::OneHolder;
 pub(super) use only_committed::OnlyCommitted;
 use rangemap::RangeSet;
@@ -48,8 +49,45 @@ pub(super) struct Leader<'a> {
 
 #[derive(Clone, Default)]
 pub(super) struct PerSharePartition<R> {
-    rules: BTreeMap<(PartitionId, i32, String), R>,
+    rules: BTreeMap<(PartitionId, i32, String), Checked<R>>,
     judged: u64,
+}
+
+#[derive(Clone, Default)]
+struct Checked<R> {
+    rule: R,
+    /// The last start offset of each leader.
+    starts: BTreeMap<LeaderEpoch, Option<Offset>>,
+    /// A failure was excused, so the rule's own state is no longer that of the group.
+    is_stale: bool,
+}
+
+impl<R: Rule> Checked<R> {
+    fn observe(&mut self, event: &ShareEvent, leader: &Leader<'_>) -> Result<bool, String> {
+        let start = match &event.step {
+            ShareStep::Loaded { progress, .. } | ShareStep::Stored { progress } => {
+                let previous = self.starts.range(..=event.leader_epoch).next_back().and_then(|(_, start)| *start);
+                self.starts.insert(event.leader_epoch, progress.start);
+                previous.min(progress.start)
+            }
+            _ => self.starts.get(&event.leader_epoch).copied().flatten(),
+        };
+        self.rule.observe(event, leader).or_else(|why| {
+            self.is_stale = leader.is_affected_by_loss(start.filter(|_| !self.is_stale).unwrap_or_default());
+            if self.is_stale { Ok(false) } else { Err(why) }
+        })
+    }
+}
+
+impl Leader<'_> {
+    /// True if records from `start` on, or their share state, can have been part of an allowed loss.
+    fn is_affected_by_loss(&self, start: Offset) -> bool {
+        let Leader { world, partition, node } = *self;
+        let since = world.partition(partition).and_then(|state| state.committed_at(start.plus(-1)));
+        let mut states = world.partitions().filter(|id| world.words(*id).starts_with(STATE_TOPIC));
+        world.excuses_loss_after(node, partition, start)
+            || states.any(|id| world.excuses_loss(node, id, |loss| start == Offset::ZERO || since <= Some(loss.until)))
+    }
 }
 
 impl<R: Rule> Invariant for PerSharePartition<R> {
@@ -69,11 +107,8 @@ impl<R: Rule> Invariant for PerSharePartition<R> {
             }
             _ => return Ok(()),
         };
-        let is_lag = matches!(entry.what, What::Witnessed(Event::ShareLagMeasured { .. }));
-        let has_lost_state = |id| world.words(id).starts_with(STATE_TOPIC) && world.excuses_loss(node, id);
         match result {
             Ok(is_judged) => self.judged += u64::from(is_judged),
-            Err(_) if !is_lag && (world.excuses_loss(node, partition) || world.partitions().any(has_lost_state)) => {}
             Err(why) => return Err(format!("{}, share group {group}: {why}", world.words(partition))),
         }
         Ok(())

@@ -67,6 +67,8 @@ impl NodeId {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct World {
+    /// The partitions of `__transaction_state` that may have each producer's state.
+    transaction_logs: BTreeMap<model::ProducerId, BTreeSet<PartitionId>>,
     unclean_election: bool,
     pub(crate) flush_on_commit: bool,
     /// A stated claim: so many replicas have each record that is acknowledged with `acks=all`.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Annotation, Entry, Excuse, OperatorStep, What};
 use model::{Event, PartitionId, Time};
 
+use crate::ledger::partition_of_id;
 use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
@@ -78,13 +79,14 @@ impl TasksHaveOneOwner {
             (*overlap.confirmed.get_or_insert(node) != node)
                 .then(|| format!("{one} and {other} {} while they were members of streams group {group}", overlap.what))
         });
-        violation.filter(|_| !self.has_lost_state(node, world)).map_or(Ok(()), Err)
+        violation.filter(|_| !self.has_lost_state(group, node, world)).map_or(Ok(()), Err)
     }
 
     /// A coordinator that lost the end of its log may take a member back that it had removed.
-    fn has_lost_state(&self, client: NodeId, world: &World) -> bool {
+    fn has_lost_state(&self, group: &str, client: NodeId, world: &World) -> bool {
         offsets_partitions(world).any(|id| {
-            world.excuses_loss(client, id)
+            partition_of_id(group, offsets_partitions(world).count() as u32) == Some(id.index as u32)
+                && world.excuses_loss(client, id, |_| true)
                 || world.replicas(id).any(|(node, replica)| {
                     let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
                     excuses(Excuse::DamagedLog, replica.damaged_at)

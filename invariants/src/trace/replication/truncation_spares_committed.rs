@@ -8,13 +8,20 @@
 //! acknowledged records.
 //! (a) is not checked if a fault has damaged the log on this node: a corrupt epoch makes it diverge. Discarding a
 //! damaged log is not checked here; the in-sync set invariant checks that its node was out of the set.
+//!
+//! A leader that has lost unsynced records may begin without them. That does not allow a follower to truncate them while
+//! the leader could still hand the partition over to it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
 use model::{Event, Offset, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
+
+/// A leader gives up a handover that takes longer.
+const HANDOVER_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Default)]
 pub(crate) struct TruncationSparesCommitted {
@@ -49,6 +56,11 @@ impl TruncationSparesCommitted {
             .filter(|batch| batch.end <= state.high_watermark.min(known))
             .find(|batch| state.canonical.starting_at(batch.base) == Some(batch));
         match committed.filter(|_| !before.excuses(Excuse::DamagedLog, node, partition)) {
+            None if could_take_over(partition, to, node, before) == Some(true) => Err(format!(
+                "{partition}: {} truncates committed records from offset {to} on. Its leader has lost them and has \
+                 committed nothing since, so it should hand the partition over",
+                before.name(node)
+            )),
             None => Ok(()),
             Some(batch) => Err(format!(
                 "{partition}: {} truncates its log from {from} to {to} and loses {batch}, which is committed (high \
@@ -58,6 +70,26 @@ impl TruncationSparesCommitted {
             )),
         }
     }
+}
+
+/// Whether the log of `node` continues at `to` with committed records that its new leader has lost with the power.
+fn could_take_over(partition: PartitionId, to: Offset, node: NodeId, world: &World) -> Option<bool> {
+    let (replica, state) = (world.replica(partition, node)?, world.partition(partition)?);
+    let epoch = replica.following.filter(|epoch| state.elected_from_outside < Some(*epoch))?;
+    let loss = state.replaced.get(&epoch).filter(|loss| loss.excuse == Excuse::NotSynced)?;
+    let (_, leader) = world.replicas(partition).find(|(_, one)| one.leading == Some(epoch))?;
+    let continues = to == leader.leading_from && to == loss.offsets.start && leader.start <= replica.start;
+    let last_epoch = replica.log.holding(replica.end.plus(-1))?.epoch;
+    // The leader sees only the follower's last epoch.
+    let is_evident = to == Offset::ZERO || leader.start < to && leader.log.holding(to.plus(-1))?.epoch == last_epoch;
+    let is_in_time = state.high_watermark <= to && world.now.since(loss.at) < HANDOVER_MAX;
+    Some(
+        continues
+            && is_evident
+            && is_in_time
+            && loss.batches.contains(&replica.log.holding(to)?.crc)
+            && !replica.is_hurt,
+    )
 }
 
 impl Invariant for TruncationSparesCommitted {

@@ -48,7 +48,8 @@ impl FatalErrorsHaveACause {
     /// True if state that this error depends on may have been lost.
     fn is_excused(&self, kind: FatalError, client: NodeId, world: &World) -> bool {
         let has_lost_data = |id: PartitionId| {
-            [Excuse::UncleanElection, Excuse::DeletedTopic].iter().any(|excuse| world.excuses(*excuse, client, id))
+            world.excuses_loss(client, id, |_| true)
+                || world.excuses(Excuse::DeletedTopic, client, id)
                 || world.replicas(id).any(|(node, replica)| {
                     let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
                     excuses(Excuse::DamagedLog, replica.damaged_at)

@@ -14,6 +14,7 @@
 //! committed, so records at or before such an offset prove nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use evidence::{Entry, What};
 use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp};
@@ -21,7 +22,6 @@ use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timest
 use super::compacted_transactions::{Outcome, Transactions};
 use crate::Clue;
 use crate::trace::shadow::Shadow;
-use crate::trace::world::Excusable;
 use crate::trace::{Invariant, NodeId, World};
 
 pub(crate) const NAME: &str = "compaction keeps the last value of each key";
@@ -176,7 +176,7 @@ impl Keys {
         start: Offset,
         now: Timestamp,
         committed: &Committed<'_>,
-    ) -> Result<(), (Offset, String)> {
+    ) -> Result<(), (Range<Offset>, String)> {
         let ended = self.transactions.ended_in(batch.base..batch.end, |at, epoch| committed.holds(at, epoch));
         for (producer, offsets) in ended {
             let marker = offsets.end;
@@ -189,10 +189,10 @@ impl Keys {
             };
             let records = &self.records[self.first_from(offsets.start.max(start).min(marker))..self.first_from(marker)];
             if let Some(record) = records.iter().find(is_left) {
-                return Err((marker, format!("but its transaction still has a record at offset {}", record.offset)));
+                return Err((offsets, format!("but its transaction still has a record at offset {}", record.offset)));
             }
             if !self.is_past_horizon(marker, now) {
-                return Err((marker, "before delete.retention.ms has passed".into()));
+                return Err((offsets, "before delete.retention.ms has passed".into()));
             }
         }
         Ok(())
@@ -216,8 +216,10 @@ impl CompactionKeepsTheLast {
         let (marker, _) =
             keys.transactions.next_marker(producer, last.offset, |at, epoch| committed.holds(at, epoch))?;
         let is_missed = marker < offset && keys.removed_markers.contains(&marker) && replica.start <= last.offset;
-        (is_missed && replica.transactions.summary().is_some() && !world.excuses_loss(node, partition))
-            .then_some(marker)
+        (is_missed
+            && replica.transactions.summary().is_some()
+            && !world.excuses_loss_after(node, partition, last.offset))
+        .then_some(marker)
     }
 
     fn judge(
@@ -241,10 +243,14 @@ impl CompactionKeepsTheLast {
         let keys = self.logs.entry(partition).or_default();
         for batch in self.pending.remove(&(partition, node)).unwrap_or_default() {
             if batch.offsets.is_empty() {
-                let removed = keys.remove_markers(&batch, start, now, &committed);
-                removed.unless(|| world.excuses_loss(node, partition)).map_err(|(marker, why)| {
-                    format!("{partition}: compaction on {name} removes the marker at offset {marker}, {why}")
-                })?;
+                if let Err((transaction, why)) = keys.remove_markers(&batch, start, now, &committed)
+                    && !world.excuses_loss_after(node, partition, transaction.start)
+                {
+                    let marker = transaction.end;
+                    return Err(format!(
+                        "{partition}: compaction on {name} removes the marker at offset {marker}, {why}"
+                    ));
+                }
             }
             let mut kept = batch.offsets;
             kept.sort_unstable();
@@ -263,7 +269,8 @@ impl CompactionKeepsTheLast {
                     continue;
                 }
                 if let Some(why) = keys.must_stay(record, now, &committed)
-                    && !(keys.depends_on_lost_records(record, &committed) && world.excuses_loss(node, partition))
+                    && !(keys.depends_on_lost_records(record, &committed)
+                        && world.excuses_loss_after(node, partition, offset))
                 {
                     return Err(format!(
                         "{partition}: compaction on {name} removes the record at offset {offset}, {why}"

@@ -46,7 +46,7 @@ impl RetentionTakesWhatItMay {
         let high_watermark = world.high_watermark(partition);
         let refuse =
             |why: String| Err(format!("{partition}: {} deletes its records below {to}, {why}", world.name(node)));
-        if high_watermark < to && !world.excuses_loss(node, partition) {
+        if high_watermark < to && !world.excuses_loss_after(node, partition, to) {
             return refuse(format!("but the high watermark is {high_watermark}"));
         }
         let start = self.starts.entry((partition, node)).or_default();
@@ -199,7 +199,7 @@ impl Invariant for RetentionTakesWhatItMay {
                     ));
                 }
                 let high_watermark = before.high_watermark(*partition);
-                let is_past = high_watermark < *log_start && !before.excuses_loss(node, *partition);
+                let is_past = high_watermark < *log_start && !before.excuses_loss_after(node, *partition, *log_start);
                 if is_past && before.is_seen_from_start(node) && !before.is_imported(*partition, *log_start, *log_end) {
                     return Err(format!(
                         "{partition}: the log of {} starts at {log_start} after a restart, but the high watermark is \

@@ -3,6 +3,8 @@
 //! Retention and compaction work on whole segments, so they do nothing in a log that never rolls. Only a log that has been its
 //! partition's leader throughout is checked: a follower appends many batches at once, and a truncation ends a segment early.
 
+use std::time::Duration;
+
 use evidence::{Entry, Excuse, Order, StoredBatch, StoredSegment, What};
 use model::{LeaderEpoch, Offset, PartitionId, Time};
 
@@ -13,6 +15,9 @@ const SMALL_SEGMENTS: usize = 4;
 
 /// A smaller index may be full before its segment is.
 const INDEX_BYTES_MIN: u64 = 1 << 20;
+
+/// How long a simulated producer may go on sending a batch after it has dated it.
+const DELIVERY_MAX: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Default)]
 pub(crate) struct SegmentsRollWhenFull {
@@ -48,12 +53,15 @@ impl SegmentsRollWhenFull {
             || u128::from(number("segment.ms")?) < 2 * world.now.since(Time::ZERO).as_millis();
         let mut rows =
             kept.segments.windows(SMALL_SEGMENTS).filter(|row| !may_roll_early && replica.start <= row[0].base);
-        let base = rows.find(|row| row.iter().map(|segment| segment.bytes).sum::<u64>() <= limit)?[0].base;
         // A failed write ends a segment too, and so does a batch that its producer's clock has dated far ahead.
-        let mut clocks = world.nodes().filter(|other| *other == node || world.broker(*other).is_none());
-        if world.excuses(Excuse::DiskFault, node, id) || clocks.any(|one| world.excuses(Excuse::WrongClock, one, id)) {
-            return None;
-        }
+        let is_excused = |base: Offset| {
+            let since = world.partition(id).and_then(|state| state.committed_at(base)).unwrap_or_default();
+            let dated = Time::ZERO + since.since(Time::ZERO + DELIVERY_MAX);
+            let mut clocks = world.nodes().filter(|other| *other == node || world.broker(*other).is_none());
+            world.excuses(Excuse::DiskFault, node, id) || clocks.any(|one| world.excuses_clock(one, id, dated))
+        };
+        let fits = |row: &[StoredSegment]| row.iter().map(|segment| segment.bytes).sum::<u64>() <= limit;
+        let base = rows.find(|row| fits(row) && !is_excused(row[0].base))?[0].base;
         Some(format!("has {SMALL_SEGMENTS} segments from offset {base} on that would fit into one of {limit} bytes"))
     }
 }

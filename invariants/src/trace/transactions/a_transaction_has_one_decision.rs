@@ -63,7 +63,7 @@ impl Invariant for ATransactionHasOneDecision {
                 let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
                 if let Some(earlier) = earlier.filter(|earlier| earlier.is_commit != is_commit && !may_differ(earlier))
                 {
-                    if before.excuses_lost_decision(earlier.at) {
+                    if before.excuses_lost_decision(producer, earlier.at) {
                         self.reversed.entry((producer, epoch)).or_insert(earlier.at);
                         return Ok(());
                     }
@@ -121,7 +121,7 @@ impl Invariant for ATransactionHasOneDecision {
                     }
                     (None, None) => "no coordinator has decided that".into(),
                 };
-                if self.reversed.get(&(producer, epoch)).is_some_and(|at| before.excuses_lost_decision(*at)) {
+                if self.reversed.get(&(producer, epoch)).is_some_and(|at| before.excuses_lost_decision(producer, *at)) {
                     return Ok(());
                 }
                 if !is_commit && (is_copy || before.excuses_abort(node, partition, producer)) {

@@ -22,15 +22,17 @@ pub(crate) struct IdsExpireOnlyWhenIdle {
 
 fn is_excused(decided: Time, world: &World) -> bool {
     let topic = world.topics_by_name().get("__transaction_state");
-    let excuses = [Excuse::WrongClock, Excuse::DamagedLog, Excuse::RolledBackDisk, Excuse::UncleanElection];
+
     // The coordinator reads its clock before the decision is committed.
     let since = Time::ZERO + decided.since(Time::ZERO + SLACK);
-    let applies = |excuse, node| excuse != Excuse::WrongClock || world.faults.has_had_wrong_clock(node, since);
+
     let mut logs = world.partitions().filter(|id| Some(&id.topic) == topic);
     logs.any(|id| {
-        world
-            .replicas(id)
-            .any(|(node, _)| excuses.iter().any(|excuse| applies(*excuse, node) && world.excuses(*excuse, node, id)))
+        world.replicas(id).any(|(node, _)| {
+            world.excuses_clock(node, id, since)
+                || world.excuses_loss(node, id, |loss| since <= loss.until)
+                || [Excuse::DamagedLog, Excuse::RolledBackDisk].iter().any(|excuse| world.excuses(*excuse, node, id))
+        })
     })
 }
 

@@ -26,10 +26,10 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 pub(crate) struct ProducerStateIsItsRebuild {
     flush_on_commit: bool,
     logs: BTreeMap<(PartitionId, NodeId), Log>,
-    /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
-    acknowledged: BTreeMap<(PartitionId, ProducerId, i16), i32>,
+    /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica, and its batch.
+    acknowledged: BTreeMap<(PartitionId, ProducerId, i16), (i32, Offset)>,
     /// By pending sequence check: the sequence that the leader expects, and the last one acknowledged by then.
-    questions: BTreeMap<(PartitionId, NodeId, u64), (i32, i32)>,
+    questions: BTreeMap<(PartitionId, NodeId, u64), (i32, (i32, Offset))>,
     /// The logs on each node's disk when the operator last saved it.
     saved: BTreeMap<(PartitionId, NodeId), Log>,
     /// The producers behind the digest that is about to be reported.
@@ -157,10 +157,10 @@ impl ProducerStateIsItsRebuild {
         let Some((Written::Batch(stamp), _, _)) = log.batches.iter().rev().find(|(_, first, _)| *first == base) else {
             return;
         };
-        let last = self.acknowledged.entry((partition, stamp.id, stamp.epoch)).or_insert(stamp.last_sequence);
+        let last = self.acknowledged.entry((partition, stamp.id, stamp.epoch)).or_insert((stamp.last_sequence, base));
         // A retried batch may be acknowledged after later ones.
-        if comes_before(*last, stamp.last_sequence) {
-            *last = stamp.last_sequence;
+        if comes_before(last.0, stamp.last_sequence) {
+            *last = (stamp.last_sequence, base);
         }
     }
 
@@ -173,7 +173,7 @@ impl ProducerStateIsItsRebuild {
 /// range; otherwise each producer's last batches remain.
 fn is_faded(world: &World, partition: PartitionId, node: NodeId, base: Offset) -> bool {
     let batch = world.replica(partition, node).and_then(|replica| replica.log.holding(base));
-    batch.is_some_and(|batch| batch.is_compacted()) && world.excuses_loss(node, partition)
+    batch.is_some_and(|batch| batch.is_compacted()) && world.excuses_loss_after(node, partition, base)
 }
 
 /// Describes the first producer whose state in memory is not that of the log.
@@ -268,13 +268,13 @@ impl Invariant for ProducerStateIsItsRebuild {
                 }
             }
             Event::SequenceRefused { partition, question } => {
-                let Some((expected, last)) = self.questions.remove(&(partition, node, question)) else {
+                let Some((expected, (last, base))) = self.questions.remove(&(partition, node, question)) else {
                     return Ok(());
                 };
                 self.judged += 1;
                 if !comes_before(last, expected)
                     && !before.excuses(Excuse::DamagedLog, node, partition)
-                    && !before.excuses_loss(node, partition)
+                    && !before.excuses_loss_after(node, partition, base)
                 {
                     let name = before.name(node);
                     return Err(format!(

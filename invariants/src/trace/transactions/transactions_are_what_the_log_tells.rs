@@ -47,8 +47,10 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         let is_compacted = |offset: Offset| replica.log.holding(offset).is_some_and(|batch| batch.is_compacted());
         // Only an unclean election can take the marker of a transaction that was compacted.
         let is_reopened = |producer| {
-            in_log.open.get(&producer).is_some_and(|(first, _)| is_compacted(*first))
-                && before.excuses_loss(node, partition)
+            in_log
+                .open
+                .get(&producer)
+                .is_some_and(|(first, _)| is_compacted(*first) && before.excuses_loss_after(node, partition, *first))
         };
         let lies_in = |first: &Offset| start <= *first;
         let known: BTreeSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();

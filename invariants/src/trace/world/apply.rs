@@ -242,6 +242,9 @@ impl World {
                 let written = Written { producer, epoch, offset, at: entry.time, marker: Some(is_commit) };
                 self.replica_mut(partition, node).transactions.append(written);
             }
+            Event::TransactionDecided { producer, coordinator_epoch, .. } => {
+                self.apply_decision(node, producer, LeaderEpoch(coordinator_epoch))
+            }
             Event::Truncated { partition, from, to } => {
                 let replica = self.replica_mut(partition, node);
                 replica.log.cut(to);
@@ -376,7 +379,6 @@ impl World {
             | Event::Share { .. }
             | Event::ShareLagMeasured { .. }
             | Event::TransactionsKnown { .. }
-            | Event::TransactionDecided { .. }
             | Event::ProducerFenced { .. }
             | Event::ClientFailed { .. }
             | Event::ProducerForgotten { .. }
@@ -435,6 +437,9 @@ impl World {
         let state = self.partition_mut(partition);
         state.may_be_unclean |=
             is_allowed && before.as_ref().is_some_and(|before| before.leader_epoch < new.leader_epoch);
+        if leader.as_ref().is_some_and(joins) {
+            state.elected_from_outside = Some(new.leader_epoch);
+        }
         if is_allowed && leader.as_ref().is_some_and(joins) {
             state.elected_uncleanly.insert(new.leader_epoch);
             state.unclean_at.get_or_insert(now);
@@ -466,7 +471,18 @@ impl World {
             // leader's uncommitted records may be the originals.
             let restored_end = if state.has_given_up() { log_end } else { Offset::ZERO };
             let (offsets, undeleted) = (end..state.high_watermark.max(restored_end), replica.start..start_max);
-            state.replaced.entry(epoch).or_insert(Replacement { offsets, undeleted, at: now, until: now, excuse });
+            let batches =
+                state.canonical.overlapping(end, state.high_watermark.max(end)).map(|batch| batch.crc).collect();
+            let stable = replica.transactions.stable_offset(end);
+            state.replaced.entry(epoch).or_insert(Replacement {
+                offsets,
+                undeleted,
+                batches,
+                stable,
+                at: now,
+                until: now,
+                excuse,
+            });
         }
         if end < required {
             state.unclean_at.get_or_insert(now);

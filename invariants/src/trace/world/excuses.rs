@@ -3,8 +3,9 @@
 //! Call these only after a check has failed: a use makes the invariant's verdict `allowed`.
 
 use evidence::{Effect, Excuse, Excused};
-use model::{LeaderEpoch, PartitionId, Time};
+use model::{LeaderEpoch, Offset, PartitionId, Time};
 
+use super::partition::Replacement;
 use super::{NodeId, World};
 
 impl World {
@@ -21,7 +22,7 @@ impl World {
                 });
             }
             Excuse::DeletedTopic => self.removed.get(&partition.topic).copied(),
-            Excuse::WrongClock => self.faults.first(Effect::Clock, node),
+
             Excuse::ProgramTopic => self.is_of_a_program(partition).then_some(self.now),
             _ => None,
         };
@@ -39,10 +40,32 @@ impl World {
             && self.excuses(Excuse::UncleanElection, node, partition)
     }
 
-    /// True if an unclean election has lost committed records of this partition.
-    pub(crate) fn excuses_loss(&self, node: NodeId, partition: PartitionId) -> bool {
-        self.partition(partition).is_some_and(|state| state.has_given_up())
-            && self.excuses(Excuse::UncleanElection, node, partition)
+    /// True if an allowed loss of committed records of this partition `explains` the failure.
+    pub(crate) fn excuses_loss(
+        &self,
+        node: NodeId,
+        partition: PartitionId,
+        explains: impl Fn(&Replacement) -> bool,
+    ) -> bool {
+        let loss = self.losses(partition).find(|loss| explains(loss));
+        loss.is_some_and(|loss| self.excuses_since(loss.excuse, Some(node), Some(partition), Some(loss.at)))
+    }
+
+    /// The same for state that was built from the log from `offset` on.
+    pub(crate) fn excuses_loss_after(&self, node: NodeId, partition: PartitionId, offset: Offset) -> bool {
+        self.excuses_loss(node, partition, |loss| offset <= loss.offsets.end)
+    }
+
+    /// The elections of this partition that have lost committed records, and were allowed to.
+    pub(crate) fn losses(&self, partition: PartitionId) -> impl Iterator<Item = &Replacement> {
+        let elections = self.partition(partition).into_iter().flat_map(|state| state.replaced.values());
+        elections.filter(|one| !one.offsets.is_empty())
+    }
+
+    /// True if the node's clock has been wrong at this time or later.
+    pub(crate) fn excuses_clock(&self, node: NodeId, partition: PartitionId, since: Time) -> bool {
+        let began = self.faults.first(Effect::Clock, node).filter(|_| self.faults.has_had_wrong_clock(node, since));
+        self.excuses_since(Excuse::WrongClock, Some(node), Some(partition), began)
     }
 
     /// Records an excuse that the caller has established. Returns false if `since` is `None`.

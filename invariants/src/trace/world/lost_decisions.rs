@@ -2,27 +2,39 @@
 //! decided again, or hangs until an operator aborts it (KIP-664).
 
 use evidence::Excuse;
-use model::{Offset, PartitionId, ProducerId, Time};
+use model::{LeaderEpoch, Offset, PartitionId, ProducerId, Time};
 
 use super::{NodeId, World};
 
 impl World {
-    /// A loss since this time in the transaction log, or in `also`.
-    fn loss_since(&self, since: Time, also: Option<PartitionId>) -> Option<(Excuse, PartitionId, Time)> {
-        self.partitions().find_map(|id| {
-            let mut losses = self.partition(id)?.replaced.values();
-            let loss = losses.find(|loss| !loss.offsets.is_empty() && since <= loss.until)?;
-            (Some(id) == also || self.words(id).starts_with("__transaction_state/")).then_some((
-                loss.excuse,
-                id,
-                loss.at,
-            ))
-        })
+    fn transaction_logs(&self) -> impl Iterator<Item = PartitionId> {
+        let topic = self.topics_by_name().get("__transaction_state");
+        self.partitions().filter(move |id| Some(&id.topic) == topic)
     }
 
-    /// True if the transaction log has lost committed records since a decision.
-    pub(crate) fn excuses_lost_decision(&self, decided_at: Time) -> bool {
-        self.loss_since(decided_at, None)
+    /// Notes where a producer's coordinator keeps its state. The trace has only the node and its leader epoch.
+    pub(super) fn apply_decision(&mut self, node: NodeId, producer: ProducerId, epoch: LeaderEpoch) {
+        let leads = |id: &PartitionId| self.replica(*id, node).is_some_and(|one| one.leading == Some(epoch));
+        let logs: Vec<PartitionId> = self.transaction_logs().filter(leads).collect();
+        self.transaction_logs.entry(producer).or_default().extend(logs);
+    }
+
+    /// A loss since this time in the producer's transaction log, or in `also`.
+    pub(crate) fn loss_since(
+        &self,
+        producer: ProducerId,
+        since: Time,
+        also: Option<PartitionId>,
+    ) -> Option<(Excuse, PartitionId, Time)> {
+        let known = self.transaction_logs.get(&producer).filter(|logs| !logs.is_empty());
+        let own = self.transaction_logs().filter(|id| known.is_none_or(|logs| logs.contains(id)));
+        own.chain(also)
+            .find_map(|id| self.losses(id).find(|loss| since <= loss.until).map(|loss| (loss.excuse, id, loss.at)))
+    }
+
+    /// True if the producer's transaction log has lost committed records since a decision.
+    pub(crate) fn excuses_lost_decision(&self, producer: ProducerId, decided_at: Time) -> bool {
+        self.loss_since(producer, decided_at, None)
             .is_some_and(|(excuse, id, at)| self.excuses_since(excuse, None, Some(id), Some(at)))
     }
 
@@ -32,8 +44,11 @@ impl World {
         for id in self.partitions() {
             let leaders = self.replicas(id).filter(|(_, replica)| replica.leading.is_some());
             for summary in leaders.filter_map(|(_, leader)| leader.transactions.summary()) {
-                let open = summary.open.values().filter(|(_, since)| self.loss_since(*since, Some(id)).is_some());
-                orphans.extend(open.map(|(first, _)| (id, *first)));
+                let open = summary
+                    .open
+                    .iter()
+                    .filter(|(producer, (_, since))| self.loss_since(**producer, *since, Some(id)).is_some());
+                orphans.extend(open.map(|(_, (first, _))| (id, *first)));
             }
         }
         orphans
@@ -44,7 +59,7 @@ impl World {
         let leader =
             self.replica(partition, node).filter(|replica| replica.leading.is_some() && self.faults.are_over());
         let since = leader.and_then(|leader| Some(leader.transactions.summary()?.open.get(&producer)?.1));
-        let loss = since.and_then(|since| self.loss_since(since, Some(partition)));
+        let loss = since.and_then(|since| self.loss_since(producer, since, Some(partition)));
         loss.is_some_and(|(excuse, _, at)| self.excuses_since(excuse, Some(node), Some(partition), Some(at)))
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct Partition {
     pub(super) committed_by: BTreeMap<LeaderEpoch, Offset>,
     /// Epochs whose leader came from outside the in-sync set, and was allowed to.
     pub(crate) elected_uncleanly: BTreeSet<LeaderEpoch>,
+    /// The last epoch whose leader came from outside the in-sync set, for any reason.
+    pub(crate) elected_from_outside: Option<LeaderEpoch>,
     /// The epoch of the last allowed unclean election whose leader has started. Later writes in older epochs are lost.
     pub(super) unclean_epoch: Option<LeaderEpoch>,
     /// The epoch of the last such election that lost records committed before or after it.
@@ -64,6 +66,10 @@ pub(crate) struct Replacement {
     pub(crate) offsets: Range<Offset>,
     /// Those that it still had, although another replica had deleted them.
     pub(crate) undeleted: Range<Offset>,
+    /// The checksums of the committed batches that it lacks.
+    pub(crate) batches: BTreeSet<u32>,
+    /// The transactions below this offset have their markers in the part of its log that has not changed.
+    pub(crate) stable: Offset,
     pub(crate) at: Time,
     /// The last commit of an earlier leader, if that is later.
     pub(crate) until: Time,
@@ -124,6 +130,11 @@ impl Partition {
     pub(crate) fn high_watermark_at(&self, time: Time) -> Offset {
         let after = self.advances.partition_point(|(at, _)| *at <= time);
         after.checked_sub(1).map_or(Offset::ZERO, |index| self.advances[index].1)
+    }
+
+    /// When the record at this offset was first committed.
+    pub(crate) fn committed_at(&self, offset: Offset) -> Option<Time> {
+        self.advances.iter().find(|(_, to)| offset < *to).map(|(at, _)| *at)
     }
 
     /// Notes that the leader of `epoch` has started. After an allowed unclean election, unaware earlier leaders may

@@ -78,6 +78,13 @@ impl TransactionLog {
         Some(summary)
     }
 
+    /// The last stable offset of the log below `end`, or zero if that is unknown.
+    pub(super) fn stable_offset(&self, end: Offset) -> Offset {
+        let mut below = self.clone();
+        below.cut(end);
+        below.summary().map_or(Offset::ZERO, |all| all.open.values().map(|(first, _)| *first).min().unwrap_or(end))
+    }
+
     /// What the batch at `base` is to a `read_committed` consumer that may read below `end`; `None` if that is unknown.
     pub(crate) fn visibility(&self, base: Offset, end: Offset) -> Option<Visibility> {
         if self.is_in_doubt {

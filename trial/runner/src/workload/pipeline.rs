@@ -15,6 +15,7 @@ use client::{
     ConsumerConfig, GroupConsumer, Message, OutOfRange, Polled, Producer, ProducerConfig, TopicPartition,
     TransactionError, TransactionVersion, TransactionalProducer,
 };
+use evidence::internal::Note;
 use evidence::{Action, Key, MicroOperation, Value};
 use futures_util::future::join_all;
 use invariants::Clue;
@@ -82,6 +83,7 @@ impl Kind for Pipelines {
                 status: instance.status.clone(),
                 counter: shared.counter.clone(),
             };
+            starter.context.recorder.note(Note::Transactional { client: instance.name.clone(), id: task.id.clone() });
             shared.members.push(starter.launch(instance, move |host| task.clone().run(host)));
         }
         Pipelines(by_name)
