@@ -235,7 +235,11 @@ impl World {
                 replica.written_at = entry.time;
             }
             Event::TransactionAppended { partition, producer, producer_epoch: epoch, base: offset } => {
-                let written = Written { producer, epoch, offset, at: entry.time, marker: None };
+                let following = self.replica(partition, node).and_then(|replica| replica.following);
+                let copies =
+                    self.replicas(partition).filter_map(|(_, one)| following.and(one.transactions.batch(offset)));
+                let at = copies.filter(|one| (one.producer, one.epoch) == (producer, epoch)).map(|one| one.at).min();
+                let written = Written { producer, epoch, offset, at: at.unwrap_or(entry.time), marker: None };
                 self.replica_mut(partition, node).transactions.append(written);
             }
             Event::TransactionMarked { partition, producer, producer_epoch: epoch, is_commit, offset, .. } => {

@@ -14,10 +14,11 @@ pub(crate) struct TransactionLog {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Written {
-    pub(super) producer: ProducerId,
+    pub(crate) producer: ProducerId,
     pub(crate) epoch: i16,
     pub(crate) offset: Offset,
-    pub(super) at: Time,
+    /// For a batch, when its first leader appended it.
+    pub(crate) at: Time,
     /// For a marker, whether it commits. `None` for a batch.
     pub(super) marker: Option<bool>,
 }
@@ -102,6 +103,12 @@ impl TransactionLog {
             Some(false) => Visibility::Aborted,
             None => Visibility::Open,
         })
+    }
+
+    /// The transactional batch that starts at `base`.
+    pub(crate) fn batch(&self, base: Offset) -> Option<&Written> {
+        let index = self.written.binary_search_by_key(&base, |written| written.offset).ok()?;
+        Some(&self.written[index]).filter(|written| !written.is_marker())
     }
 
     /// A producer's last batch or marker below `end`.
