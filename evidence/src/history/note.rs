@@ -141,7 +141,8 @@ pub struct Discarded {
     pub excuse: Option<Excuse>,
 }
 
-/// A leader has begun without committed records, and was allowed to.
+/// A leader has begun without committed records, and was allowed to. Or a transaction coordinator has, and one batch
+/// of its producer was acknowledged again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replaced {

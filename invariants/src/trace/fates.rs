@@ -36,6 +36,9 @@ struct Log {
     /// The checksums before and after a leader recompressed a batch.
     recompressed: Vec<(u32, u32)>,
     acknowledged: Vec<Acknowledged>,
+    /// Batches that were acknowledged after their producer's coordinator lost its state, though written before. The
+    /// producer may have got the same epoch again, and sent other records that the leader took for a retry.
+    repeated: Vec<Replaced>,
     /// This many of them were committed or discarded at the last election.
     settled: usize,
     /// Each leader's node, and the time and the event of its start.
@@ -95,6 +98,18 @@ impl Fates {
             Event::BatchRecompressed { partition, sent, crc } => self.log(partition).recompressed.push((sent, crc)),
             Event::Acked { partition, epoch, base, end, acks } => {
                 let (Some(replica), log) = (world.replica(partition, node), self.log(partition)) else { return };
+                let loss =
+                    replica.transactions.batch(base).and_then(|one| world.loss_since(one.producer, one.at, None));
+                log.repeated.extend(loss.map(|(excuse, _, at)| Replaced {
+                    key: String::new(),
+                    offsets: base.0..end.0,
+                    undeleted: 0..0,
+                    since: at,
+                    stable: base.0,
+                    at,
+                    until: entry.time,
+                    excuse,
+                }));
                 for batch in replica.log.overlapping(base, end) {
                     // A deposed leader goes on until it hears of the election.
                     let mut later = log.leaders.range(epoch.next()..);
@@ -205,6 +220,7 @@ impl Fates {
             if world.is_internal(id) {
                 continue;
             }
+            notes.extend(log.repeated.iter().map(|one| Note::Replaced(Replaced { key: key.clone(), ..one.clone() })));
             notes.extend(log.discarded(id, key, world).map(Note::Discarded));
             notes.extend(log.deposed.iter().cloned().map(|(_, offsets, until)| Note::Deposed {
                 key: key.clone(),
