@@ -194,6 +194,10 @@ impl<'a> Ledger<'a> {
         Some(read[sent.record as usize]).filter(|is_read| *is_read || is_covered)
     }
 
+    pub(crate) fn survives(&self, record: u32) -> bool {
+        self.final_read.as_ref().is_some_and(|(_, read)| read[record as usize])
+    }
+
     /// True for a simulated run that ended before its final read. Records that no consumer got may still be there.
     pub(crate) fn is_cut_short(&self, row: &Row, sent: Sent) -> bool {
         self.final_read.is_none() && self.client(row).name.is_some() && self.log_of(sent.record).is_traced

@@ -11,6 +11,12 @@ pub(crate) fn rows(figures: &Figures) -> Vec<(&'static str, String)> {
     if 1 < figures.lost.iter().filter(|loss| loss.was_acknowledged).count() {
         rows.push(("lost", format!("{} acknowledged records in all", lost(figures))));
     }
+    if 0 < figures.reordered {
+        rows.push((
+            "reordered",
+            format!("{} overtook the one sent before, in the same partition", counted(figures.reordered)),
+        ));
+    }
     if 0 < figures.unacknowledged {
         rows.push(("acks=0", format!("{} sent without an acknowledgement", counted(figures.unacknowledged))));
     }

@@ -72,6 +72,8 @@ pub(crate) struct Case<'a> {
     pub(crate) expired: BTreeMap<u32, Vec<i64>>,
     /// The same for the records that appear at several offsets.
     pub(crate) duplicated: Vec<(u32, Option<Allowance>)>,
+    /// The records that are in the log before one that their producer sent earlier.
+    pub(crate) reordered: Vec<u32>,
     findings: Vec<Finding>,
     counts: BTreeMap<(&'static str, Gravity), u64>,
     tallies: BTreeMap<&'static str, Tally>,
@@ -101,6 +103,7 @@ impl<'a> Case<'a> {
             lost: Vec::new(),
             expired: BTreeMap::new(),
             duplicated: Vec::new(),
+            reordered: Vec::new(),
             findings: Vec::new(),
             counts: BTreeMap::new(),
             tallies: BTreeMap::new(),

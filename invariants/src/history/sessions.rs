@@ -350,6 +350,10 @@ fn sent_backwards(
     let earlier =
         earlier.filter(|one| case.table.records.key(one.record) == key && case.logs.stands(**one) == Some(last));
     let records: Vec<u32> = earlier.chain([&sent]).map(|one| one.record).collect();
+    // A lost record leaves its offset to a later one, which is no reordering.
+    if records.iter().all(|record| case.ledger.survives(*record)) {
+        case.reordered.push(sent.record);
+    }
     let subject = Subject { offsets: &[offset, last], records: &records, ..Subject::default() };
     case.find_in(anomaly, key, subject, |case| {
         let (process, value, key) = (case.table.process(row.process), case.value(sent.record), case.key(key));

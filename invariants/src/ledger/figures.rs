@@ -25,6 +25,8 @@ pub struct Figures {
     pub unsent: u64,
     /// Every delivery to a client counts.
     pub consumed: u64,
+    /// In the log before the record that their producer sent just before them.
+    pub reordered: u64,
     /// The most frequent error first.
     pub failed: Vec<Failure>,
     pub unread: Vec<Unread>,
@@ -119,6 +121,7 @@ impl Figures {
             failed: counter.failed(history),
             lost: counter.lost(),
             waits: counter.waits(),
+            reordered: case.reordered.iter().filter(|record| counter.is_workload[**record as usize]).count() as u64,
             ..counter.totals()
         };
         counter.count_unread(&mut figures);

@@ -63,7 +63,7 @@ impl BranchResult {
 /// The command that repeats the run of a scenario file.
 pub(crate) fn replay_command(file: &Path, seed: u64, plant: Option<Bug>) -> String {
     let plant = plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
-    format!("trial run {} --seed {seed}{plant}", file.display())
+    format!("trial run {} --seed {seed}{plant}", runner::quoted(file.display()))
 }
 
 /// Bounds and goals describe the scenario as it was written. With other faults or seeds only the invariants must hold.

@@ -67,7 +67,8 @@ impl ShrunkFailure {
     pub(crate) fn moved(&mut self, to: &Path) {
         let Some((path, rest)) = self.replay.rsplit_once(FILE) else { return };
         let name = path.rsplit('/').next().unwrap_or_default();
-        self.replay = format!("trial run {}{FILE}{rest}", to.join(name).display());
+        let file = runner::quoted(format!("{}{FILE}", to.join(name).display()));
+        self.replay = format!("trial run {file}{}", rest.trim_start_matches('\''));
     }
 }
 
