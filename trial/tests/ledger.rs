@@ -266,3 +266,22 @@ fn a_power_loss_without_syncs_may_undo_a_decision_or_a_truncation() {
         assert!(finished.is_as_expected(), "{:?}", finished.reasons());
     }
 }
+
+#[test]
+fn a_loss_that_a_handover_avoids_is_not_excused() {
+    let text = "cluster.flush_policy = 'os'\ntopics = [{ name = 'o', partitions = 6 }]
+        producers = [{ topic = 'o', for = '5s' }]\nfaults = [{ at = '3s', power_loss = 'all brokers', for = '1s' }]";
+    assert!(has_used(&passes(text), Excuse::NotSynced));
+    let finished = with_bug("no-handover-to-longer-log", text);
+    assert_eq!(outcome(&finished, "a truncation spares what is committed"), Outcome::Broken);
+}
+
+#[test]
+fn the_election_is_blamed_for_committed_records_without_acknowledgements() {
+    let (_, text) = explained().into_iter().find(|(excuse, _)| *excuse == Excuse::UncleanElection).unwrap();
+    let finished = passes(&text.replace("rate =", "acks = '0', rate ="));
+    let lost = invariants::internal::Figures::of(&finished.history).lost;
+    let by_election = lost.iter().find(|loss| loss.allowed_by == Some("an unclean election")).unwrap();
+    // The leader was alone for three seconds.
+    assert!((58..=62).contains(&by_election.records), "{lost:?}");
+}

@@ -37,6 +37,8 @@ struct Author {
     brokers: u32,
     seconds: u32,
     config: Vec<String>,
+    /// Whether the first topic is.
+    is_compacted: bool,
     /// Each table, with its header.
     tables: String,
     /// The selectors that its faults can use.
@@ -50,8 +52,16 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     let controllers = if brokers == 2 { 1 } else { dice.pick(&[0, 0, 1, 1, 3]) };
     let (flush_policy, topics) = (dice.pick(&["commit", "os"]), &TOPICS[..dice.draw(1..=2_usize)]);
     let servers = ["random broker", "all brokers", "all nodes", "controller"].map(String::from).into();
-    let mut author =
-        Author { dice, brokers, seconds, config: Vec::new(), tables: String::new(), servers, clients: Vec::new() };
+    let mut author = Author {
+        dice,
+        brokers,
+        seconds,
+        config: Vec::new(),
+        is_compacted: false,
+        tables: String::new(),
+        servers,
+        clients: Vec::new(),
+    };
     author.topics(topics);
     author.settings(topics);
     author.producers(topics);
@@ -106,6 +116,15 @@ impl Author {
                 self.dice.pick(&[("retention.ms", "2000"), ("retention.ms", "8000"), ("retention.bytes", "16384")]);
             self.set(topics, setting, "log.", value);
         }
+        if self.dice.one_in(6) {
+            self.is_compacted = true;
+            self.config.push("'log.cleaner.backoff.ms' = 1000".into());
+            let settings = "'cleanup.policy' = 'compact', 'segment.ms' = '2000'";
+            self.table(
+                "changes",
+                &format!("at = '100ms'; alter_topic = {{ topic = 'orders', settings = {{ {settings} }} }}"),
+            );
+        }
         if self.dice.one_in(10) {
             self.set(topics, "message.timestamp.type", "log.", "LogAppendTime");
         }
@@ -140,6 +159,7 @@ impl Author {
                 "acks = '0'",
             ]);
             let (rate, keys) = (self.dice.pick(&[1, 5, 10, 20, 50]), self.dice.pick(&["", "keys = 10"]));
+            let keys = if self.is_compacted { "keys = 10" } else { keys };
             self.table("producers", &format!("topic = '{topic}'; rate = '{rate}/s'; {guarantee}; {keys}"));
             self.clients.push(format!("producer {number}"));
         }
@@ -164,10 +184,16 @@ impl Author {
             self.table("consumers", &keys);
             self.clients.push(format!("consumer {number}"));
         }
+        if self.dice.one_in(6) {
+            let habit = self.dice.pick(&["", "count = 2", "from = 'latest'", "releases = '10%'"]);
+            self.table("workers", &format!("group = 'queue'; topic = 'orders'; {habit}"));
+            self.clients.push("worker 1".into());
+        }
         if let [from, to] = topics
             && self.dice.one_in(3)
         {
-            let works = self.dice.pick(&["", "works = '500ms'"]);
+            let works =
+                self.dice.pick(&["", "works = '500ms'", "count = 2", "aborts = '10%'", "transaction_version = 1"]);
             self.table("pipelines", &format!("name = 'copier'; from = '{from}'; to = '{to}'; {works}"));
             self.clients.push("pipeline 1".into());
         }
@@ -201,7 +227,7 @@ impl Author {
         let (at, lasts) = (self.moment(), self.dice.pick(&[500, 2_000, 5_000, 12_000, 35_000]));
         let (server, broker) = (self.dice.pick(&self.servers), self.dice.draw(1..=self.brokers));
         let stop = self.dice.pick(&["crash", "power_loss", "power_loss", "restart", "pause"]);
-        let kind = match self.dice.draw(0..10) {
+        let kind = match self.dice.draw(0..12) {
             0 => format!("{} = '{}'", self.dice.pick(&["crash", "pause"]), self.dice.pick(&self.clients)),
             1 | 2 => {
                 format!("reconfigure = {{ of = 'broker {broker}', with = {{ {} }} }}", self.dice.pick(NODE_SETTINGS))
@@ -219,6 +245,16 @@ impl Author {
                 "crash = 'followers of orders/0'".into()
             }
             7 => return self.table("faults", &format!("every = '7s'; {stop} = '{server}'; for = '1s'")),
+            8 => format!("{} = 'broker {broker}'", self.dice.pick(&["full_disk", "stalled_disk"])),
+            9 => self
+                .dice
+                .pick(&[
+                    "lossy = { of = 'all brokers', loss = '5%' }",
+                    "slow_disk = { of = 'random broker', times = 100 }",
+                    "clock = { of = 'random broker', offset = '-1min..+1min' }",
+                    "slow = { of = 'all clients', to = 'all brokers', latency = '100ms..2s' }",
+                ])
+                .into(),
             _ => format!("{stop} = '{server}'"),
         };
         self.table("faults", &format!("at = '{at}ms'; {kind}; for = '{lasts}ms'"));
