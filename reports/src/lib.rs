@@ -27,6 +27,7 @@ mod records;
 mod run;
 mod screen;
 mod snapshot;
+mod spared;
 mod terminal;
 mod titles;
 mod why;

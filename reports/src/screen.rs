@@ -36,7 +36,7 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     // A failure needs the lines for its explanation.
     let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
     let figures = Figures::of(history);
-    let records = records(&figures);
+    let records = first_rows(&[crate::spared::rows(&run.entries), crate::records::rows(&figures)].concat());
     let (events, left_out) =
         key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
     for event in &events {
@@ -53,13 +53,13 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
 }
 
 /// The first rows of each kind. The report has all.
-fn records(figures: &Figures) -> String {
+fn first_rows(all: &[(&str, String)]) -> String {
     let mut text = String::new();
-    for rows in crate::records::rows(figures).chunk_by(|one, next| one.0 == next.0) {
+    for rows in all.chunk_by(|one, next| one.0 == next.0) {
         let shown = if rows.len() <= EXPLAINED_MAX { rows.len() } else { EXPLAINED_MAX - 1 };
         rows[..shown].iter().for_each(|(label, row)| text += &(shortened(&format!("{label:10}{row}")) + "\n"));
         if shown < rows.len() {
-            let _ = writeln!(text, "{:10}and {} more, which --json and --report list", "", rows.len() - shown);
+            let _ = writeln!(text, "{:10}and {} more, which --report lists", "", rows.len() - shown);
         }
     }
     text

@@ -285,3 +285,15 @@ fn the_election_is_blamed_for_committed_records_without_acknowledgements() {
     // The leader was alone for three seconds.
     assert!((58..=62).contains(&by_election.records), "{lost:?}");
 }
+
+#[test]
+fn a_deleted_topic_protects_no_disk_and_the_summary_says_when_a_live_one_does() {
+    let text = "cluster.controllers = 1\ntopics = [{ name = 'kept' }, { name = 'single', partitions = 3, replicas = 1, min_insync_replicas = 1 }]
+        producers = [{ topic = 'kept', rate = '5/s', for = '5s' }]
+        faults = [{ at = '2s', wiped_disk = { of = 'broker 1' }, for = '1s' }]\n";
+    for (change, is_spared) in [("", true), ("changes = [{ at = '1s', delete_topic = 'single' }]", false)] {
+        let finished = passes(&format!("{text}{change}"));
+        let summary = reports::overview(&finished.run, &finished.history, &[]);
+        assert_eq!(summary.contains("a fault spared data of broker 1"), is_spared, "{summary}");
+    }
+}

@@ -328,6 +328,11 @@ impl ClusterView {
         Some(PartitionName { topic: topic.clone(), index: u32::try_from(partition.index).ok()? })
     }
 
+    /// The partitions of the topics that are not deleted.
+    pub(crate) fn live_partitions(&self) -> impl Iterator<Item = (PartitionName, &PartitionState)> {
+        self.partitions().filter(|(name, _)| !self.removed.contains(&self.topics[&name.topic]))
+    }
+
     /// Every partition, by its name.
     pub fn partitions(&self) -> impl Iterator<Item = (PartitionName, &PartitionState)> {
         self.topics.iter().flat_map(|(topic, id)| {

@@ -218,9 +218,13 @@ impl<'a> Hunt<'a> {
         }
         if hunted.found
             && let Some(scenario) = self.stored.get(&bug)
-            && !self.survives_variations(&mut worker, &hunted, scenario)?
         {
-            (hunted.found, hunted.promise, hunted.of) = (false, None, hunted.seeds);
+            // An interrupted hunt must not count the bug before its variations have run.
+            let missed = BugResult { found: false, promise: None, of: hunted.seeds, ..hunted.clone() };
+            self.hunted.lock()[place] = missed.clone();
+            if !self.survives_variations(&mut worker, &hunted, scenario)? {
+                hunted = missed;
+            }
             self.hunted.lock()[place] = hunted.clone();
         }
         Ok(hunted)

@@ -37,7 +37,7 @@ impl Decision {
 
 /// The logs of this member that may be hurt now.
 pub(super) fn scope(member: usize, nodes: &Nodes, view: &ClusterView) -> Scope {
-    let logs = view.partitions().filter(|(_, state)| is_replica(member, state, nodes));
+    let logs = view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes));
     let (spare, last): (Vec<_>, Vec<_>) = logs.partition(|(name, state)| {
         is_settled(member, name, nodes, view) && has_good_copy_beside(member, name, state, nodes)
     });
@@ -64,7 +64,7 @@ pub(super) fn is_hurt(member: usize, log: &PartitionName, nodes: &Nodes, view: &
 
 /// May it start if these logs are hurt?
 fn decision(member: usize, is_hurt: impl Fn(&PartitionName) -> bool, nodes: &Nodes, view: &ClusterView) -> Decision {
-    let logs = view.partitions().filter(|(_, state)| is_replica(member, state, nodes));
+    let logs = view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes));
     let hurt = logs.filter(|(name, _)| is_hurt(name));
     let decisions = hurt.map(|(name, state)| {
         if !nodes.broker(member).is_some_and(|id| state.electable.contains(&id)) {
@@ -89,7 +89,7 @@ pub(super) fn may_lose_a_disk(
     view: &ClusterView,
 ) -> (Decision, Vec<PartitionName>) {
     let (mut decision, mut reset_logs) = (Decision::MayStart, Vec::new());
-    for (name, state) in view.partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
+    for (name, state) in view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
         let is_in_sync = nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id));
         let is_electable = nodes.broker(member).is_some_and(|id| state.electable.contains(&id));
         if !is_lost(&nodes.log_directory(member, &name)) {

@@ -155,7 +155,7 @@ async fn flip_bit(session: &Session, member: usize) -> std::io::Result<()> {
 async fn find_survivor(session: &Session, survivors: &[usize], lost: &[usize]) -> Result<usize, Skipped> {
     let is_kept = |id: &BrokerId| lost.iter().all(|&member| session.id(member) != *id);
     let find = |view: ClusterView| {
-        let are_partitions_kept = view.partitions().all(|(_, state)| state.in_sync.iter().any(is_kept));
+        let are_partitions_kept = view.live_partitions().all(|(_, state)| state.in_sync.iter().any(is_kept));
         survivors.iter().copied().find(|&member| are_partitions_kept && view.has_all_metadata(session.name(member)))
     };
     let deadline = session.nodes.world.now() + MOMENT_MAX;
