@@ -56,6 +56,7 @@ def copy_checkout(tree: Path, mutants: list[Mutant]) -> None:
         if not copy.exists() or copy.read_bytes() != content:
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_bytes(content)
+        copy.chmod(source.stat().st_mode)
 
 
 def build(work: Path, mutants: list[Mutant]) -> list[Mutant]:
