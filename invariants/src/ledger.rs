@@ -58,6 +58,8 @@ struct Log<'a> {
     is_compacted: bool,
     starts: &'a [(Time, i64)],
     destroyed: Option<(&'a [Range<i64>], Time)>,
+    /// By the base offset of each copy of a batch: its length, and the base offsets of all.
+    copies: BTreeMap<i64, (i64, &'a [i64])>,
     replaced: Vec<&'a Replaced>,
     deposed: Vec<(&'a Range<i64>, Time)>,
     /// By the time of their acknowledgement.
@@ -106,6 +108,9 @@ impl<'a> Ledger<'a> {
             }
             Note::Dropped { client, key, sent, lost_in } => self.log_mut(key)?.dropped.push((client, sent, *lost_in)),
             Note::Destroyed { key, offsets, at } => self.log_mut(key)?.destroyed = Some((offsets, *at)),
+            Note::Copies { key, bases, length } => {
+                self.log_mut(key)?.copies.extend(bases.iter().map(|base| (*base, (*length, &bases[..]))))
+            }
             Note::Deposed { key, offsets, until } => self.log_mut(key)?.deposed.push((offsets, *until)),
             Note::Discarded(all) => {
                 self.log_mut(&all.key)?.discarded.extend(all.batches.iter().map(|(at, offsets)| (*at, offsets, all)));
@@ -201,6 +206,35 @@ impl<'a> Ledger<'a> {
     /// True for a simulated run that ended before its final read. Records that no consumer got may still be there.
     pub(crate) fn is_cut_short(&self, row: &Row, sent: Sent) -> bool {
         self.final_read.is_none() && self.client(row).name.is_some() && self.log_of(sent.record).is_traced
+    }
+
+    /// The highest log start offset up to this time, if the replicas were observed.
+    pub(crate) fn traced_start(&self, key: u32, time: Time) -> Option<i64> {
+        self.logs.get(key as usize).filter(|log| log.is_traced).map(|log| log.start_at(time))
+    }
+
+    /// The acknowledged records that the trace shows at several offsets, whether or not a consumer read them.
+    pub(crate) fn copies(&self) -> Vec<(u32, Vec<i64>)> {
+        let sends = self.table.rows().iter().flat_map(|row| self.table.sends(row).iter().map(move |sent| (row, *sent)));
+        let kept = sends
+            .filter(|(row, sent)| !self.log_of(sent.record).copies.is_empty() && self.discarded(row, *sent).is_none());
+        let acknowledged: BTreeMap<(u32, i64), u32> = kept
+            .filter_map(|(_, sent)| Some(((self.table.records.key(sent.record), sent.offset()?), sent.record)))
+            .collect();
+        let mut copies = Vec::new();
+        for (&(key, offset), &record) in &acknowledged {
+            let Some((base, (length, bases))) = self.logs[key as usize].copies.range(..=offset).next_back() else {
+                continue;
+            };
+            let offsets: Vec<i64> =
+                bases.iter().map(|other| other.saturating_add(offset.saturating_sub(*base))).collect();
+            // Different batches can have one checksum.
+            let is_alone = offsets.iter().all(|other| *other == offset || !acknowledged.contains_key(&(key, *other)));
+            if offset < base.saturating_add(*length) && is_alone {
+                copies.push((record, offsets));
+            }
+        }
+        copies
     }
 
     /// The highest log start offset up to this time, if the trace shows that it has moved and that nothing else has removed records.

@@ -344,24 +344,7 @@ impl Watch {
         if let Some(detail) = describe_excuses(&self.excused_stops) {
             verdicts.push(Verdict { promise: NODES_KEEP_RUNNING, outcome: Outcome::Allowed, detail, at: None });
         }
-        let minutes =
-            self.world.orders.configured("offsets.retention.minutes").and_then(|minutes| minutes.parse().ok());
-        let retention = minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60));
-        let damage = self.damage_of_only_offsets_log();
-        self.judge(table, |case| {
-            verdicts.push(members_go_on::judge(
-                &case,
-                &self.remade,
-                retention,
-                damage.as_ref(),
-                &mut clues,
-                &mut excused,
-            ));
-            clues.extend(case.clues(history));
-            excused.extend(case.excused.values().cloned());
-            verdicts.extend(case.into_report().verdicts);
-        });
-
+        verdicts.extend(self.judge_records(history, table, &self.remade, &mut clues, &mut excused));
         let longer = self.world.orders.configured_duration("group.timeouts.added.ms").unwrap_or_default();
         verdicts.push(groups_settle::judge(&self.calm, table, longer, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table));
@@ -372,6 +355,38 @@ impl Watch {
             verdicts.push(self.calm.judge(table, bound));
         }
         (verdicts, clues, excused)
+    }
+
+    /// The verdicts on the start of a history, which ends before any of its topics is deleted.
+    #[doc(hidden)]
+    pub fn judge_start(&self, history: &History, table: &Table) -> Vec<Verdict> {
+        let (clues, excused) = (&mut Clues::new(), &mut Vec::new());
+        let mut verdicts = self.judge_records(history, table, &BTreeSet::new(), clues, excused);
+        verdicts.push(consumers_keep_up::judge(&self.calm, table));
+        if !self.is_real() {
+            verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), clues, excused));
+        }
+        verdicts
+    }
+
+    fn judge_records(
+        &self,
+        history: &History,
+        table: &Table,
+        remade: &BTreeSet<String>,
+        clues: &mut Clues,
+        excused: &mut Vec<Excused>,
+    ) -> Vec<Verdict> {
+        let minutes =
+            self.world.orders.configured("offsets.retention.minutes").and_then(|minutes| minutes.parse().ok());
+        let retention = minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60));
+        let damage = self.damage_of_only_offsets_log();
+        self.judge(table, |case| {
+            let resumed = members_go_on::judge(&case, remade, retention, damage.as_ref(), clues, excused);
+            clues.extend(case.clues(history));
+            excused.extend(case.excused.values().cloned());
+            [resumed].into_iter().chain(case.into_report().verdicts).collect()
+        })
     }
 
     /// If all committed offsets are in one log, and a fault has damaged it: its coordinator skips the damaged batches.

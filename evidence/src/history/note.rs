@@ -120,6 +120,12 @@ pub enum Note {
         offsets: Range<i64>,
         until: Time,
     },
+    /// The committed log has a batch with the same checksum and length at each of these offsets.
+    Copies {
+        key: String,
+        bases: Vec<i64>,
+        length: i64,
+    },
     Discarded(Discarded),
     Replaced(Replaced),
 }

@@ -1,7 +1,7 @@
 //! Deleted records stay deleted across leader changes.
 //!
 //! `deleted-read`: a deletion succeeded with some low watermark, and a client that started later reads a record below
-//! it or looks up a log start offset below it.
+//! it or looks up a log start offset below it. Or the trace shows that no replica had deleted them by the response.
 //!
 //! A client may return prefetched records long after the deletion. So a read counts only if its process newly got the
 //! key from an `assign` invoked after the deletion's response. Group members never count: after an `info`, a member
@@ -14,7 +14,7 @@ use evidence::history::{Detail, Kind, Row};
 
 use super::anomaly::{Anomaly, DELETED};
 use super::case::Case;
-use crate::ledger::Subject;
+use crate::ledger::{Subject, period};
 
 /// A successful deletion.
 #[derive(Clone, Copy)]
@@ -44,6 +44,16 @@ pub(super) fn judge(case: &mut Case<'_>) {
         return;
     }
     let table = case.table;
+    for (&key, all) in &deletions.0 {
+        for gone in all {
+            let Some(start) = case.ledger.traced_start(key, period(table.row(gone.operation)).end) else { continue };
+            case.judged(&DELETED, 1);
+            if start < gone.below {
+                let what = format!("every replica of {} still had offset {start}", case.key(key));
+                back(case, (key, start), *gone, [gone.operation; 2], &what);
+            }
+        }
+    }
     let mut readers: BTreeMap<(u32, u32), Reader> = BTreeMap::new();
     for &operation in table.answered() {
         let row = table.row(operation);

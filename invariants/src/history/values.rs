@@ -24,6 +24,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
     one_record_an_offset(case);
     let moved = one_offset_a_record(case);
     acknowledged_offsets(case, &moved);
+    unread_copies(case, &moved);
     for record in 0..case.table.records.len() as u32 {
         sent_and_not_refused(case, record);
     }
@@ -105,6 +106,24 @@ fn acknowledged_offsets(case: &mut Case<'_>, moved: &Moved) {
     }
 }
 
+/// Retention or compaction may remove a copy before any consumer reads it.
+fn unread_copies(case: &mut Case<'_>, moved: &Moved) {
+    for (record, offsets) in case.ledger.copies() {
+        let key = case.table.records.key(record);
+        let is_other = |offset: &i64| case.logs.of(key).at((*offset).max(0)).is_some_and(|there| there != record);
+        if moved.contains_key(&record) || offsets.iter().any(is_other) {
+            continue;
+        }
+        let subject = Subject { offsets: &offsets, records: &[record], ..Subject::default() };
+        let allowance = case.find_in(Anomaly::Duplicate, key, subject, |case| {
+            let (value, key) = (case.value(record), case.key(key));
+            let why = format!("{value} was committed {} times in {key}, at offsets {offsets:?}", offsets.len());
+            (case.lines(case.table.records.sender(record)), why)
+        });
+        case.duplicated.push((record, allowance));
+    }
+}
+
 fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
     let Some(reader) = case.logs.reader(record) else { return };
     let sender = case.table.records.sender(record);
@@ -142,7 +161,7 @@ fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
         });
     }
     if sent.outcome == Outcome::Fail {
-        let subject = Subject { records: &[record], ..Subject::default() };
+        let subject = Subject { records: &[record], operations: &[reader], ..Subject::default() };
         case.find_in(Anomaly::AbortedRead { in_transaction: sent.kind == Kind::Txn }, key, subject, |case| {
             let (value, offset) = (case.value(record), case.logs.place(record).unwrap_or_default());
             let what = if sent.kind == Kind::Txn { "belongs to a failed transaction" } else { "was rejected" };

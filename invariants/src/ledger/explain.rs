@@ -125,7 +125,7 @@ impl<'a> Ledger<'a> {
             Anomaly::DoubleOwnership => self.lost_group(self.table.groups.get(group?), &during),
             // The lost abort marker leaves the records to the producer's next transaction.
             Anomaly::AbortedRead { in_transaction: true } => {
-                sends.find_map(|(row, sent)| self.lost_transaction(row, sent))
+                sends.find_map(|(row, sent)| self.lost_transaction(row, sent)).filter(|(_, at)| *at <= during.end)
             }
             Anomaly::ResultTwice | Anomaly::ResultMissing => {
                 let group = group.and_then(|group| self.lost_offsets(self.table.groups.get(group), &during));
@@ -191,7 +191,11 @@ impl<'a> Ledger<'a> {
         let of_state = self.losses_of(TRANSACTIONS, client.transactional_id).filter(|one| one.since <= decided_by);
         let of_log = self.log_of(sent.record).replaced.iter().copied();
         let of_log = of_log.filter(|one| !one.offsets.is_empty() && sent.offset().is_none_or(|at| one.stable <= at));
-        of_log.chain(of_state).find(|one| during.start <= one.until).map(|one| (one.excuse, one.at))
+        of_log
+            .chain(of_state)
+            .filter(|one| during.start <= one.until)
+            .min_by_key(|one| one.at)
+            .map(|one| (one.excuse, one.at))
     }
 
     /// An election up to `time` that has changed the log in this way.

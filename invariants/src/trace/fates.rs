@@ -9,6 +9,7 @@ use evidence::{Annotation, Effect, Entry, Excuse, NodeName, Order, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use super::shadow::Batch;
+use super::world::Partition;
 use super::{NodeId, World};
 use crate::ledger::Allowance;
 
@@ -221,6 +222,7 @@ impl Fates {
                 continue;
             }
             notes.extend(log.repeated.iter().map(|one| Note::Replaced(Replaced { key: key.clone(), ..one.clone() })));
+            notes.extend(log.copies(state).map(|(length, bases)| Note::Copies { key: key.clone(), bases, length }));
             notes.extend(log.discarded(id, key, world).map(Note::Discarded));
             notes.extend(log.deposed.iter().cloned().map(|(_, offsets, until)| Note::Deposed {
                 key: key.clone(),
@@ -277,6 +279,23 @@ impl Fates {
 }
 
 impl Log {
+    /// The length and the base offsets of each batch of a client that was committed more than once.
+    fn copies(&self, state: &Partition) -> impl Iterator<Item = (i64, Vec<i64>)> {
+        let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
+        let mut all: Vec<_> = committed.map(|batch| ((batch.crc, batch.end.0 - batch.base.0), batch.base.0)).collect();
+        all.sort_unstable();
+        let mut repeated: BTreeMap<u32, _> = all
+            .chunk_by(|one, next| one.0 == next.0)
+            .filter(|same| 1 < same.len())
+            .map(|same| {
+                let ((crc, length), _) = same[0];
+                (crc, (length, same.iter().map(|(_, base)| *base).collect()))
+            })
+            .collect();
+        let sent = self.sent.iter().map(|(.., crc)| crc).chain(self.recompressed.iter().map(|(_, crc)| crc));
+        sent.filter_map(move |crc| repeated.remove(crc))
+    }
+
     fn discarded(&self, id: PartitionId, key: &str, world: &World) -> impl Iterator<Item = Discarded> {
         let mut all: BTreeMap<_, Discarded> = BTreeMap::new();
         for Acknowledged { batch, at, by, discarded_in, was_committed } in &self.acknowledged {

@@ -30,6 +30,8 @@ const STATE_TOPIC: &str = "__share_group_state";
 
 pub(super) trait Rule: Clone + Default + Send + 'static {
     const NAME: &'static str;
+    /// False if it judges each event alone. A loss then excuses only the leaders before it.
+    const REMEMBERS: bool = true;
 
     /// Returns whether there was anything to judge. An error is a sentence about the leader, without its subject.
     fn observe(&mut self, event: &ShareEvent, leader: &Leader<'_>) -> Result<bool, String>;
@@ -73,8 +75,15 @@ impl<R: Rule> Checked<R> {
             _ => self.starts.get(&event.leader_epoch).copied().flatten(),
         };
         self.rule.observe(event, leader).or_else(|why| {
-            self.is_stale = leader.is_affected_by_loss(start.filter(|_| !self.is_stale).unwrap_or_default());
-            if self.is_stale { Ok(false) } else { Err(why) }
+            // A whole state is compared with what the rule has kept from before the loss.
+            let is_stale = self.is_stale && matches!(event.step, ShareStep::Loaded { .. } | ShareStep::Stored { .. });
+            let is_excused = if R::REMEMBERS {
+                leader.is_affected_by_loss(start.filter(|_| !is_stale).unwrap_or_default())
+            } else {
+                leader.world.excuses_epoch(event.leader_epoch, leader.node, leader.partition)
+            };
+            self.is_stale |= is_excused;
+            if is_excused { Ok(false) } else { Err(why) }
         })
     }
 }

@@ -14,6 +14,7 @@
 //! It is judged at the end, because the invariant that explains a broker's wrong state says more than this one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use evidence::{Entry, Excuse, OperatorStep, What};
 use model::{Event, FatalError, FenceReason, LogStartReason, Offset, PartitionId, ProducerId, Time};
@@ -22,6 +23,9 @@ use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
 const SIZE_KEYS: [&str; 2] = ["group.max.size", "group.streams.max.size"];
+
+/// The batches that a simulated producer has under way end within this time.
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Default)]
 pub(crate) struct FatalErrorsHaveACause {
@@ -34,6 +38,8 @@ pub(crate) struct FatalErrorsHaveACause {
     /// Partitions of which a replica may have lost its producer state.
     reset: BTreeSet<PartitionId>,
 
+    /// When each client first had a sequence error after each loss.
+    noticed: BTreeMap<(NodeId, (Time, PartitionId)), Time>,
     restored_at: Option<Time>,
     first: Option<(String, Clue)>,
     judged: u64,
@@ -47,8 +53,13 @@ impl FatalErrorsHaveACause {
 
     /// True if state that this error depends on may have been lost.
     fn is_excused(&self, kind: FatalError, client: NodeId, world: &World) -> bool {
+        // A producer gets over a lost sequence with its next epoch. A coordinator that has lost epochs can be many behind.
+        let is_over = |loss| {
+            !matches!(kind, FatalError::Fenced { .. })
+                && self.noticed.get(&(client, loss)).is_some_and(|at| IN_FLIGHT_MAX < world.now.since(*at))
+        };
         let has_lost_data = |id: PartitionId| {
-            world.excuses_loss(client, id, |_| true)
+            world.excuses_loss(client, id, |loss| !is_over((loss.until, id)))
                 || world.excuses(Excuse::DeletedTopic, client, id)
                 || world.replicas(id).any(|(node, replica)| {
                     let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
@@ -62,6 +73,19 @@ impl FatalErrorsHaveACause {
             FatalError::Excluded | FatalError::Unexpected => false,
         };
         world.partitions().filter(is_used).any(has_lost_data)
+    }
+
+    /// Charges an error to the oldest loss that can still explain it.
+    fn notice_loss(&mut self, client: NodeId, world: &World) {
+        let losses = world
+            .partitions()
+            .filter(|id| self.writes(client, *id, world))
+            .flat_map(|id| world.losses(id).map(move |loss| (loss.until, id)));
+        let is_recent = |at: &Time| world.now.since(*at) <= IN_FLIGHT_MAX;
+        let next = losses.filter(|loss| self.noticed.get(&(client, *loss)).is_none_or(is_recent)).min();
+        if let Some(loss) = next {
+            self.noticed.entry((client, loss)).or_insert(world.now);
+        }
     }
 
     /// What should have happened before this error, if it has not.
@@ -128,6 +152,9 @@ impl Invariant for FatalErrorsHaveACause {
                 self.judged += 1;
                 let Some(why) = self.missing_cause(kind, error, node, before) else { return Ok(()) };
                 if self.is_excused(kind, node, before) {
+                    if !matches!(kind, FatalError::Fenced { .. }) {
+                        self.notice_loss(node, before);
+                    }
                     return Ok(());
                 }
                 let (name, at) = (before.name(node), entry.time.0 as f64 / 1e9);

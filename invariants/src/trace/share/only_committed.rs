@@ -10,6 +10,7 @@ pub(crate) struct OnlyCommitted;
 
 impl Rule for OnlyCommitted {
     const NAME: &'static str = "share groups get only committed records";
+    const REMEMBERS: bool = false;
 
     fn observe(&mut self, event: &ShareEvent, &Leader { world, partition, node }: &Leader<'_>) -> Result<bool, String> {
         let ShareStep::Acquired { offsets, read_committed, .. } = &event.step else { return Ok(false) };

@@ -179,8 +179,8 @@ fn violations_before(end: Time, history: &History, notes: &[Note], invariants: &
     // Without the final read, only a trace can show that a record is lost.
     let is_certain =
         |verdict: &Verdict| verdict.outcome == Outcome::Broken && verdict.promise != "acknowledged records survive";
-    invariants::check(&tabulate(invariants, &earlier, notes, &mut Vec::new()))
-        .verdicts
+    invariants
+        .judge_start(&earlier, &tabulate(invariants, &earlier, notes, &mut Vec::new()))
         .into_iter()
         .filter(is_certain)
         .collect()
