@@ -36,7 +36,7 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     // A failure needs the lines for its explanation.
     let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
     let figures = Figures::of(history);
-    let records = first_rows(&[crate::spared::rows(&run.entries), crate::records::rows(&figures)].concat());
+    let records = first_rows(&[crate::spared::rows(run), crate::records::rows(&figures)].concat());
     let (events, left_out) =
         key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
     for event in &events {

@@ -1,18 +1,25 @@
-//! The faults of a run that the simulator has left out or weakened. A pass says nothing about them.
+//! The faults and deletions of a run that did not happen, or only in part. A pass says nothing about them.
 
 use std::collections::BTreeSet;
 
-use evidence::{Annotation, Entry, Excuse, What};
+use evidence::{Annotation, Excuse, What};
+
+use crate::Run;
 
 /// A label and a sentence for each.
-pub(crate) fn rows(entries: &[Entry]) -> Vec<(&'static str, String)> {
-    let sentences: BTreeSet<String> = entries.iter().filter_map(|entry| sentence(&entry.what)).collect();
+pub(crate) fn rows(run: &Run) -> Vec<(&'static str, String)> {
+    let mut sentences: BTreeSet<String> = run.entries.iter().filter_map(|entry| sentence(&entry.what)).collect();
+    let begun = run.entries.iter().filter(|entry| matches!(entry.what, What::FaultBegan { .. })).count();
+    let planned = run.scenario.faults.len();
+    if begun < planned && run.verdicts.iter().all(|verdict| verdict.at.is_none()) {
+        sentences.insert(format!("only {begun} of the scenario's {planned} faults began"));
+    }
     sentences.into_iter().map(|sentence| ("spared", sentence)).collect()
 }
 
 fn sentence(what: &What) -> Option<String> {
     if let What::Note { text } = what
-        && text.starts_with("the operator abandons")
+        && (text.starts_with("the operator abandons") || text.starts_with("DeleteRecords failed"))
     {
         return Some(text.clone());
     }

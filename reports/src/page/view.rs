@@ -122,7 +122,7 @@ impl View {
             faults: faults(&run.entries, end),
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
-            records: [crate::spared::rows(&run.entries), crate::records::rows(&figures)].concat(),
+            records: [crate::spared::rows(run), crate::records::rows(&figures)].concat(),
             rates: table.and_then(|_| Rates::of(&figures, &run.entries, micros(end) / 1_000, healed)),
             queues: queues(&run.entries, &names, &mut omitted),
             opens_at,

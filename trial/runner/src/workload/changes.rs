@@ -71,7 +71,9 @@ impl Changes {
                 let (first, admin_log, creation, last_error) =
                     (first.clone(), admin_log.clone(), creation.clone(), last_error.clone());
                 async move {
+                    *last_error.lock() = Some("it is due after the end of the run; set `duration` in [cluster]".into());
                     sleep_until(&host, at).await;
+                    *last_error.lock() = None;
                     while first.iter().any(|one| own.open.lock().contains_key(one)) {
                         host.sleep(PAUSE).await;
                     }

@@ -34,6 +34,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Work is done between the records of a transaction, before its offsets and after them.
 const PARTS: u32 = 3;
 
+/// A topic that refuses every result would otherwise keep a pipeline in a busy loop.
+const ABORTS_BEFORE_BACKOFF: u32 = 20;
+
 /// A fenced pipeline waits this long, so that the other one makes progress.
 const AFTER_FENCING: Duration = Duration::from_secs(3);
 
@@ -75,6 +78,8 @@ impl Kind for Pipelines {
             let task = PipelineTask {
                 context: starter.context.clone(),
                 plan: plan.clone(),
+                needs_keys: scenarios::internal::topics_with(starter.scenario, "cleanup.policy", "compact")
+                    .contains(&plan.to),
                 id: transactional_id(&plan.name, shared.ids),
                 from: instance.from,
                 to: instance.to,
@@ -117,6 +122,8 @@ impl Kind for Pipelines {
 struct PipelineTask {
     context: WorkloadContext,
     plan: scenarios::Pipeline,
+    /// Its output topic is compacted.
+    needs_keys: bool,
     id: String,
     from: Time,
     /// When it dies for good. None: it lives until all is processed.
@@ -168,7 +175,7 @@ impl PipelineTask {
             return self.run_without(host, member).await;
         }
         let mut committer = Identity::new(&self.context.recorder, ClientStatus::default());
-        let mut writer = None;
+        let (mut writer, mut aborts_in_a_row) = (None, 0);
         // Right after a transaction its offsets may still be undecided, and a question for them waits: it is asked once there is no work.
         let mut has_work = false;
         while has_work || !self.has_processed_all(&mut member).await {
@@ -191,8 +198,15 @@ impl PipelineTask {
                 continue;
             }
             let may_go_on = match self.transact(&host, &mut member, &mut committer, open, &batches, &read).await {
-                Ended::Committed(_) => true,
+                Ended::Committed(_) => {
+                    aborts_in_a_row = 0;
+                    true
+                }
                 Ended::Aborted { may_go_on, .. } => {
+                    aborts_in_a_row += 1;
+                    if ABORTS_BEFORE_BACKOFF < aborts_in_a_row {
+                        host.sleep(POLL_WAIT).await;
+                    }
                     member.consumer.rewind();
                     member.go_back();
                     may_go_on
@@ -235,7 +249,7 @@ impl PipelineTask {
             let made = self.make(&batches);
             if !made.is_empty() {
                 member.identity.invoke(&host, Action::Send(made.iter().map(|one| one.sent(None)).collect()));
-                let send = |one: &Made| producer.send(&topic, Some(one.partition), Message::new(one.value.to_string()));
+                let send = |one: &Made| producer.send(&topic, Some(one.partition), self.message(one));
                 let answers = join_all(made.iter().map(send).collect::<Vec<_>>()).await;
                 let places = made.iter().zip(&answers);
                 let completion =
@@ -355,9 +369,7 @@ impl PipelineTask {
         read: &Read,
     ) -> Ended {
         let topic: Arc<str> = self.plan.to.as_str().into();
-        let send = |writer: &mut Writer<H>, one: &Made| {
-            writer.send(&topic, Some(one.partition), Message::new(one.value.to_string()))
-        };
+        let send = |writer: &mut Writer<H>, one: &Made| writer.send(&topic, Some(one.partition), self.message(one));
         let mut places = Vec::with_capacity(made.len());
         // Whatever can come between its records, and between them and the offsets, is to have its chance.
         let (first, rest) = made.split_at(made.len().div_ceil(2));
@@ -396,6 +408,12 @@ impl PipelineTask {
         const ALL: u64 = 1 << 32;
         let chance = self.plan.aborts.filter(|_| self.ends.borrow().is_none()).map_or(0.0, |aborts| aborts.as_f64());
         0.0 < chance && ((host.entropy() % ALL) as f64) < chance * ALL as f64
+    }
+
+    fn message(&self, made: &Made) -> Message {
+        let message = Message::new(made.value.to_string());
+        // Each result has its own key, so compaction removes none, and all can be checked.
+        if self.needs_keys { message.with_key(made.value.to_string()) } else { message }
     }
 
     /// A result for each record.

@@ -8,7 +8,7 @@ use client::{
     Admin, ClientError, Consumer, ConsumerConfig, HangingTransaction, Isolation, Message, Position, Producer,
     ProducerConfig, SendError, TopicInfo, TopicPartition,
 };
-use evidence::{Action, MicroOperation, Recorder};
+use evidence::{Action, MicroOperation, Recorder, What};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::Host;
 use model::{Endpoint, Offset};
@@ -129,7 +129,10 @@ pub(crate) async fn delete_records(
     match admin.delete_records(partition, None).await {
         Ok(low_watermark) => identity.ok(host, below(low_watermark)),
         // An earlier attempt may have been heard.
-        Err(error) => identity.info(host, all, error.to_string()),
+        Err(error) => {
+            host.note(What::Note { text: format!("DeleteRecords failed for {partition}: {error}") });
+            identity.info(host, all, error.to_string());
+        }
     }
 }
 
