@@ -12,7 +12,7 @@ use model::{Event, ProducerId, Time};
 use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
-/// Longer than any simulated transaction's timeout.
+/// Longer than the default timeout of simulated transactions. A run waits for longer ones before it ends.
 const LIMIT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Default)]

@@ -46,6 +46,7 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
     operator::FINISHING_MAX
         + settling_time(scenario).unwrap_or_default()
         + drain
+        + abandoned_timeout(scenario)
         + unprobed
         + 3 * IN_FLIGHT_MAX
         + 2 * convergence_max(scenario)
@@ -67,6 +68,10 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     converge(simulation, &mut workload, &conditions).await;
     abort_orphaned_transactions(simulation, &workload).await;
+    let timeout = abandoned_timeout(&simulation.scenario);
+    if !timeout.is_zero() {
+        simulation.world.sleep(timeout).await;
+    }
 
     finish_clients(simulation, &mut workload, Stage::Converged, None).await;
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
@@ -88,6 +93,16 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
+}
+
+/// How long the last transaction of a dead pipeline blocks consumers, if that is longer than they wait.
+fn abandoned_timeout(scenario: &ExtendedScenario) -> Duration {
+    let mortal = scenario.pipelines.iter().filter(|plan| plan.lasts.is_some() || plan.during.is_some());
+    mortal
+        .filter_map(|plan| Some(plan.timeout?.0))
+        .filter(|timeout| READING_MAX / 2 < *timeout)
+        .max()
+        .unwrap_or_default()
 }
 
 /// Does what an operator must do after an allowed loss, so that the rest of each log can be read and judged.
