@@ -10,8 +10,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, FoundLog, Harm, OperatorStep, What};
-use model::{Event, Offset, PartitionId};
+use evidence::{Entry, Excuse, FoundLog, Harm, OperatorStep, What};
+use model::{Event, Offset, PartitionId, Time};
 
 use crate::Clue;
 use crate::trace::shadow::Batch;
@@ -26,6 +26,8 @@ pub(crate) struct DeletionNeedsAnOrder {
     acknowledged: BTreeMap<PartitionId, Acknowledged>,
     /// The highest log start offset that any replica has had.
     starts: BTreeMap<PartitionId, Offset>,
+    /// Since the last inspection: from which offset a log was not synced when its power failed, and when.
+    unsynced: BTreeMap<(PartitionId, NodeId), (Offset, Time)>,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -55,6 +57,7 @@ impl DeletionNeedsAnOrder {
             let before = self.acknowledged.remove(&id);
             self.acknowledged.extend(world.partition(id).map(|state| (id, Acknowledged::of(state, before))));
         }
+        let unsynced = std::mem::take(&mut self.unsynced);
         for earlier in std::mem::replace(&mut self.found, logs.to_vec()) {
             let partition = earlier.partition;
             let now: Vec<&FoundLog> = logs.iter().filter(|log| log.partition == partition).collect();
@@ -72,7 +75,19 @@ impl DeletionNeedsAnOrder {
                 start <= batch.base && !is_compacted && batch.is_in(&earlier)
             };
             let mut required = acknowledged.batches.iter().filter(must_exist);
-            if let Some(lost) = required.find(|batch| !now.iter().any(|log| batch.is_in(log))) {
+            let is_excused = |batch: &Batch| {
+                let node = world.known_node(&earlier.node);
+                let unsynced =
+                    node.and_then(|node| unsynced.get(&(partition, node))).filter(|(from, _)| *from < batch.end);
+                let given_up = || {
+                    world
+                        .losses(partition)
+                        .find(|loss| loss.excuse == Excuse::NotSynced && loss.batches.contains(&batch.crc))
+                };
+                let since = unsynced.map(|(_, at)| *at).or_else(|| Some(given_up()?.at));
+                world.excuses_since(Excuse::NotSynced, node, Some(partition), since)
+            };
+            if let Some(lost) = required.find(|batch| !now.iter().any(|log| batch.is_in(log)) && !is_excused(batch)) {
                 let key = evidence::Key(world.words(partition).into());
                 self.clue = Some(Clue::Lost { key, offset: lost.base, node: Some(earlier.node.clone()) });
                 return Err(format!(
@@ -92,9 +107,16 @@ impl Invariant for DeletionNeedsAnOrder {
         "acknowledged records are never deleted without an order"
     }
 
-    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Operator(OperatorStep::DisksInspected { logs }) => return self.inspected(logs, before),
+            What::PowerLost if !before.flush_on_commit => {
+                for id in before.partitions() {
+                    if let Some(replica) = before.replica(id, node) {
+                        self.unsynced.entry((id, node)).or_insert((replica.on_disk.unwrap_or_default(), entry.time));
+                    }
+                }
+            }
             What::DiskHurt { harm: Harm::Wiped, .. } => self.found.retain(|log| log.node != entry.node),
             What::DiskHurt { file, .. } => {
                 let partition = before.partition_of(file);
