@@ -42,6 +42,8 @@ pub enum Annotation {
     StreamsHeartbeatAccepted,
     /// An event of tiered storage.
     Remote(RemoteEvent),
+    /// The operator has begun a controlled shutdown of this node.
+    ShutdownRequested,
 }
 
 /// What a fault does to one node.
@@ -107,6 +109,7 @@ impl fmt::Display for Annotation {
             Annotation::StreamsHeartbeatAccepted => f.write_str("its heartbeat is accepted"),
             Annotation::Remote(event) => event.fmt(f),
             Annotation::Audit(audit) => audit.fmt(f),
+            Annotation::ShutdownRequested => f.write_str("the operator stops it"),
             Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

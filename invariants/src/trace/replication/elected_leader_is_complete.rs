@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Effect, Entry, Excuse, OperatorStep, What};
+use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::{Excusable, Invariant, NodeId, World};
@@ -19,6 +19,8 @@ use crate::trace::{Excusable, Invariant, NodeId, World};
 pub(crate) struct ElectedLeaderIsComplete {
     /// The brokers that are unfenced in the metadata of each node.
     unfenced: BTreeSet<(NodeId, BrokerId)>,
+    /// The nodes that the operator is stopping.
+    stopping: BTreeSet<NodeId>,
     judged: u64,
     unclean: u64,
     lost: i64,
@@ -44,6 +46,7 @@ impl ElectedLeaderIsComplete {
         let is_live = |&(broker, other): &(BrokerId, NodeId)| {
             self.unfenced.contains(&(node, broker))
                 && world.faults.is_up(other)
+                && !self.stopping.contains(&other)
                 && !world.faults.is_active(Effect::Process, other)
         };
         if !world.allows_unclean_election(partition) {
@@ -103,6 +106,11 @@ impl Invariant for ElectedLeaderIsComplete {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if matches!(entry.what, What::NodeStarted) {
+            self.stopping.remove(&node);
+        } else if entry.what.annotation() == Some(Annotation::ShutdownRequested) {
+            self.stopping.insert(node);
+        }
         match entry.what {
             What::Operator(OperatorStep::DiskSaved) => {
                 self.saved_in_this_run.insert(node);

@@ -95,6 +95,7 @@ impl Session {
         for &member in members {
             self.nodes.hold(member);
             self.nodes.node(member).resume();
+            self.nodes.node(member).note(evidence::Annotation::ShutdownRequested.into());
             self.nodes.stop(member, &self.operator.admin_log.recorder);
         }
         let have_ended = |_: &ClusterView| members.iter().all(|&member| !self.nodes.is_running(member)).then_some(());
