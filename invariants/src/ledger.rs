@@ -13,6 +13,7 @@ mod story;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use evidence::history::{Row, Sent};
 use evidence::internal::{Discarded, Note, Replaced};
@@ -46,6 +47,7 @@ pub(crate) struct Client<'a> {
     /// Its settings and each of its retries are known.
     is_declared: bool,
     pub(crate) is_probe: bool,
+    pub(crate) works: Duration,
     group: Option<&'a str>,
     transactional_id: Option<&'a str>,
     resets_to_latest: bool,
@@ -262,6 +264,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         terms,
         is_declared: false,
         is_probe: false,
+        works: Duration::ZERO,
         group: None,
         transactional_id: None,
         resets_to_latest: false,
@@ -273,6 +276,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         | Note::Producer { client: name, .. }
         | Note::Consumer { client: name, .. }
         | Note::Probe { client: name }
+        | Note::Works { client: name, .. }
         | Note::Transactional { client: name, .. }
         | Note::Disturbed { client: name, .. }) = note
         else {
@@ -289,6 +293,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
                 (client.group, client.resets_to_latest) = (group.as_deref(), *resets_to_latest)
             }
             Note::Transactional { id, .. } => client.transactional_id = Some(id),
+            Note::Works { ns, .. } => client.works = Duration::from_nanos(*ns),
             Note::Disturbed { periods, .. } => client.disturbed = periods,
             _ => client.is_probe = true,
         }

@@ -36,6 +36,11 @@ pub enum Note {
         client: String,
         id: String,
     },
+    /// The client keeps each transaction open for up to this long, by its own choice.
+    Works {
+        client: String,
+        ns: u64,
+    },
     /// The client reads these topics, alone or in a group.
     Consumer {
         client: String,

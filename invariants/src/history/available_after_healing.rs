@@ -159,7 +159,7 @@ impl Calm {
         let mut longest: Option<(Duration, String)> = None;
         let attempts = {
             let ledger = Ledger::new(history);
-            attempts(history, |row| awaits_response(&ledger, row))
+            attempts(history, &ledger, |row| awaits_response(&ledger, row))
         };
         let failing = failing(&attempts, bound / 4);
         for (key, attempts) in attempts {
@@ -191,7 +191,7 @@ impl Calm {
 /// By key: the longest period of write attempts without an acknowledgement, with or without faults.
 pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>, pause: Duration) -> BTreeMap<u32, (Time, Time)> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
-    let attempts = attempts(history, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
+    let attempts = attempts(history, ledger, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
     let failing = failing(&attempts, pause);
     let longest = |attempts: Vec<Attempt>| {
         let spells = spells(&attempts, &failing, (Time::ZERO, end), pause);
@@ -219,12 +219,14 @@ fn awaits_response(ledger: &Ledger<'_>, row: &Row) -> bool {
 }
 
 /// By key.
-fn attempts(history: &Table, counts: impl Fn(&Row) -> bool) -> BTreeMap<u32, Vec<Attempt>> {
+fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool) -> BTreeMap<u32, Vec<Attempt>> {
     let mut attempts: BTreeMap<u32, Vec<Attempt>> = BTreeMap::new();
     for row in history.rows().iter().filter(|row| matches!(row.kind, Kind::Send | Kind::Txn) && counts(row)) {
         let Some(asked) = row.asked.time else { continue };
         let answered = row.told.and_then(|completion| completion.time);
         let is_acknowledged = row.outcome == Outcome::Ok;
+        let length = answered.filter(|_| row.kind == Kind::Txn).map_or(Duration::ZERO, |at| at.since(asked));
+        let asked = asked + length.min(ledger.client(row).works);
         for sent in history.sends(row) {
             let list = attempts.entry(history.records.key(sent.record)).or_default();
             list.push(Attempt { asked, answered, is_acknowledged });

@@ -157,6 +157,13 @@ impl Starter<'_> {
         });
     }
 
+    /// Tells the ledger how much of a transaction's length is no wait for the cluster.
+    pub(super) fn declare_work(&self, instance: &Instance, works: Option<scenarios::Range>) {
+        if let Some(works) = works {
+            self.context.recorder.note(Note::Works { client: instance.name.clone(), ns: works.to.as_nanos() as u64 });
+        }
+    }
+
     pub(super) fn workload_ends(&self) -> Time {
         self.windows.whole().end
     }

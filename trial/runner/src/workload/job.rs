@@ -46,6 +46,7 @@ impl Kind for Jobs {
         let producers: u32 = scenario.producers.iter().map(|plan| plan.count).sum();
         for (number, instance) in (producers + 1..).zip(starter.instances("job")) {
             let plan = &scenario.jobs[instance.table];
+            starter.declare_work(&instance, plan.works);
             let job = Job {
                 context: starter.context.clone(),
                 plan: plan.clone(),

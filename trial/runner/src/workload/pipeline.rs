@@ -71,6 +71,7 @@ impl Kind for Pipelines {
                 std::slice::from_ref(&plan.from),
                 scenarios::ReadFrom::Earliest,
             );
+            starter.declare_work(&instance, plan.works);
             let shared = by_name.entry(plan.name.clone()).or_default();
             if !plan.shares_id || !shared.ends.contains_key(&instance.table) {
                 shared.ids += 1;
