@@ -145,6 +145,8 @@ excuses! {
         /// DeleteRecords does not wait for a fenced broker. If that broker has not heard that it was replaced as leader, it
         /// still serves the deleted records.
         DeposedLeader = "deposed-leader", covers: "the offsets in its log, for a client that starts before it steps down";
+        /// A quota on fetched bytes or request time holds the consumers back.
+        Quota = "quota", covers: "the delay of reads while the quota is set";
     }
 }
 

@@ -347,7 +347,7 @@ impl Watch {
         verdicts.extend(self.judge_records(history, table, &self.remade, &mut clues, &mut excused));
         let longer = self.world.orders.configured_duration("group.timeouts.added.ms").unwrap_or_default();
         verdicts.push(groups_settle::judge(&self.calm, table, longer, &mut clues));
-        verdicts.push(consumers_keep_up::judge(&self.calm, table));
+        verdicts.push(consumers_keep_up::judge(&self.calm, table, &mut excused));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
         }
@@ -362,7 +362,7 @@ impl Watch {
     pub fn judge_start(&self, history: &History, table: &Table) -> Vec<Verdict> {
         let (clues, excused) = (&mut Clues::new(), &mut Vec::new());
         let mut verdicts = self.judge_records(history, table, &BTreeSet::new(), clues, excused);
-        verdicts.push(consumers_keep_up::judge(&self.calm, table));
+        verdicts.push(consumers_keep_up::judge(&self.calm, table, excused));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), clues, excused));
         }

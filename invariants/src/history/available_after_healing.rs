@@ -7,11 +7,12 @@
 //! without a calm, nothing is checked.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use evidence::history::{Kind, Row};
 use evidence::{Annotation, Entry, Outcome, Table, What};
-use model::{Event, Time};
+use model::{EntityName, Event, QuotaEntity, QuotaKey, SecurityChange, Time};
 
 use crate::Verdict;
 use crate::ledger::Ledger;
@@ -29,6 +30,8 @@ pub(crate) struct Calm {
     unrest: Vec<Time>,
     /// How many offsets each key had when the run began. They are not in the history.
     pub(super) imported: BTreeMap<String, usize>,
+    /// When each quota that can slow the scenario's consumers was first set, and last removed.
+    pub(super) quotas: BTreeMap<(QuotaEntity, QuotaKey), Range<Time>>,
     end: Time,
     /// The servers are real processes, which are down from their start until they respond.
     pub(crate) is_real: bool,
@@ -50,6 +53,14 @@ struct Interval {
 impl Calm {
     pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId) {
         self.end = self.end.max(entry.time);
+        if let What::Witnessed(Event::SecurityChanged { change, .. }) = &entry.what
+            && let SecurityChange::Quota { entity, key, rate } = &**change
+            && matches!(key, QuotaKey::ConsumerByteRate | QuotaKey::RequestPercentage)
+            && !matches!(&entity.user, Some(EntityName::Named(user)) if user != "ANONYMOUS")
+        {
+            let period = self.quotas.entry((entity.clone(), *key)).or_insert(entry.time..entry.time);
+            period.end = if rate.is_some() { Time(u64::MAX) } else { entry.time };
+        }
         let is_unrest = match &entry.what {
             What::Witnessed(event) => {
                 matches!(event, Event::PartitionChanged { .. } | Event::TopicMade { .. } | Event::TopicRemoved { .. })

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::history::{Detail, Kind};
-use evidence::{Outcome, Table};
+use evidence::{Excuse, Excused, Outcome, Table};
 use model::Time;
 
 use super::available_after_healing::Calm;
@@ -34,10 +34,11 @@ struct Consumer {
     read: BTreeSet<u32>,
 }
 
-pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
+pub(crate) fn judge(calm: &Calm, table: &Table, excused: &mut Vec<Excused>) -> Verdict {
     let (periods, committed) = (quiet_periods(calm), commit_times(table));
     let mut consumers: BTreeMap<u32, Consumer> = BTreeMap::new();
     let (mut judged, mut broken) = (0_u64, None);
+    let mut throttled: Option<Excused> = None;
     for row in table.answered().iter().map(|&row| table.row(row)).filter(|row| row.outcome == Outcome::Ok) {
         let (Some(began), Some(now)) = (row.asked.time, row.told.and_then(|completion| completion.time)) else {
             continue;
@@ -66,6 +67,10 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
                     && POLLS_MIN + passed <= in_vain.len()
                     && DELAY_MAX < *late - *early
                 {
+                    if let Some(quota) = calm.quotas.values().find(|quota| quota.start <= *late && since <= quota.end) {
+                        throttled = Some(Excused::new(Excuse::Quota, None, None, quota.start, now));
+                        continue;
+                    }
                     let (process, key, offset) = (table.process(row.process), table.keys.get(key), first.offset);
                     let (polls, seconds) = (in_vain.len(), (*late - *early).as_secs_f64());
                     broken.get_or_insert(format!(
@@ -78,11 +83,13 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
         }
         consumer.polls.push(began);
     }
-    let (outcome, detail) = match broken {
-        Some(why) => (crate::Outcome::Broken, why),
-        None if judged == 0 => (crate::Outcome::Unknown, "no committed record was read without a fault".into()),
-        None => (crate::Outcome::Kept, format!("{judged} reads")),
+    let (outcome, detail) = match (broken, &throttled) {
+        (Some(why), _) => (crate::Outcome::Broken, why),
+        (None, Some(excuse)) => (crate::Outcome::Allowed, excuse.to_string()),
+        _ if judged == 0 => (crate::Outcome::Unknown, "no committed record was read without a fault".into()),
+        _ => (crate::Outcome::Kept, format!("{judged} reads")),
     };
+    excused.extend(throttled);
     Verdict { promise: NAME, outcome, detail, at: None }
 }
 
