@@ -147,6 +147,8 @@ excuses! {
         DeposedLeader = "deposed-leader", covers: "the offsets in its log, for a client that starts before it steps down";
         /// A quota on fetched bytes or request time holds the consumers back.
         Quota = "quota", covers: "the delay of reads while the quota is set";
+        /// A producer retried a record for longer than `producer.id.expiration.ms`, and a replica forgot a producer meanwhile.
+        ExpiredProducer = "expired-producer", covers: "one more copy of that record for each retry";
     }
 }
 

@@ -62,6 +62,7 @@ struct Log<'a> {
     destroyed: Option<(&'a [Range<i64>], Time)>,
     /// By the base offset of each copy of a batch: its length, and the base offsets of all.
     copies: BTreeMap<i64, (i64, &'a [i64])>,
+    idle: Vec<&'a Range<Time>>,
     replaced: Vec<&'a Replaced>,
     deposed: Vec<(&'a Range<i64>, Time)>,
     /// By the time of their acknowledgement.
@@ -113,6 +114,7 @@ impl<'a> Ledger<'a> {
             Note::Copies { key, bases, length } => {
                 self.log_mut(key)?.copies.extend(bases.iter().map(|base| (*base, (*length, &bases[..]))))
             }
+            Note::ProducerExpired { key, idle } => self.log_mut(key)?.idle.push(idle),
             Note::Deposed { key, offsets, until } => self.log_mut(key)?.deposed.push((offsets, *until)),
             Note::Discarded(all) => {
                 self.log_mut(&all.key)?.discarded.extend(all.batches.iter().map(|(at, offsets)| (*at, offsets, all)));

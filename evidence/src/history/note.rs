@@ -131,6 +131,11 @@ pub enum Note {
         bases: Vec<i64>,
         length: i64,
     },
+    /// A replica has forgotten a producer that was idle for the configured time, which is this period.
+    ProducerExpired {
+        key: String,
+        idle: Range<Time>,
+    },
     Discarded(Discarded),
     Replaced(Replaced),
 }

@@ -78,7 +78,11 @@ impl<'a> Ledger<'a> {
                     client if client.is_declared && !client.terms.idempotent => {
                         Some((Excuse::Retry, period(row).start))
                     }
-                    _ => replaced(),
+                    _ => replaced().or_else(|| {
+                        let (sending, mut all) = (period(row), self.log_of(sent.record).idle.iter());
+                        let idle = all.find(|idle| sending.start <= idle.start && idle.end <= sending.end)?;
+                        Some((Excuse::ExpiredProducer, idle.end))
+                    }),
                 }
             }
             Anomaly::NonmonotonicSend | Anomaly::IntNonmonotonicSend => {

@@ -146,6 +146,7 @@ fn in_words(allowance: Option<Allowance>, claim: Option<&'static str>) -> Option
         Excuse::UncleanElection => Some("an unclean election"),
         Excuse::NotSynced => Some("a power loss with flush.policy=os"),
         Excuse::RolledBackDisk => Some("an old disk with min.insync.replicas=1"),
+        Excuse::ExpiredProducer => Some("producer.id.expiration.ms"),
         Excuse::Retry => Some("a producer without idempotence"),
         Excuse::DestroyedRecords => Some("damage to the last copy"),
         _ => claim,

@@ -45,6 +45,7 @@ struct Log {
     /// Each leader's node, and the time and the event of its start.
     leaders: BTreeMap<LeaderEpoch, (NodeId, Time, u64)>,
     starts: Vec<(Time, i64)>,
+    expired: BTreeSet<Time>,
     /// The replaced leaders that have missed a deletion: the offsets that they kept, and when they stepped down.
     deposed: Vec<(NodeId, Range<i64>, Time)>,
 }
@@ -95,6 +96,7 @@ impl Fates {
 
     fn witnessed(&mut self, event: &Event, entry: &Entry, node: NodeId, world: &World) {
         match *event {
+            Event::ProducerForgotten { partition, .. } => _ = self.log(partition).expired.insert(entry.time),
             Event::BatchSent { partition, crc } => self.log(partition).sent.push((node, entry.time, crc)),
             Event::BatchRecompressed { partition, sent, crc } => self.log(partition).recompressed.push((sent, crc)),
             Event::Acked { partition, epoch, base, end, acks } => {
@@ -223,6 +225,10 @@ impl Fates {
             }
             notes.extend(log.repeated.iter().map(|one| Note::Replaced(Replaced { key: key.clone(), ..one.clone() })));
             notes.extend(log.copies(state).map(|(length, bases)| Note::Copies { key: key.clone(), bases, length }));
+            if let Some(expiration) = world.orders.configured_duration("producer.id.expiration.ms") {
+                let periods = log.expired.iter().map(|at| Time::ZERO + at.since(Time::ZERO + expiration)..*at);
+                notes.extend(periods.map(|idle| Note::ProducerExpired { key: key.clone(), idle }));
+            }
             notes.extend(log.discarded(id, key, world).map(Note::Discarded));
             notes.extend(log.deposed.iter().cloned().map(|(_, offsets, until)| Note::Deposed {
                 key: key.clone(),

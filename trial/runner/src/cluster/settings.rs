@@ -61,7 +61,8 @@ pub(crate) fn topic_settings(scenario: &Scenario) -> BTreeMap<String, String> {
 
 /// The settings of the brokers. Most are left out while they have their defaults.
 pub(crate) fn configuration(scenario: &Scenario) -> BTreeMap<String, String> {
-    const LOWER_IS_LENIENT: [&str; 4] = [
+    const LOWER_IS_LENIENT: [&str; 5] = [
+        "producer.id.expiration.ms",
         "transactional.id.expiration.ms",
         "group.max.size",
         "offsets.retention.minutes",
@@ -92,6 +93,9 @@ fn of_node(config: &Config, longer_session: Duration) -> Vec<(&'static str, u128
     }
     if config.groups.offsets_retention != usual.groups.offsets_retention {
         known.push(("offsets.retention.minutes", (config.groups.offsets_retention.as_secs() / 60).into()));
+    }
+    if config.producer_silence_max < usual.producer_silence_max {
+        known.push(("producer.id.expiration.ms", config.producer_silence_max.as_millis()));
     }
     if config.groups.replication_factor.is_none() {
         known.push(("offsets.topic.replication.factor", 0));
