@@ -6,6 +6,8 @@ use model::Bug;
 use scenarios::ExtendedScenario;
 use trial::{Finished, Options};
 
+mod combinations;
+
 const SURVIVE: &str = "acknowledged records survive";
 const DUPLICATE: &str = "no duplicate when nothing was retried";
 
@@ -76,7 +78,13 @@ pub(crate) fn explained() -> Vec<(Excuse, String)> {
         consumers = [{ topics = ['orders'], starts = '15s', count = 6 }]
         faults = [{ at = '2s', partition = { split = 'leader of orders/0' }, for = '16s' }]
         changes = [{ at = '13s', delete_records = 'orders' }]";
+    let quota = "consumers = [{ topics = ['orders'] }]
+        security.changes = [{ at = '1s', quota = 'ANONYMOUS consumer_byte_rate 400' }]";
+    let expiry =
+        "cluster.config = { 'producer.id.expiration.ms' = 1000, 'producer.id.expiration.check.interval.ms' = 500 }";
     vec![
+        (Excuse::Quota, format!("{orders}{quota}")),
+        (Excuse::ExpiredProducer, format!("{}{late}\n{expiry}", orders.replace("rate =", "idempotent = true, rate ="))),
         (Excuse::DeposedLeader, deposed.into()),
         (Excuse::NotReplicated, crash("acks = '1', retries = 0")),
         (Excuse::NotAcknowledged, crash("acks = '0'")),

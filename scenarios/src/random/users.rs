@@ -37,7 +37,7 @@ struct Author {
     brokers: u32,
     seconds: u32,
     config: Vec<String>,
-    /// Whether the first topic is.
+    /// Some topic is compacted, so records need keys.
     is_compacted: bool,
     /// Each table, with its header.
     tables: String,
@@ -120,9 +120,10 @@ impl Author {
             self.is_compacted = true;
             self.config.push("'log.cleaner.backoff.ms' = 1000".into());
             let settings = "'cleanup.policy' = 'compact', 'segment.ms' = '2000'";
+            let topic = self.dice.pick(topics);
             self.table(
                 "changes",
-                &format!("at = '100ms'; alter_topic = {{ topic = 'orders', settings = {{ {settings} }} }}"),
+                &format!("at = '100ms'; alter_topic = {{ topic = '{topic}', settings = {{ {settings} }} }}"),
             );
         }
         if self.dice.one_in(10) {
@@ -227,7 +228,7 @@ impl Author {
         let (at, lasts) = (self.moment(), self.dice.pick(&[500, 2_000, 5_000, 12_000, 35_000]));
         let (server, broker) = (self.dice.pick(&self.servers), self.dice.draw(1..=self.brokers));
         let stop = self.dice.pick(&["crash", "power_loss", "power_loss", "restart", "pause"]);
-        let kind = match self.dice.draw(0..12) {
+        let kind = match self.dice.draw(0..14) {
             0 => format!("{} = '{}'", self.dice.pick(&["crash", "pause"]), self.dice.pick(&self.clients)),
             1 | 2 => {
                 format!("reconfigure = {{ of = 'broker {broker}', with = {{ {} }} }}", self.dice.pick(NODE_SETTINGS))
@@ -255,6 +256,9 @@ impl Author {
                     "slow = { of = 'all clients', to = 'all brokers', latency = '100ms..2s' }",
                 ])
                 .into(),
+            10 if self.brokers == 3 => format!("replace_disk = 'broker {broker}'"),
+            // The second one can undo the truncations that followed the first.
+            11 => return self.table("faults", "every = '5s..12s'; power_loss = 'all brokers'; for = '1s'"),
             _ => format!("{stop} = '{server}'"),
         };
         self.table("faults", &format!("at = '{at}ms'; {kind}; for = '{lasts}ms'"));
