@@ -95,12 +95,15 @@ pub(crate) fn judge(
         if broken.is_none() && !may_hold.clone().any(explains) {
             let (group, key) = (case.table.groups.get(beginning.group), case.key(beginning.key));
             let during = Time(last.from)..Time(beginning.to);
-            let out_of_range = |&Commit { offset, .. }: &Commit| {
+            let out_of_range = |&Commit { offset, from, to }: &Commit| {
+                // A commit without a response does not stay a candidate once the group has committed after the loss.
+                let is_superseded = |loss: Time| to == u64::MAX && from < last.from && loss.0 < last.from;
                 let reset = case.ledger.reset(poll, beginning.key, offset).filter(|_| offset < beginning.offset);
                 reset.or_else(|| {
                     case.ledger.replaced(beginning.key, during.end, |one| {
-                        !one.offsets.is_empty() && (one.offsets.start..=one.offsets.end).contains(&offset)
-                            || one.undeleted.contains(&offset)
+                        !is_superseded(one.until)
+                            && (!one.offsets.is_empty() && (one.offsets.start..=one.offsets.end).contains(&offset)
+                                || one.undeleted.contains(&offset))
                     })
                 })
             };

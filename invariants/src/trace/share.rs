@@ -60,8 +60,7 @@ struct Checked<R> {
     rule: R,
     /// The last start offset of each leader.
     starts: BTreeMap<LeaderEpoch, Option<Offset>>,
-    /// A failure was excused, so the rule's own state is no longer that of the group.
-    is_stale: bool,
+    first_event: Option<Time>,
 }
 
 impl<R: Rule> Checked<R> {
@@ -74,28 +73,27 @@ impl<R: Rule> Checked<R> {
             }
             _ => self.starts.get(&event.leader_epoch).copied().flatten(),
         };
+        let began = *self.first_event.get_or_insert(leader.world.now);
         self.rule.observe(event, leader).or_else(|why| {
-            // A whole state is compared with what the rule has kept from before the loss.
-            let is_stale = self.is_stale && matches!(event.step, ShareStep::Loaded { .. } | ShareStep::Stored { .. });
-            let is_excused = if R::REMEMBERS {
-                leader.is_affected_by_loss(start.filter(|_| !is_stale).unwrap_or_default())
-            } else {
-                leader.world.excuses_epoch(event.leader_epoch, leader.node, leader.partition)
-            };
-            self.is_stale |= is_excused;
+            let is_excused = R::REMEMBERS && leader.is_affected_by_loss(start.unwrap_or_default(), began)
+                || leader.world.excuses_epoch(event.leader_epoch, leader.node, leader.partition);
+
             if is_excused { Ok(false) } else { Err(why) }
         })
     }
 }
 
 impl Leader<'_> {
-    /// True if records from `start` on, or their share state, can have been part of an allowed loss.
-    fn is_affected_by_loss(&self, start: Offset) -> bool {
+    /// True if records from `start` on, or their share state, can have been part of an allowed loss since the group began.
+    fn is_affected_by_loss(&self, start: Offset, began: Time) -> bool {
         let Leader { world, partition, node } = *self;
-        let since = world.partition(partition).and_then(|state| state.committed_at(start.plus(-1)));
+        let since = world
+            .partition(partition)
+            .and_then(|state| state.committed_at(start.plus(-1)))
+            .filter(|_| Offset::ZERO < start);
         let mut states = world.partitions().filter(|id| world.words(*id).starts_with(STATE_TOPIC));
-        world.excuses_loss_after(node, partition, start)
-            || states.any(|id| world.excuses_loss(node, id, |loss| start == Offset::ZERO || since <= Some(loss.until)))
+        world.excuses_loss(node, partition, |loss| start <= loss.offsets.end && began <= loss.until)
+            || states.any(|id| world.excuses_loss(node, id, |loss| since.unwrap_or(began).max(began) <= loss.until))
     }
 }
 

@@ -53,11 +53,11 @@ fn are_tiers_apart(partition: PartitionId, world: &World) -> bool {
 }
 
 /// True if a fault has taken a record that the client had read, and that the lookup was compared with.
-fn is_lost(lookup: &TimeLookup, partition: PartitionId, world: &World) -> bool {
+fn is_lost(lookup: &TimeLookup, partition: PartitionId, has_recovered: bool, world: &World) -> bool {
     let Some(state) = world.partition(partition) else { return false };
     let found = lookup.found.iter().flatten().map(|(offset, _)| *offset);
     found.chain(lookup.first_read).any(|offset| {
-        let replaced = state.replaced.values().find(|one| one.offsets.contains(&offset));
+        let replaced = state.replaced.values().find(|one| one.offsets.contains(&offset) && !has_recovered);
         let destroyed_at = state.destroyed_at.filter(|_| state.destroyed.contains(&offset));
         world.excuses_since(Excuse::DestroyedRecords, None, Some(partition), destroyed_at)
             || replaced.is_some_and(|one| world.excuses_since(one.excuse, None, Some(partition), Some(one.at)))
@@ -80,7 +80,7 @@ impl Invariant for TimeLookupsAreRight {
         let partition = bounds.partition;
         let has_recovered = self.recovered_at.is_some_and(|at| at <= before.started_at(node));
         let result = match &lookup.found {
-            Ok(_) => check(&lookup, &bounds, before).unless(|| is_lost(&lookup, partition, before)),
+            Ok(_) => check(&lookup, &bounds, before).unless(|| is_lost(&lookup, partition, has_recovered, before)),
             Err(_) if !has_recovered || are_tiers_apart(partition, before) => return Ok(()),
             Err(error) => Err(format!("{error}, although it has just read the partition")),
         };

@@ -56,13 +56,14 @@ impl EveryRecordIsFinished {
             return Ok(false);
         }
         let explained = self.explained.get_or_insert_with(|| finished(progress));
+        let mut skipped = None;
         for offsets in finished(progress) {
-            if let Some(offset) = explained.gaps(&offsets).find_map(|gap| first_record(leader, gap)) {
-                return Err(format!("takes offset {offset} for finished, but no member has accepted or rejected it"));
-            }
+            skipped = skipped.or_else(|| explained.gaps(&offsets).find_map(|gap| first_record(leader, gap)));
             explained.insert(offsets);
         }
-        Ok(true)
+        skipped.map_or(Ok(true), |offset| {
+            Err(format!("takes offset {offset} for finished, but no member has accepted or rejected it"))
+        })
     }
 }
 
