@@ -75,7 +75,8 @@ struct Log {
     /// favour of later, now truncated ones, and the first marker of a producer in `maybe_forgotten`.
     faded: BTreeSet<Offset>,
     has_forgotten: bool,
-    /// Part of the log predates the trace, or an untraced replay may have restored an expired producer.
+    /// Part of the log predates the trace, a power loss may have undone a truncation, or an untraced replay may have
+    /// restored an expired producer.
     is_in_doubt: bool,
 }
 
@@ -289,7 +290,9 @@ impl Invariant for ProducerStateIsItsRebuild {
             }
             Event::Recovered { partition, log_start, log_end, .. } => {
                 let is_new = !self.logs.contains_key(&(partition, node));
+                let unsynced = before.replica(partition, node).filter(|one| one.lost_power && !self.flush_on_commit);
                 let log = self.log(partition, node);
+                log.is_in_doubt |= unsynced.and_then(|one| one.cut_unsafely).is_some_and(|cut| cut < log_end);
                 log.ends_at(log_end, |base| is_faded(before, partition, node, base));
                 log.is_in_doubt |= is_new && Offset::ZERO < log_end && !before.is_seen_from_start(node);
                 if log_start == log_end {

@@ -259,6 +259,7 @@ impl World {
                 replica.high_watermark = replica.high_watermark.min(to);
                 replica.synced = replica.synced.map(|synced| synced.min(to));
                 replica.on_disk = replica.on_disk.map(|on_disk| on_disk.min(to));
+                replica.uncut_from.take_if(|from| to <= *from);
                 replica.cut_unsafely = Some(replica.cut_unsafely.map_or(to, |cut| cut.min(to)));
                 let why = CutWhy::Following(replica.following);
                 let cut = Cut { at: entry.index, time: entry.time, node, from, to, why };
@@ -459,8 +460,9 @@ impl World {
         replica.leading = Some(epoch);
         replica.leading_from = log_end;
         replica.following = None;
+        let uncut_from = replica.uncut_from;
         if state.newest().is_none_or(|newest| newest.leader_epoch <= epoch) {
-            (state.may_be_unclean, replica.silent_loss) = (false, None);
+            (state.may_be_unclean, replica.silent_loss, replica.uncut_from) = (false, None, None);
         }
         let Some(excuse) = excuse else { return };
         let last_unclean = state.unclean_epoch;
@@ -468,8 +470,8 @@ impl World {
         let required = state.committed_before(epoch);
         let agreed =
             replica.log.conflict(&state.canonical, Offset::ZERO, required).map_or(log_end, |(ours, _)| ours.base);
-        let is_unknown = |from: &Offset| excuse == Excuse::NotSynced && replica.log.holding(*from).is_none();
-        let end = agreed.min(log_end).min(required).min(replica.uncut_from.filter(is_unknown).unwrap_or(log_end));
+        let is_unknown = |from: &Offset| replica.log.holding(replica.start.max(*from)).is_none();
+        let end = agreed.min(log_end).min(required).min(uncut_from.filter(is_unknown).unwrap_or(log_end));
         if end < required || last_unclean != state.unclean_epoch {
             // After an earlier loss, producers have sent their open batches again with new sequence numbers. This
             // leader's uncommitted records may be the originals.
@@ -514,9 +516,8 @@ impl World {
         // Recovery ends with a sync.
         replica.on_disk = Some(log_end).filter(|_| !replica.is_hurt);
         replica.reached_safely = replica.reached_safely.max(log_end);
+        replica.uncut_from = replica.uncut_from.into_iter().chain(uncertain_from).min().filter(|from| *from < log_end);
         if replica.lost_power && certain < from && is_synced_kept {
-            let earlier = replica.silent_loss.and(replica.uncut_from);
-            replica.uncut_from = earlier.into_iter().chain(uncertain_from).min();
             replica.silent_loss.get_or_insert(Excuse::NotSynced);
         }
         replica.lost_power = false;

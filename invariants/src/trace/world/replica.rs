@@ -49,8 +49,8 @@ pub(crate) struct Replica {
     /// What has taken records in a way that looks like a crash, if it has neither led nor rejoined the in-sync set since.
     pub(super) silent_loss: Option<evidence::Excuse>,
     /// The lowest truncation since the last sync. A power loss may bring the old tail back in place of later appends.
-    pub(super) cut_unsafely: Option<Offset>,
-    /// With `silent_loss`: the power loss may have brought truncated records back from here on.
+    pub(crate) cut_unsafely: Option<Offset>,
+    /// A power loss may have brought truncated records back from here on.
     pub(super) uncut_from: Option<Offset>,
     /// The batches in the file that compaction is writing, each with its remaining offsets.
     pub(super) compacting: Vec<(Batch, Vec<Offset>)>,
