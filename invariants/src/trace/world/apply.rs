@@ -505,7 +505,8 @@ impl World {
         replica.compacting.drain(..).for_each(|(batch, kept)| state.note_compacted(batch, kept));
         let replica = self.replica_mut(partition, node);
         let from = replica.end;
-        let is_synced_kept = replica.on_disk.is_some_and(|on_disk| on_disk <= log_end);
+        let is_synced_kept = replica.on_disk.is_none() && replica.damaged_at.is_some()
+            || replica.on_disk.is_some_and(|on_disk| on_disk <= log_end);
         let uncertain_from = replica.lost_power.then(|| replica.cut_unsafely.take()).flatten();
         let certain = uncertain_from.map_or(log_end, |cut| cut.min(log_end));
         replica.log.cut(certain);
