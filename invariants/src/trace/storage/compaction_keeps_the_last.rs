@@ -234,6 +234,10 @@ impl CompactionKeepsTheLast {
         let high_watermark = committed.high_watermark;
         let name = world.name(node);
         let (from, to, now) = (compaction.from, compaction.to, compaction.now);
+        if high_watermark < to && world.excuses_loss_after(node, partition, to) {
+            self.pending.remove(&(partition, node));
+            return Ok(());
+        }
         if high_watermark < to {
             return Err(format!(
                 "{partition}: {name} compacts {from}..{to}, but the high watermark is {high_watermark}"
