@@ -22,6 +22,7 @@ use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timest
 use super::compacted_transactions::{Outcome, Transactions};
 use crate::Clue;
 use crate::trace::shadow::Shadow;
+use crate::trace::world::Visibility;
 use crate::trace::{Invariant, NodeId, World};
 
 pub(crate) const NAME: &str = "compaction keeps the last value of each key";
@@ -154,6 +155,17 @@ impl Keys {
         (!self.is_past_horizon(offset, now)).then_some("which is a tombstone younger than delete.retention.ms")
     }
 
+    /// True if a later leader had another `cleanup.policy`, and so traced no keys of its records.
+    fn has_untraced_after(&self, offset: Offset, partition: PartitionId, node: NodeId, world: &World) -> bool {
+        let Some(replica) = world.replica(partition, node) else { return false };
+        let traced: BTreeSet<LeaderEpoch> = self.records.iter().map(|record| record.epoch).collect();
+        replica.log.overlapping(offset, world.high_watermark(partition)).any(|batch| {
+            !traced.contains(&batch.epoch)
+                && !batch.is_compacted()
+                && replica.transactions.visibility(batch.base, replica.end) == Some(Visibility::Visible)
+        })
+    }
+
     /// True if an unclean election may have taken what allowed this record's removal: its marker, or a later record.
     fn depends_on_lost_records(&self, record: &Record, committed: &Committed<'_>) -> bool {
         let later = record.offset.plus(1)..committed.high_watermark;
@@ -273,6 +285,7 @@ impl CompactionKeepsTheLast {
                     continue;
                 }
                 if let Some(why) = keys.must_stay(record, now, &committed)
+                    && !(offset < high_watermark && keys.has_untraced_after(offset, partition, node, world))
                     && !(keys.depends_on_lost_records(record, &committed)
                         && world.excuses_loss_after(node, partition, offset))
                 {
