@@ -13,6 +13,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use evidence::history::{Detail, Kind};
+use evidence::internal::Replaced;
 use evidence::{Excuse, Excused, Key, Outcome};
 use model::Time;
 
@@ -98,11 +99,13 @@ pub(crate) fn judge(
             let out_of_range = |&Commit { offset, from, to }: &Commit| {
                 // A commit without a response does not stay a candidate once the group has committed after the loss.
                 let is_superseded = |loss: Time| to == u64::MAX && from < last.from && loss.0 < last.from;
+                // It may skip a committed transaction whose marker was lost.
+                let first = |loss: &Replaced| if offset < beginning.offset { loss.stable } else { loss.offsets.start };
                 let reset = case.ledger.reset(poll, beginning.key, offset).filter(|_| offset < beginning.offset);
                 reset.or_else(|| {
                     case.ledger.replaced(beginning.key, during.end, |one| {
                         !is_superseded(one.until)
-                            && (!one.offsets.is_empty() && (one.offsets.start..=one.offsets.end).contains(&offset)
+                            && (!one.offsets.is_empty() && (first(one)..=one.offsets.end).contains(&offset)
                                 || one.undeleted.contains(&offset))
                     })
                 })
