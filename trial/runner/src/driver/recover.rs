@@ -46,7 +46,7 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
     operator::FINISHING_MAX
         + settling_time(scenario).unwrap_or_default()
         + drain
-        + abandoned_timeout(scenario)
+        + slowest_client(scenario)
         + unprobed
         + 3 * IN_FLIGHT_MAX
         + 2 * convergence_max(scenario)
@@ -68,7 +68,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     converge(simulation, &mut workload, &conditions).await;
     abort_orphaned_transactions(simulation, &workload).await;
-    let timeout = abandoned_timeout(&simulation.scenario);
+    let timeout = slowest_client(&simulation.scenario);
     if !timeout.is_zero() {
         simulation.world.sleep(timeout).await;
     }
@@ -95,11 +95,13 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
 }
 
-/// How long the last transaction of a dead pipeline blocks consumers, if that is longer than they wait.
-fn abandoned_timeout(scenario: &ExtendedScenario) -> Duration {
+/// How long the last transaction of a dead pipeline blocks consumers, or a member works on its last records, if
+/// that is longer than the final reads wait.
+fn slowest_client(scenario: &ExtendedScenario) -> Duration {
     let mortal = scenario.pipelines.iter().filter(|plan| plan.lasts.is_some() || plan.during.is_some());
     mortal
         .filter_map(|plan| Some(plan.timeout?.0))
+        .chain(scenario.consumers.iter().filter_map(|plan| Some(plan.works?.to)))
         .filter(|timeout| READING_MAX / 2 < *timeout)
         .max()
         .unwrap_or_default()
