@@ -136,6 +136,17 @@ impl Cluster {
         let streams = &mut config.topic_defaults.added.streams;
         streams.session_timeout = config.groups.consumer_session_timeout;
         streams.heartbeat_interval = config.groups.consumer_heartbeat_interval;
+        // The short session must not end between two of the file's own heartbeats.
+        let sessions = [
+            ("group.consumer.heartbeat.interval.ms", &mut config.groups.consumer_session_timeout),
+            ("group.share.heartbeat.interval.ms", &mut config.shares.session_timeout),
+            ("group.streams.heartbeat.interval.ms", &mut streams.session_timeout),
+        ];
+        for (key, session) in sessions {
+            if self.config.get(key).and_then(|value| value.to_string().parse().ok()) >= Some(session.as_millis()) {
+                *session = config::groups::GroupConfig::default().consumer_session_timeout;
+            }
+        }
         streams.initial_rebalance_delay = config.groups.initial_rebalance_delay;
         let tiering = &mut config.topic_defaults.added.tiering;
         (tiering.task_interval, tiering.timeout) = (Duration::from_millis(200), Duration::from_secs(2));

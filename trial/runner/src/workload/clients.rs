@@ -179,6 +179,13 @@ pub(crate) struct Finishing<'a> {
 }
 
 impl Finishing<'_> {
+    /// What holds up those of these clients that still run, in parentheses.
+    pub(super) fn waiting_for(&self, members: &[usize]) -> String {
+        let running = members.iter().filter(|&&member| self.nodes.is_running(member));
+        let details: Vec<String> = running.filter_map(|&member| self.nodes.waiting_for(member)).collect();
+        if details.is_empty() { String::new() } else { format!(" ({})", details.join("; ")) }
+    }
+
     /// Waits until these clients have exited. False if some have not in time.
     pub(super) async fn wait_for(&self, members: &[usize], wait_max: Duration) -> bool {
         self.wait_until(|| !members.iter().any(|&member| self.nodes.is_running(member)), wait_max).await

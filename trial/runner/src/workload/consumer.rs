@@ -75,9 +75,7 @@ impl Kind for Consumers {
         if run.wait_for(&self.members, READING_MAX).await {
             return Ok(());
         }
-        let running = self.members.iter().filter(|&&member| run.nodes.is_running(member));
-        let details: Vec<String> = running.filter_map(|&member| run.nodes.waiting_for(member)).collect();
-        let details = if details.is_empty() { String::new() } else { format!(" ({})", details.join("; ")) };
+        let details = run.waiting_for(&self.members);
         Err(Unfinished(
             format!("a consumer had not read everything {} s after the faults ended{details}", READING_MAX.as_secs()),
             Some(Clue::Assignment { group: None, seen: run.nodes.world.now() }),

@@ -108,8 +108,9 @@ impl Kind for Pipelines {
             ends.values().for_each(|ends| _ = ends.send_replace(offsets.clone()));
             if !run.wait_for(members, READING_MAX).await {
                 let (name, seconds) = (&plan.name, READING_MAX.as_secs());
+                let details = run.waiting_for(members);
                 return Err(Unfinished(
-                    format!("pipeline {name} had not processed everything {seconds} s after the faults ended"),
+                    format!("pipeline {name} had not processed everything {seconds} s after the faults ended{details}"),
                     Some(Clue::OpenTransaction { producer: None, since: Time::ZERO }),
                 ));
             }
@@ -184,7 +185,10 @@ impl PipelineTask {
             let Some(open) = &mut writer else {
                 match self.begin(&host).await {
                     Ok(begun) => writer = Some(begun),
-                    Err(_) => host.sleep(POLL_WAIT).await,
+                    Err(error) => {
+                        self.status.set_waiting_for(format!("InitProducerId failed: {error}"));
+                        host.sleep(POLL_WAIT).await;
+                    }
                 }
                 continue;
             };
@@ -203,7 +207,8 @@ impl PipelineTask {
                     aborts_in_a_row = 0;
                     true
                 }
-                Ended::Aborted { may_go_on, .. } => {
+                Ended::Aborted { may_go_on, why } => {
+                    self.status.set_waiting_for(format!("last abort: {why}"));
                     aborts_in_a_row += 1;
                     if ABORTS_BEFORE_BACKOFF < aborts_in_a_row {
                         host.sleep(POLL_WAIT).await;
