@@ -18,7 +18,7 @@ pub(super) use confirmed_is_final::ConfirmedIsFinal;
 pub(super) use delivery_counts::DeliveryCounts;
 pub(super) use every_record_is_finished::EveryRecordIsFinished;
 use evidence::{Entry, What};
-use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareProgress, ShareStep};
+use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareProgress, ShareStep, Time};
 pub(super) use one_holder::OneHolder;
 pub(super) use only_committed::OnlyCommitted;
 use rangemap::RangeSet;

@@ -86,12 +86,15 @@ impl Bounds {
     }
 }
 
-pub(super) fn is_excused(bounds: &Bounds, client: NodeId, world: &World) -> bool {
+pub(super) fn is_excused(bounds: &Bounds, client: NodeId, has_recovered: bool, world: &World) -> bool {
     let partition = bounds.partition;
     let is_during_loss = world.has_two_histories(partition)
         || bounds.losses != world.partition(partition).map(|state| state.replaced.len());
-    let has_lost_records =
-        |node| [Excuse::DamagedLog, Excuse::RolledBackDisk].iter().any(|one| world.excuses(*one, node, partition));
+    // A rolled-back replica is a copy like any other once the cluster has converged.
+    let has_lost_records = |node| {
+        world.excuses(Excuse::DamagedLog, node, partition)
+            || !has_recovered && world.excuses(Excuse::RolledBackDisk, node, partition)
+    };
     is_during_loss && world.excuses(Excuse::UncleanElection, client, partition)
         || world.namesakes(partition).any(|earlier| world.excuses(Excuse::DeletedTopic, client, earlier))
         || world.replicas(partition).any(|(node, _)| has_lost_records(node))
@@ -108,7 +111,7 @@ impl Invariant for ListedOffsetsAreTrue {
             return Ok(());
         };
         self.judged += 1;
-        let result = bounds.check(start, end, before).unless(|| is_excused(&bounds, node, before));
+        let result = bounds.check(start, end, before).unless(|| is_excused(&bounds, node, false, before));
         result.map_err(|why| format!("{}: {} gets {why}", before.words(bounds.partition), before.name(node)))
     }
 

@@ -85,7 +85,7 @@ impl Invariant for TimeLookupsAreRight {
             Err(error) => Err(format!("{error}, although it has just read the partition")),
         };
         self.judged += 1;
-        result.unless(|| is_excused(&bounds, node, before)).map_err(|why| {
+        result.unless(|| is_excused(&bounds, node, has_recovered, before)).map_err(|why| {
             let (words, name) = (before.words(partition), before.name(node));
             format!("{words}: {name} looks up timestamp {} and gets {why}", lookup.time.0)
         })
