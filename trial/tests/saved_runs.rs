@@ -139,3 +139,17 @@ fn runs_of_earlier_releases_still_open() {
         .unwrap();
     assert!(trial(home.path(), "replay older.jsonl", 0).1.contains("a different run"));
 }
+
+#[test]
+fn files_of_one_name_keep_separate_reports() {
+    let home = tempfile::tempdir().unwrap();
+    for title in ["one", "other"] {
+        let rest = "teaches = 'T'\ntopics = [{ name = 't' }]\nproducers = [{ topic = 't', for = '100ms' }]";
+        std::fs::create_dir(home.path().join(title)).unwrap();
+        std::fs::write(home.path().join(title).join("x.toml"), format!("title = '{title}'\n{rest}")).unwrap();
+    }
+    trial(home.path(), "run one/x.toml other/x.toml --report r", 0);
+    for (folder, title) in [("r/x-1", "\"one\""), ("r/2/x-1", "\"other\"")] {
+        assert!(std::fs::read_to_string(home.path().join(folder).join("scenario.toml")).unwrap().contains(title));
+    }
+}

@@ -8,8 +8,8 @@ pub(crate) mod inspect;
 pub(crate) mod report;
 mod summary;
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use miette::miette;
@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     /// Run each seed again in another process, and check that every event is the same
     #[arg(long, conflicts_with = "on")]
     twice: bool,
-    /// Write a report of each run to a folder in DIR
+    /// Write a report of each run to a folder in DIR. A second file of the same name goes to DIR/2
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
     /// Append the coverage points that were reached to a file, for `trial fuzz --points`
@@ -110,10 +110,17 @@ fn run_all(inputs: &[Input], broker: Option<&Broker>, arguments: &Arguments) -> 
     let (mut exit, mut reached) = (Exit::AsExpected, BTreeSet::new());
     let many = inputs.len() > 1 || arguments.seeds > 1;
     let mut summary = Summary::default();
-    for input in inputs {
+    let mut namesakes: BTreeMap<PathBuf, u32> = BTreeMap::new();
+for input in inputs {
         let first = input.replay.seed;
+// Files of one name in different folders must not replace each other's reports.
+let report = arguments.report.as_ref().map(|under| {
+ let count = namesakes.entry(report_folder(under, &input.replay.options.source, 0)).or_default();
+ *count += 1;
+ if *count == 1 { under.clone() } else { under.join(count.to_string()) }
+});
         for seed in (0..arguments.seeds).map(|further| first.wrapping_add(further)) {
-            let (ended, passed) = one((input, seed), broker, arguments, many, &mut summary)?;
+            let (ended, passed) = one((input, seed, report.as_deref()), broker, arguments, many, &mut summary)?;
             exit = exit.max(ended);
             reached.extend(passed);
         }
@@ -133,7 +140,7 @@ pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
 
 /// How a run ended, and the points that it reached.
 fn one(
-    (input, seed): (&Input, u64),
+    (input, seed, mut report): (&Input, u64, Option<&Path>),
     broker: Option<&Broker>,
     arguments: &Arguments,
     many: bool,
@@ -147,7 +154,7 @@ fn one(
     let run = |seed| trial::run_extended_branch(&replay.scenario, seed, &replay.options, &replay.branch(&[]));
     let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !replay.forks.is_empty();
     let saved = input.saved.as_ref().filter(|saved| saved.manifest.seed == seed);
-    let mut report = arguments.report.as_deref();
+    
     let (finished, logs) = match (broker, saved) {
         (Some(broker), _) => {
             let (name, seconds) = (broker.profile().name, replay.scenario.length().as_secs());
