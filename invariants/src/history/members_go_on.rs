@@ -102,7 +102,11 @@ pub(crate) fn judge(
                 // It may skip a committed transaction whose marker was lost.
                 let first = |loss: &Replaced| if offset < beginning.offset { loss.stable } else { loss.offsets.start };
                 let reset = case.ledger.reset(poll, beginning.key, offset).filter(|_| offset < beginning.offset);
-                reset.or_else(|| {
+                let reused = || {
+                    let skipped = case.skipped(poll, beginning.key, offset - 1, beginning.offset)?;
+                    case.ledger.reused(beginning.key, skipped, case.logs.of(beginning.key).at(skipped), during.end)
+                };
+                reset.or_else(reused).or_else(|| {
                     case.ledger.replaced(beginning.key, during.end, |one| {
                         !is_superseded(one.until)
                             && (!one.offsets.is_empty() && (first(one)..=one.offsets.end).contains(&offset)

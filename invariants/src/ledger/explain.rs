@@ -93,20 +93,14 @@ impl<'a> Ledger<'a> {
                 self.replaced(key, during.end, |one| offsets.iter().all(|offset| one.undeleted.contains(offset)))
             }),
             Anomaly::PollSkip { .. } | Anomaly::IntPollSkip => {
-                // The consumer may have passed a marker, whose offset went to a record after a later loss.
-                let reused = || {
-                    self.replaced(key, Time(u64::MAX), |one| {
-                        offsets.first().is_some_and(|skipped| one.offsets.contains(skipped))
-                    })
-                };
+                let reused = || self.reused(key, *offsets.first()?, records.first().copied(), during.end);
                 let reset = || {
                     self.reset(rows().next_back()?, key, offsets.last()?.saturating_add(1))
                         .filter(|_| anomaly != Anomaly::IntPollSkip)
                 };
-                replaced()
-                    .or_else(reused)
-                    .or_else(reset)
-                    .or_else(|| sends.find_map(|(row, sent)| self.lost_transaction(row, sent)))
+                replaced().or_else(reused).or_else(reset).or_else(|| {
+                    sends.find_map(|(row, sent)| self.lost_transaction(row, sent)).filter(|(_, at)| *at <= during.end)
+                })
             }
             // The end offset does not include what only the leader has.
             Anomaly::StaleRead { .. }
@@ -206,6 +200,13 @@ impl<'a> Ledger<'a> {
     pub(crate) fn replaced(&self, key: u32, time: Time, explains: impl Fn(&Replaced) -> bool) -> Option<Allowance> {
         let mut all = self.logs.get(key as usize)?.replaced.iter();
         all.find(|one| one.at <= time && explains(one)).map(|one| (one.excuse, one.at))
+    }
+
+    /// A consumer may have passed a marker or an aborted record, whose offset went to `record` after a later loss.
+    pub(crate) fn reused(&self, key: u32, offset: i64, record: Option<u32>, passed: Time) -> Option<Allowance> {
+        let send = record.and_then(|record| self.send(record));
+        let was_there = send.is_some_and(|(row, sent)| sent.offset() == Some(offset) && period(row).end < passed);
+        self.replaced(key, Time(u64::MAX), |one| one.offsets.contains(&offset)).filter(|_| !was_there)
     }
 
     /// Why the consumer of this poll may have jumped from `position` to the end of the log.

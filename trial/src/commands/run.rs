@@ -111,14 +111,14 @@ fn run_all(inputs: &[Input], broker: Option<&Broker>, arguments: &Arguments) -> 
     let many = inputs.len() > 1 || arguments.seeds > 1;
     let mut summary = Summary::default();
     let mut namesakes: BTreeMap<PathBuf, u32> = BTreeMap::new();
-for input in inputs {
+    for input in inputs {
         let first = input.replay.seed;
-// Files of one name in different folders must not replace each other's reports.
-let report = arguments.report.as_ref().map(|under| {
- let count = namesakes.entry(report_folder(under, &input.replay.options.source, 0)).or_default();
- *count += 1;
- if *count == 1 { under.clone() } else { under.join(count.to_string()) }
-});
+        // Files of one name in different folders must not replace each other's reports.
+        let report = arguments.report.as_ref().map(|under| {
+            let count = namesakes.entry(report_folder(under, &input.replay.options.source, 0)).or_default();
+            *count += 1;
+            if *count == 1 { under.clone() } else { under.join(count.to_string()) }
+        });
         for seed in (0..arguments.seeds).map(|further| first.wrapping_add(further)) {
             let (ended, passed) = one((input, seed, report.as_deref()), broker, arguments, many, &mut summary)?;
             exit = exit.max(ended);
@@ -154,7 +154,7 @@ fn one(
     let run = |seed| trial::run_extended_branch(&replay.scenario, seed, &replay.options, &replay.branch(&[]));
     let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !replay.forks.is_empty();
     let saved = input.saved.as_ref().filter(|saved| saved.manifest.seed == seed);
-    
+
     let (finished, logs) = match (broker, saved) {
         (Some(broker), _) => {
             let (name, seconds) = (broker.profile().name, replay.scenario.length().as_secs());
