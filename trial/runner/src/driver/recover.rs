@@ -48,7 +48,7 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
         + drain
         + slowest_client(scenario)
         + unprobed
-        + 3 * IN_FLIGHT_MAX
+        + 5 * IN_FLIGHT_MAX
         + 2 * convergence_max(scenario)
         + readings * READING_MAX
 }
@@ -109,10 +109,16 @@ fn slowest_client(scenario: &ExtendedScenario) -> Duration {
 
 /// Does what an operator must do after an allowed loss, so that the rest of each log can be read and judged.
 async fn abort_orphaned_transactions(simulation: &Simulation, workload: &Workload) {
-    let (orphans, context) = (simulation.monitor.orphaned_transactions(), workload.context.clone());
-    if !orphans.is_empty() {
+    // A transaction counts as hanging only after its coordinator has timed out what it remembers of an older one.
+    let deadline = simulation.world.now() + IN_FLIGHT_MAX;
+    while simulation.world.now() < deadline {
+        let (orphans, context) = (simulation.monitor.orphaned_transactions(), workload.context.clone());
+        if orphans.is_empty() {
+            return;
+        }
         let abort = move |host| tasks::abort_if_hanging(host, context.clone(), orphans.clone());
         tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, abort).await;
+        simulation.world.sleep(CONVERGENCE_POLL).await;
     }
 }
 
