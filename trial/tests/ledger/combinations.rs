@@ -57,7 +57,11 @@ fn an_operator_may_cause_the_losses_that_the_settings_allow() {
     let unsynced =
         "cluster = { flush_policy = 'os', config = { 'default.replication.factor' = 1, 'min.insync.replicas' = 1 } }
         faults = [{ at = '5s', replace_disk = 'leader of o/0' }]";
-    assert!(has_used(&passes(&format!("{ORDERS}{unsynced}")), Excuse::NotSynced));
+    // A power loss may happen to keep all unsynced writes.
+    let runs =
+        [1, 2, 3, 4].map(|seed| trial::run_extended(&parse(&format!("{ORDERS}{unsynced}")), seed, &Options::default()));
+    assert!(runs.iter().all(Finished::is_as_expected));
+    assert!(runs.iter().any(|run| has_used(run, Excuse::NotSynced)));
 }
 
 #[test]

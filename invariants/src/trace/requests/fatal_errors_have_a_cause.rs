@@ -64,7 +64,10 @@ impl FatalErrorsHaveACause {
                 || world.replicas(id).any(|(node, replica)| {
                     let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
                     excuses(Excuse::DamagedLog, replica.damaged_at)
-                        || excuses(Excuse::RolledBackDisk, replica.rolled_back_at.or(self.restored_at))
+                        || excuses(
+                            Excuse::RolledBackDisk,
+                            replica.rolled_back_at.or(self.restored_at).filter(|at| !is_over((*at, id))),
+                        )
                 })
         };
         let is_used = |id: &PartitionId| match kind {
@@ -77,10 +80,10 @@ impl FatalErrorsHaveACause {
 
     /// Charges an error to the oldest loss that can still explain it.
     fn notice_loss(&mut self, client: NodeId, world: &World) {
-        let losses = world
-            .partitions()
-            .filter(|id| self.writes(client, *id, world))
-            .flat_map(|id| world.losses(id).map(move |loss| (loss.until, id)));
+        let losses = world.partitions().filter(|id| self.writes(client, *id, world)).flat_map(|id| {
+            let rollbacks = world.replicas(id).filter_map(|(_, replica)| replica.rolled_back_at);
+            world.losses(id).map(|loss| loss.until).chain(rollbacks).map(move |at| (at, id))
+        });
         let is_recent = |at: &Time| world.now.since(*at) <= IN_FLIGHT_MAX;
         let next = losses.filter(|loss| self.noticed.get(&(client, *loss)).is_none_or(is_recent)).min();
         if let Some(loss) = next {
