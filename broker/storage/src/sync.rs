@@ -171,7 +171,10 @@ impl<D: Disk> Log<D> {
     /// True if crash recovery would have much to read and rewrite: an inactive segment, or much of the active one.
     pub fn has_much_unsynced(&self) -> bool {
         let active = self.active();
-        self.synced < active.base || active.synced_length + RECOVERY_POINT_LAG_MAX <= active.length
+        // Recovery syncs a log without advancing its recovery point, which compaction waits for.
+        let is_point_behind =
+            self.synced == active.base && 0 < active.length && self.last_point().segment < active.base;
+        is_point_behind || self.synced < active.base || active.synced_length + RECOVERY_POINT_LAG_MAX <= active.length
     }
 
     /// Begins the final sync of a clean shutdown, which leaves recovery little to check. The log becomes read-only.

@@ -448,3 +448,12 @@ fn a_segment_whose_creation_was_interrupted_keeps_its_synced_records() {
         assert_eq!(try_open(&disk, large()).unwrap().0.end(), Offset(2), "after {steps} steps");
     }
 }
+
+#[test]
+fn a_roll_right_after_recovery_makes_a_checkpoint_due() {
+    let disk = MemoryDisk::default();
+    let (all, _) = five(&disk);
+    let (mut log, _) = try_open(&disk, LogConfig { segment_bytes: all.len() as _, ..small() }).unwrap();
+    log.append(&batch(10, 1, 2, 10)).unwrap();
+    assert!(log.has_much_unsynced() && log.needs_checkpoint());
+}
