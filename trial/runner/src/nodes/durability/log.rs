@@ -56,6 +56,10 @@ impl Log {
         Log { partition, start, end: start, checked: start, earlier_end: start, files: None }
     }
 
+    pub(super) fn with_earlier_end(self, earlier_end: Offset) -> Log {
+        Log { earlier_end, ..self }
+    }
+
     pub(super) fn directory(&self) -> Option<&str> {
         self.files.as_ref().map(|files| files.directory.as_str())
     }

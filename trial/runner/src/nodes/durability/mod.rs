@@ -11,7 +11,7 @@
 mod journal;
 mod log;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::What;
 use evidence::audit::Audit;
@@ -47,6 +47,7 @@ struct Server {
     /// One for each of `roots`.
     journals: Vec<Journal>,
     logs: BTreeMap<PartitionId, Log>,
+    seen: BTreeSet<PartitionId>,
     /// Some log must be checked again.
     has_changes: bool,
 }
@@ -56,7 +57,7 @@ impl Server {
         let (node, roots) = (nodes.node(member), nodes.log_dirs(member));
         let journals = roots.iter().map(|root| Journal::new(root)).collect();
         let (node, disk) = (node.index(), node.disk().clone());
-        Server { member, node, disk, roots, journals, logs: BTreeMap::new(), has_changes: false }
+        Server { member, node, disk, roots, journals, logs: BTreeMap::new(), seen: BTreeSet::new(), has_changes: false }
     }
 
     /// What the last process has reported must stay durable during recovery, unless the files were exchanged.
@@ -121,7 +122,12 @@ impl Server {
 
     fn on_durable(&mut self, partition: PartitionId, end: Offset) -> Option<What> {
         self.read_journals();
-        let log = self.logs.entry(partition).or_insert_with(|| Log::new(partition, Offset::ZERO));
+        let log = self.logs.entry(partition).or_insert_with(|| {
+            let log = Log::new(partition, Offset::ZERO);
+            // The cluster was running before the watch began.
+            if self.seen.contains(&partition) { log } else { log.with_earlier_end(end) }
+        });
+        self.seen.insert(partition);
         log.report_durable(end);
         finding(partition, log.check(&self.disk, &self.roots, &self.journals))
     }
