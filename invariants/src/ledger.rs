@@ -176,8 +176,9 @@ impl<'a> Ledger<'a> {
     pub(crate) fn discarded(&self, row: &Row, sent: Sent) -> Option<&'a Discarded> {
         let (all, offset, period) = (&self.log_of(sent.record).discarded, sent.offset()?, period(row));
         let since = all[all.partition_point(|(at, ..)| *at < period.start)..].iter();
-        let mut during = since.take_while(|(at, ..)| *at <= period.end);
-        during.find(|(_, offsets, _)| offsets.contains(&offset)).map(|(.., discarded)| *discarded)
+        let during = since.take_while(|(at, ..)| *at <= period.end);
+        // While the record was retried, an earlier leader may have given its offset to another.
+        during.filter(|(_, offsets, _)| offsets.contains(&offset)).last().map(|(.., discarded)| *discarded)
     }
 
     /// Why a record with `acks=0` is not in the committed log.

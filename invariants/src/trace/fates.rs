@@ -358,7 +358,11 @@ impl Log {
         let (mut dropped, mut next_commit) = (BTreeMap::<_, Vec<Time>>::new(), FOREVER);
         for (index, (at, crc)) in sent.iter().enumerate().rev() {
             if let Some(&end) = ends.get(crc) {
-                next_commit = lasting.range((end, Time::ZERO)..).next().map_or(FOREVER, |(_, at)| *at);
+                next_commit = lasting
+                    .range((end, Time::ZERO)..)
+                    .map(|(_, time)| *time)
+                    .find(|time| at <= time)
+                    .unwrap_or(FOREVER);
                 continue;
             }
             let (since, _) = sent[index.saturating_sub(BATCHES_TO_NOTICE)];
