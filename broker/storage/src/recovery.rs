@@ -84,8 +84,9 @@ pub(crate) async fn recover<D: Disk>(
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
         other => other.map_err(failed)?,
     };
-    // An earlier attempt may have created the directory, and ended before that was durable.
-    if names.is_empty() {
+    // An earlier attempt may have created the directory, and ended before that was durable. Files are written
+    // only afterwards.
+    if names.is_empty() && disk.list(directory).map_or(true, |all| all.is_empty()) {
         checkpoint::create_directory(disk, directory).await.map_err(failed)?;
     }
     let recovered = recover_from(disk, directory, config, &names).await;
