@@ -178,7 +178,16 @@ impl<'a> Ledger<'a> {
         let since = all[all.partition_point(|(at, ..)| *at < period.start)..].iter();
         let during = since.take_while(|(at, ..)| *at <= period.end);
         // While the record was retried, an earlier leader may have given its offset to another.
-        during.filter(|(_, offsets, _)| offsets.contains(&offset)).last().map(|(.., discarded)| *discarded)
+        let is_of_another = |one: &Discarded| {
+            one.excuse == Some(Excuse::NotReplicated)
+                && one.at < period.end
+                && self.client(row).terms.acks_all
+                && !self.retries(sent.record).is_empty()
+        };
+        during
+            .filter(|(_, offsets, one)| offsets.contains(&offset) && !is_of_another(one))
+            .last()
+            .map(|(.., discarded)| *discarded)
     }
 
     /// Why a record with `acks=0` is not in the committed log.
