@@ -47,6 +47,7 @@ fn a_pipeline_may_work_long_abandon_a_long_transaction_or_write_to_a_compacted_t
         ("works = '5s'", "expect.unavailable_at_most = '2s'"),
         ("works = '400ms', timeout = '150s', for = '5s'", ""),
         ("starts = '1s'", compact),
+        ("starts = '14s'", &compact.replace("'cleanup.policy' = 'compact'", "'max.message.bytes' = '1000'")),
     ] {
         passes(&format!("{ORDERS}pipelines = [{{ name = 'c', from = 'o', to = 'p', {keys} }}]\n{rest}"));
     }

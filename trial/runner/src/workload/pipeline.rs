@@ -79,6 +79,7 @@ impl Kind for Pipelines {
             let task = PipelineTask {
                 context: starter.context.clone(),
                 plan: plan.clone(),
+                sends_singly: false,
                 needs_keys: scenarios::internal::topics_with(starter.scenario, "cleanup.policy", "compact")
                     .contains(&plan.to),
                 id: transactional_id(&plan.name, shared.ids),
@@ -126,6 +127,8 @@ struct PipelineTask {
     plan: scenarios::Pipeline,
     /// Its output topic is compacted.
     needs_keys: bool,
+    /// A batch was too large. Kafka's producer would split it.
+    sends_singly: bool,
     id: String,
     from: Time,
     /// When it dies for good. None: it lives until all is processed.
@@ -169,7 +172,7 @@ enum Ended {
 type Writer<H> = TransactionalProducer<H>;
 
 impl PipelineTask {
-    async fn run(self, host: impl ClientHost) -> Result<(), String> {
+    async fn run(mut self, host: impl ClientHost) -> Result<(), String> {
         let identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let mut member = Member::new(host.clone(), identity, &self.plan.name, &self.sources(), self.join(&host));
@@ -209,6 +212,7 @@ impl PipelineTask {
                 }
                 Ended::Aborted { may_go_on, why } => {
                     self.status.set_waiting_for(format!("last abort: {why}"));
+                    self.sends_singly |= why.contains("MessageTooLarge") || why.contains("RecordListTooLarge");
                     aborts_in_a_row += 1;
                     if ABORTS_BEFORE_BACKOFF < aborts_in_a_row {
                         host.sleep(POLL_WAIT).await;
@@ -380,11 +384,13 @@ impl PipelineTask {
         // Whatever can come between its records, and between them and the offsets, is to have its chance.
         let (first, rest) = made.split_at(made.len().div_ceil(2));
         for part in [first, rest] {
-            let answers: Vec<_> = part.iter().map(|one| send(writer, one)).collect();
-            for answer in join_all(answers).await {
-                match answer {
-                    Ok(sent) => places.push(sent.offset),
-                    Err(error) => return abort(writer, error.to_string()).await,
+            for batch in part.chunks(if self.sends_singly { 1 } else { usize::MAX }) {
+                let answers: Vec<_> = batch.iter().map(|one| send(writer, one)).collect();
+                for answer in join_all(answers).await {
+                    match answer {
+                        Ok(sent) => places.push(sent.offset),
+                        Err(error) => return abort(writer, error.to_string()).await,
+                    }
                 }
             }
             self.work(host).await;
