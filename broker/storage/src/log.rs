@@ -49,8 +49,6 @@ pub struct Log<D: Disk> {
     /// The next append must roll a new segment.
     pub(crate) is_sealed: bool,
     pub(crate) recovery_point: Option<RecoveryPoint>,
-    /// The base offset of a segment that was empty at recovery, and whose directory entry may not be durable.
-    pub(crate) unsynced_name: Option<Offset>,
     pub(crate) sync_marker: Option<SyncMarker>,
     /// In order.
     pub(crate) withheld: Vec<Range<Offset>>,
@@ -102,7 +100,6 @@ impl<D: Disk> Log<D> {
             sync_marker,
             withheld,
             kept_epochs,
-            unsynced_name,
             compacted,
             recovery,
             ..
@@ -129,7 +126,6 @@ impl<D: Disk> Log<D> {
             withheld,
             directory_changes: 0,
             directory_synced: 0,
-            unsynced_name,
             truncations: 0,
             surplus_dropped: 0,
             rewrites: 0,

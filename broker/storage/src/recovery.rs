@@ -49,7 +49,6 @@ pub(crate) struct Recovered<F: File> {
     /// What the checkpoint of the leader epochs says, if it can be read.
     pub(crate) kept_epochs: Option<Epochs>,
     pub(crate) compacted: Option<Offset>,
-    pub(crate) unsynced_name: Option<Offset>,
     pub(crate) recovery: Recovery,
 }
 
@@ -84,29 +83,17 @@ pub(crate) async fn recover<D: Disk>(
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
         other => other.map_err(failed)?,
     };
-    // An earlier attempt may have created the directory, and ended before that was durable. Files are written
-    // only afterwards.
+    // An earlier attempt may have created the directory, and ended before it had synced all its parents. A start syncs
+    // only the names below the data directory, not that of the data directory itself.
     if names.is_empty() && disk.list(directory).map_or(true, |all| all.is_empty()) {
         checkpoint::create_directory(disk, directory).await.map_err(failed)?;
     }
     let recovered = recover_from(disk, directory, config, &names).await;
     // Sync directory changes even if recovery failed: the next attempt trusts the files that it finds.
-    let has_changed = names != files::list(disk, directory).map_err(failed)?;
-    let unproven = recovered.as_ref().ok().and_then(Recovered::segment_with_unproven_name).filter(|_| !has_changed);
-    // An empty segment waits for its first sync, so that idle logs do not slow a start.
-    let unsynced_name = unproven.filter(|segment| segment.length == 0).map(|segment| segment.base);
-    if has_changed || unproven.is_some() && unsynced_name.is_none() {
+    if names != files::list(disk, directory).map_err(failed)? {
         disk.sync_directory(directory).await.map_err(failed)?;
     }
-    recovered.map(|recovered| Recovered { unsynced_name, ..recovered })
-}
-
-impl<F: File> Recovered<F> {
-    /// The last segment, unless a sync has vouched for it. The process that created it may have ended before it synced the directory.
-    fn segment_with_unproven_name(&self) -> Option<&Segment<F>> {
-        let durable = self.point.max(self.sync_marker.map(|marker| marker.point));
-        self.segments.last().filter(|last| durable.is_none_or(|point| point.segment < last.base))
-    }
+    recovered
 }
 
 async fn recover_from<D: Disk>(

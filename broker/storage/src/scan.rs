@@ -67,7 +67,6 @@ impl<D: Disk> Scan<'_, D> {
     /// Takes the segments that begin at `bases`, up to the first damage above the recovery point.
     pub(crate) fn run(&self, bases: &[Offset], known: Option<&Known>) -> Result<Recovered<D::File>, Damage> {
         let mut recovered = Recovered {
-            unsynced_name: None,
             start: self.start,
             segments: Vec::new(),
             epochs: Epochs::default(),

@@ -353,8 +353,7 @@ impl<D: Disk> Log<D> {
             entry: None,
             indexes,
             files: dirty().map(|segment| (segment.path.clone(), segment.file.clone())).collect(),
-            is_directory_dirty: (self.directory_synced < self.directory_changes
-                || self.unsynced_name.is_some_and(|base| (self.synced..self.end()).contains(&base)))
+            is_directory_dirty: self.directory_synced < self.directory_changes
                 && !self.config.planted.has(Bug::UnsyncedDirectory),
             failure: self.failure.clone(),
             done: SyncedTo {

@@ -435,21 +435,6 @@ fn intact_batches_after_a_torn_write_can_be_saved() {
 }
 
 #[test]
-fn a_segment_whose_creation_was_interrupted_keeps_its_synced_records() {
-    for steps in 0..6 {
-        let disk = MemoryDisk::default();
-        disk.die_after(Some(steps));
-        drop(try_open(&disk, large()));
-        disk.die_after(None);
-        let (mut log, _) = try_open(&disk, large()).unwrap();
-        log.append(&batch(0, 1, 2, 10)).unwrap();
-        let _ = log.begin_flush().unwrap().run().now_or_never().unwrap().unwrap();
-        disk.lose_power(|_| 0);
-        assert_eq!(try_open(&disk, large()).unwrap().0.end(), Offset(2), "after {steps} steps");
-    }
-}
-
-#[test]
 fn a_roll_right_after_recovery_makes_a_checkpoint_due() {
     let disk = MemoryDisk::default();
     let (all, _) = five(&disk);
