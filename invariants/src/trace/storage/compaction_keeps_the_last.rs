@@ -161,6 +161,7 @@ impl Keys {
         let traced: BTreeSet<LeaderEpoch> = self.records.iter().map(|record| record.epoch).collect();
         replica.log.overlapping(offset, world.high_watermark(partition)).any(|batch| {
             !traced.contains(&batch.epoch)
+                && replica.leading != Some(batch.epoch)
                 && !batch.is_compacted()
                 && replica.transactions.visibility(batch.base, replica.end) == Some(Visibility::Visible)
         })
