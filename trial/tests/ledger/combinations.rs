@@ -113,3 +113,15 @@ fn kafkas_heartbeat_interval_brings_kafkas_session_timeout() {
         consumers = [{ topics = ['o'], group = 'g', protocol = 'consumer' }]";
     passes(&format!("{ORDERS}{text}"));
 }
+
+#[test]
+fn a_new_data_directory_is_durable_although_the_first_start_failed_to_sync_it() {
+    let text =
+        "topics = [{ name = 'o' }]\nproducers = [{ topic = 'o', rate = '1/s', for = '2s' }]\ncluster.controllers = 1
+        faults = [{ at = '100ms', wiped_disk = { of = 'broker 1', atlas = 'off' }, for = '900ms' },
+            { at = '500ms', disk_error = { of = 'broker 1', on = 'sync', chance = '12%' }, for = '1s' }]";
+    for seed in 1..=40 {
+        let finished = trial::run_extended(&parse(text), seed, &Options::default());
+        assert!(finished.is_as_expected(), "seed {seed}: {:?}", finished.reasons());
+    }
+}
