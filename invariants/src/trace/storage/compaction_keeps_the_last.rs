@@ -259,15 +259,12 @@ impl CompactionKeepsTheLast {
         let start = world.replica(partition, node).map_or(Offset::ZERO, |replica| replica.start);
         let keys = self.logs.entry(partition).or_default();
         for batch in self.pending.remove(&(partition, node)).unwrap_or_default() {
-            if batch.offsets.is_empty() {
-                if let Err((transaction, why)) = keys.remove_markers(&batch, start, now, &committed)
-                    && !world.excuses_loss_after(node, partition, transaction.start)
-                {
-                    let marker = transaction.end;
-                    return Err(format!(
-                        "{partition}: compaction on {name} removes the marker at offset {marker}, {why}"
-                    ));
-                }
+            if batch.offsets.is_empty()
+                && let Err((transaction, why)) = keys.remove_markers(&batch, start, now, &committed)
+                && !world.excuses_loss_after(node, partition, transaction.start)
+            {
+                let marker = transaction.end;
+                return Err(format!("{partition}: compaction on {name} removes the marker at offset {marker}, {why}"));
             }
             let mut kept = batch.offsets;
             kept.sort_unstable();

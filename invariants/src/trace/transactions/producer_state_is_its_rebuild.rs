@@ -26,16 +26,19 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 pub(crate) struct ProducerStateIsItsRebuild {
     flush_on_commit: bool,
     logs: BTreeMap<(PartitionId, NodeId), Log>,
-    /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica, and its batch.
-    acknowledged: BTreeMap<(PartitionId, ProducerId, i16), (i32, Offset)>,
+    /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
+    acknowledged: BTreeMap<(PartitionId, ProducerId, i16), Acknowledged>,
     /// By pending sequence check: the sequence that the leader expects, and the last one acknowledged by then.
-    questions: BTreeMap<(PartitionId, NodeId, u64), (i32, (i32, Offset))>,
+    questions: BTreeMap<(PartitionId, NodeId, u64), (i32, Acknowledged)>,
     /// The logs on each node's disk when the operator last saved it.
     saved: BTreeMap<(PartitionId, NodeId), Log>,
     /// The producers behind the digest that is about to be reported.
     listed: Option<Vec<ProducerSummary>>,
     judged: u64,
 }
+
+/// A sequence, and the base offset of its batch.
+type Acknowledged = (i32, Offset);
 
 #[derive(Clone, Copy)]
 enum Written {
