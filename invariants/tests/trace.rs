@@ -264,6 +264,14 @@ fn a_truncation_takes_no_committed_batch() {
 }
 
 #[test]
+fn unnoticed_damage_does_not_make_the_election_of_a_caught_up_replica_unclean() {
+    let follower = || TraceBuilder::replicated().follows(3, 1, 1).appends(3, 1, 0, 10).syncs(3, 2);
+    let elect = |builder: TraceBuilder| builder.hurts(3, Harm::Rotted, "orders-0").state(1, 1, 3, 2, &[3]);
+    elect(follower()).keeps();
+    elect(follower().syncs(2, 4).commits(1, 1, 4)).breaks("an elected leader has every committed record");
+}
+
+#[test]
 fn the_claim_of_unclean_elections_does_not_excuse_a_clean_one() {
     let elects_empty_replica = |in_sync: &[i32]| {
         let leads = TraceBuilder::unclean().state(1, 0, 1, 1, in_sync).leads(1, 1, 0);

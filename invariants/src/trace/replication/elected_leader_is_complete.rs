@@ -138,7 +138,18 @@ impl Invariant for ElectedLeaderIsComplete {
                 let is_unclean = newest.is_some_and(|newest| {
                     newest.partition_epoch < partition_epoch && !newest.members.contains(&leader)
                 });
-                if is_unclean { self.elected_uncleanly(partition, leader, node, before) } else { Ok(()) }
+                // A reassignment can elect a replica with the record that adds it to the in-sync set.
+                let has_unnoticed_damage = || {
+                    before.has_appended_all(partition, leader)
+                        && before
+                            .node_of(leader)
+                            .is_some_and(|node| before.excuses(Excuse::DamagedLog, node, partition))
+                };
+                if is_unclean {
+                    self.elected_uncleanly(partition, leader, node, before).unless(has_unnoticed_damage)
+                } else {
+                    Ok(())
+                }
             }
             What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_this_run.contains(&node) => {
                 self.put_back.insert(node, BTreeSet::new());

@@ -32,9 +32,13 @@ impl World {
 
     /// True if this replica's log is intact and has every committed record.
     pub(crate) fn is_complete(&self, partition: PartitionId, broker: BrokerId) -> bool {
+        self.has_appended_all(partition, broker) && self.replica_of(partition, broker).is_some_and(|log| !log.is_hurt)
+    }
+
+    /// The same as far as its broker knows: a fault may have damaged the files since.
+    pub(crate) fn has_appended_all(&self, partition: PartitionId, broker: BrokerId) -> bool {
         self.partition(partition).zip(self.replica_of(partition, broker)).is_some_and(|(state, replica)| {
-            !replica.is_hurt
-                && state.high_watermark <= replica.end
+            state.high_watermark <= replica.end
                 && replica.log.conflict(&state.canonical, Offset::ZERO, state.high_watermark).is_none()
         })
     }
