@@ -55,12 +55,7 @@ pub(crate) async fn run<H: Host>(
         *replicas.cluster.broker_epoch.lock() = Some(epoch);
         replicas.cluster.registered.notify_one();
         send_heartbeats(&replicas, epoch, &mut epochs, &broker_state, &mut stopping).await;
-        // Another process may hold the registration for a long time, and until it ends no metadata reaches the partitions.
-        for partition in replicas.partitions() {
-            if let Err(error) = partition.resign() {
-                replicas.handle_error(partition.id, &error);
-            }
-        }
+        replicas.resign();
     }
 }
 

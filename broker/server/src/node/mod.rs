@@ -345,6 +345,8 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
             replicas.apply(&applied, &image).await;
             applied = image.clone();
             *cluster.partitions_end.lock() = image.end;
+        } else if cluster.is_registered_in(&applied) {
+            replicas.resign();
         }
         let has_new_level = image.metadata_version() != cluster.image().metadata_version();
         cluster.publish(image);

@@ -105,6 +105,16 @@ impl<H: Host> ReplicaManager<H> {
         self.repair_last_copies(image).await;
     }
 
+    /// Ends all leaderships, because the registration of this process is void. Another process may hold it for a long
+    /// time, and meanwhile no metadata reaches the partitions.
+    pub(crate) fn resign(&self) {
+        for partition in self.partitions() {
+            if let Err(error) = partition.resign() {
+                self.handle_error(partition.id, &error);
+            }
+        }
+    }
+
     fn apply_remote_logs(&self, before: &Image, image: &Image) {
         let (before, now) = (before.remote_logs(), image.remote_logs());
         if Arc::ptr_eq(before, now) {
