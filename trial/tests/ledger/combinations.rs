@@ -125,3 +125,31 @@ fn a_new_data_directory_is_durable_although_the_first_start_failed_to_sync_it() 
         assert!(finished.is_as_expected(), "seed {seed}: {:?}", finished.reasons());
     }
 }
+
+#[test]
+fn an_unregistered_broker_stops_leading_before_its_next_heartbeat() {
+    passes(
+        "topics = [{ name = 'o', partitions = 3 }]
+        producers = [{ topic = 'o', rate = '10/s', for = '6s' }]
+        cluster.config = { 'replica.fetch.wait.max.ms' = 100, 'replica.lag.time.max.ms' = 500, 'broker.heartbeat.interval.ms' = 4000 }
+        changes = [{ at = '1s', unregister_broker = 3 }]",
+    );
+}
+
+#[test]
+fn the_settings_of_a_topic_change_in_their_order_after_an_outage() {
+    // The controller refuses the others after the last one.
+    let alter =
+        |at, settings| format!("{{ at = '{at}ms', alter_topic = {{ topic = 'o', settings = {{ {settings} }} }} }}");
+    let changes = [
+        alter(1_000, "'remote.storage.enable' = 'true', 'local.retention.bytes' = '9000'"),
+        alter(1_100, "'local.retention.bytes' = '7000', 'retention.bytes' = '8000'"),
+        alter(1_200, "'local.retention.bytes' = '6000'"),
+        alter(1_250, "'local.retention.bytes' = '-2', 'remote.log.copy.disable' = 'true'"),
+    ];
+    passes(&format!(
+        "{ORDERS}cluster.config = {{ 'remote.log.storage.system.enable' = true }}
+        faults = [{{ at = '500ms', crash = 'all brokers', for = '3s' }}]\nchanges = [{}]",
+        changes.join(", ")
+    ));
+}

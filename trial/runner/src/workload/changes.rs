@@ -26,7 +26,7 @@ pub(super) type LastError = Arc<Mutex<Option<String>>>;
 /// The changes of a run: which are not done yet, and what came of them.
 #[derive(Clone, Default)]
 pub(crate) struct Changes {
-    open: Arc<Mutex<BTreeMap<String, LastError>>>,
+    open: Arc<Mutex<Vec<(String, LastError)>>>,
     /// A sentence for each malformed response, and for each change that was made although it had to be refused.
     wrong_responses: Arc<Mutex<Vec<String>>>,
     /// How many partitions topics were given.
@@ -49,7 +49,9 @@ impl Changes {
         let replicas = scenario.topics.iter().map(|topic| topic.replicas).max().unwrap_or(1);
         let replicas = i16::try_from(replicas).unwrap_or(i16::MAX);
         let session_timeout = cluster::session_timeout(scenario);
-        for (place, change) in (1..).zip(&scenario.changes) {
+        let begun: Vec<_> =
+            scenario.changes.iter().map(|change| (change, changes.begin(&change.to_string()))).collect();
+        for (place, (change, last_error)) in (1..).zip(begun.clone()) {
             let name = format!("administrator {place}");
             let mut stream = world.stream(&format!("changes/{place}"));
             let at = zero
@@ -63,8 +65,8 @@ impl Changes {
             let admin_log = admin_log.clone();
             let (world, change, bootstrap, own) = (world.clone(), change.clone(), bootstrap.to_vec(), changes.clone());
             let listeners = listeners.clone();
-            let first = awaited_by(&change, scenario);
-            let last_error = own.begin(&change.to_string());
+            let first: Vec<LastError> =
+                begun.iter().filter(|(other, _)| waits_for(&change, other)).map(|(_, one)| one.clone()).collect();
             tasks::start(&world.clone(), &name, move |host| {
                 let (world, change, topic) = (world.clone(), change.clone(), topic.clone());
                 let (bootstrap, own, listeners) = (bootstrap.clone(), own.clone(), listeners.clone());
@@ -74,7 +76,7 @@ impl Changes {
                     *last_error.lock() = Some("it is due after the end of the run; set `duration` in [cluster]".into());
                     sleep_until(&host, at).await;
                     *last_error.lock() = None;
-                    while first.iter().any(|one| own.open.lock().contains_key(one)) {
+                    while first.iter().any(|one| own.open.lock().iter().any(|(_, open)| Arc::ptr_eq(open, one))) {
                         host.sleep(PAUSE).await;
                     }
                     world.note(What::Note { text: format!("requested: {change}") });
@@ -109,7 +111,7 @@ impl Changes {
                         *known = count.max(*known);
                     }
                     world.note(What::Note { text: format!("completed: {change}") });
-                    own.end(&change.to_string());
+                    own.end(&last_error);
                 }
             });
         }
@@ -119,12 +121,13 @@ impl Changes {
     /// Adds a change that must be done by the end of the run.
     pub(super) fn begin(&self, change: &str) -> LastError {
         let last_error = LastError::default();
-        self.open.lock().insert(change.into(), last_error.clone());
+        self.open.lock().push((change.into(), last_error.clone()));
         last_error
     }
 
-    pub(super) fn end(&self, change: &str) {
-        self.open.lock().remove(change);
+    /// A scenario can have the same change twice, so its text does not identify it.
+    pub(super) fn end(&self, change: &LastError) {
+        self.open.lock().retain(|(_, open)| !Arc::ptr_eq(open, change));
     }
 
     /// Waits until all are done; returns a sentence for each that is late or got a wrong response.
@@ -133,7 +136,7 @@ impl Changes {
         while world.now() < deadline && !self.open.lock().is_empty() {
             world.sleep(PAUSE).await;
         }
-        let late = |(change, last_error): (&String, &LastError)| {
+        let late = |(change, last_error): &(String, LastError)| {
             let last_error = last_error.lock();
             let last_error =
                 last_error.as_ref().map_or(String::new(), |last_error| format!(" (last error: {last_error})"));
@@ -143,15 +146,17 @@ impl Changes {
     }
 }
 
-/// What must be done before a change: a throttle is lifted after it was put on, and a topic is deleted after it was tiered.
-fn awaited_by(change: &Change, scenario: &Scenario) -> Vec<String> {
-    if change.loses_topic() {
-        let tiering = scenario.changes.iter().filter(|other| other.topic() == change.topic() && other.tiers_topic());
-        return tiering.map(Change::to_string).collect();
+/// Whether `other` must be done before `change`. An outage would otherwise let their retries overtake each other.
+fn waits_for(change: &Change, other: &Change) -> bool {
+    match (&change.kind, &other.kind) {
+        (ChangeKind::LiftThrottle(topic), ChangeKind::Reassign(reassign)) => {
+            reassign.topic == *topic && reassign.throttle.is_some()
+        }
+        (ChangeKind::AlterTopic(later), ChangeKind::AlterTopic(earlier)) => {
+            later.topic == earlier.topic && other.at.to < change.at.from
+        }
+        _ => change.loses_topic() && other.topic() == change.topic() && other.tiers_topic(),
     }
-    let ChangeKind::LiftThrottle(topic) = &change.kind else { return Vec::new() };
-    let is_throttled = |other: &&Change| matches!(&other.kind, ChangeKind::Reassign(reassign) if reassign.topic == *topic && reassign.throttle.is_some());
-    scenario.changes.iter().filter(is_throttled).map(Change::to_string).collect()
 }
 
 /// The admin client of one change.

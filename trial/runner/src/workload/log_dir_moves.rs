@@ -1,7 +1,6 @@
 //! The administrators that move replicas between log directories.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use client::{Admin, ClientError, TopicPartition};
 use evidence::What;
@@ -42,18 +41,18 @@ pub(crate) fn start(world: &World, scenario: &ExtendedScenario, zero: Time, boot
         let workload_end = zero + scenario.length();
         let mover = Mover { planned: planned.clone(), at, superseded_at, workload_end, may_be_deleted };
         let name = format!("log directory administrator {}", place + 1);
-        let (change, changes) = (Arc::<str>::from(format!("{planned} ({name})")), changes.clone());
+        let (change, changes) = (format!("{planned} ({name})"), changes.clone());
         let (last_error, bootstrap, notes) = (changes.begin(&change), bootstrap.to_vec(), world.clone());
         tasks::start(world, &name, move |host| {
             let admin = Admin::new(host.clone(), client_config(bootstrap.clone(), host.name()));
             let (mover, last_error, notes) = (mover.clone(), last_error.clone(), notes.clone());
-            let (change, changes) = (change.clone(), changes.clone());
+            let changes = changes.clone();
             async move {
                 sleep_until(&host, mover.at).await;
                 notes.note(What::Note { text: format!("requested: {}", mover.planned) });
                 mover.run(&host, &admin, &last_error).await;
                 notes.note(What::Note { text: format!("completed: {}", mover.planned) });
-                changes.end(&change);
+                changes.end(&last_error);
             }
         });
     }
