@@ -55,6 +55,14 @@ impl Transactions {
             }
             // A client that does not know whether anything was written aborts to be sure.
             (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, false) if bumps_epoch && !is_retry => {}
+            // The Java producer looks for unsent batches before it takes the lock of its request queue, so a commit can
+            // overtake all records of its transaction. After a retriable error it sends those first.
+            (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, true)
+                if bumps_epoch && !is_retry && transaction.early_commit != Some(state.epoch) =>
+            {
+                transaction.early_commit = Some(state.epoch);
+                return Err(Refusal::Concurrent);
+            }
             _ => return Err(Refusal::InvalidState),
         }
         if bumps_epoch && EPOCH_MAX <= state.epoch {

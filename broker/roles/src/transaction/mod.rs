@@ -116,11 +116,13 @@ struct Transaction {
     /// Requests that wait for the markers, with their deadlines.
     held: Vec<(Time, Ticket, Ask)>,
     due: Option<Time>,
+    /// The epoch in which a commit without a transaction was told to retry.
+    early_commit: Option<i16>,
 }
 
 impl Transaction {
     fn new(state: State) -> Transaction {
-        Transaction { state, ends_at: None, held: Vec::new(), due: None }
+        Transaction { state, ends_at: None, held: Vec::new(), due: None, early_commit: None }
     }
 }
 

@@ -125,3 +125,13 @@ fn a_timeout_does_not_start_over_with_a_new_coordinator() {
     }
     assert!(world.to_write[0].bumps_epoch);
 }
+
+#[test]
+fn a_commit_that_overtakes_its_records_is_retried_once() {
+    let mut world = World::new();
+    let writer = world.producer();
+    assert_eq!(world.end(&writer, true, true), Some(Err(Refusal::Concurrent)));
+    assert_eq!(world.end(&writer, true, true), Some(Err(Refusal::InvalidState)));
+    assert_eq!(world.add(&writer), Some(Ok(Answer::Done)));
+    assert_eq!(world.end(&writer, true, true), Some(Ok(Answer::Producer(writer.producer, writer.epoch + 1))));
+}
