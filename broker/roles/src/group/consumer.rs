@@ -18,7 +18,6 @@ mod footprint;
 mod subscriptions;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use assignors::Candidate;
@@ -597,11 +596,7 @@ fn partition_count(cluster: &Image, topic: TopicId) -> i32 {
 /// Changes when a subscribed topic is created, is deleted or gains partitions.
 fn hash(wanted: &Wanted, cluster: &Image) -> u64 {
     let topics: BTreeSet<TopicId> = wanted.values().flatten().copied().collect();
-    let mut hasher = DefaultHasher::new();
-    for topic in topics {
-        (topic.0, partition_count(cluster, topic)).hash(&mut hasher);
-    }
-    hasher.finish()
+    super::topics_hash::of(topics.into_iter().map(|topic| (topic, partition_count(cluster, topic) as usize)))
 }
 
 fn each(partitions: &Partitions) -> impl Iterator<Item = (TopicId, i32)> {

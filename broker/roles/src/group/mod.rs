@@ -32,6 +32,7 @@ mod staged;
 pub mod streams;
 #[cfg(test)]
 mod tests;
+mod topics_hash;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

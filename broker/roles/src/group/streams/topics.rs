@@ -4,7 +4,6 @@
 //! when it changes protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 use model::streams::{InternalTopic, Status, Subtopology, Topology};
 
@@ -31,11 +30,8 @@ enum Problem {
 
 /// Changes when a topic of the topology is created, is deleted or gains partitions.
 pub(super) fn hash(topology: &Topology, cluster: &Image) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    for topic in topology.topics() {
-        cluster.topic_by_name(topic).map(|topic| (topic.id.0, topic.partitions.len() as u64)).hash(&mut hasher);
-    }
-    hasher.finish()
+    let topics = topology.topics().into_iter().filter_map(|topic| cluster.topic_by_name(topic));
+    crate::group::topics_hash::of(topics.map(|topic| (topic.id, topic.partitions.len())))
 }
 
 /// Sorts the subtopologies, so that equal topologies compare equal.
