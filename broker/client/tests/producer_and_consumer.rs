@@ -321,7 +321,13 @@ async fn a_position_that_is_gone_is_dealt_with_as_configured() {
     let mut failing = consumer(&peers, |config| config.out_of_range = OutOfRange::Fail);
     failing.assign([(partition.clone(), Position::Offset(Offset(1)))]);
     let failure = failing.poll(Duration::from_secs(5)).await;
-    assert_eq!(failure, Err(ConsumeError::OutOfRange { partition, position: Offset(1) }));
+    assert_eq!(failure, Err(ConsumeError::OutOfRange { partition: partition.clone(), position: Offset(1) }));
+
+    failing.pause(&partition);
+    failing.seek(&partition, Position::Offset(Offset(4)));
+    assert_eq!(failing.poll(Duration::from_millis(300)).await, Ok(vec![]), "it is still paused");
+    failing.resume(&partition);
+    assert_eq!(read(&mut failing, 2).await[&0].len(), 2);
 }
 
 #[tokio::test]

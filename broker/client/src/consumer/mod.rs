@@ -39,7 +39,8 @@ pub enum Position {
 pub enum OutOfRange {
     Earliest,
     Latest,
-    /// Return an error from `poll`, so that the caller can seek.
+    /// Return an error from `poll`, so that the caller can seek. A group member without a committed offset gets it
+    /// too, with the position -1.
     Fail,
 }
 
@@ -246,7 +247,7 @@ impl<H: Host> Consumer<H> {
     /// Moves a partition's position. False if it is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, position: Position) -> bool {
         let Some(assigned) = self.assigned.get_mut(partition) else { return false };
-        *assigned = Assigned::at(position);
+        *assigned = Assigned { is_paused: assigned.is_paused, ..Assigned::at(position) };
         self.found.retain(|found| !matches!(found, Ok(polled) if polled.partition == *partition));
         true
     }

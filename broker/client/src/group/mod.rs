@@ -167,7 +167,8 @@ impl<H: Host> GroupConsumer<H> {
     ) -> GroupConsumer<H> {
         let begin = match consumer.out_of_range {
             OutOfRange::Latest => Position::Latest,
-            OutOfRange::Earliest | OutOfRange::Fail => Position::Earliest,
+            OutOfRange::Earliest => Position::Earliest,
+            OutOfRange::Fail => Position::Offset(model::Offset(-1)),
         };
         let consumer = Consumer::new(host.clone(), consumer);
         let cluster = consumer.cluster().clone();
