@@ -15,6 +15,8 @@ const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 /// The tagged field of a DescribeLogDirs response with the problems of tiered storage, one on each line.
 #[doc(hidden)]
 pub const REMOTE_PROBLEMS_TAG: i32 = 10_000;
+#[doc(hidden)]
+pub const NEAR_LIMITS_TAG: i32 = 10_002;
 
 /// One of a broker's `log.dirs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,12 +66,23 @@ impl<H: Host> Admin<H> {
     /// # Errors
     /// If it does not respond, or refuses the request.
     pub async fn remote_storage_problems(&self, endpoint: &Endpoint) -> Result<Vec<String>, ClientError> {
+        let [problems] = self.reported_lines(endpoint, [REMOTE_PROBLEMS_TAG]).await?;
+        Ok(problems)
+    }
+
+    /// The lines in these tagged fields of a DescribeLogDirs response, for `broker doctor`.
+    #[doc(hidden)]
+    pub async fn reported_lines<const N: usize>(
+        &self,
+        endpoint: &Endpoint,
+        tags: [i32; N],
+    ) -> Result<[Vec<String>; N], ClientError> {
         let mut node = self.cluster.connect(endpoint).await?;
         let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
         let response = node.ask(|_version| request, self.cluster.config().request_timeout).await?;
         ClientError::from_code(response.error_code, None).map_or(Ok(()), Err)?;
-        let text = response.unknown_tagged_fields.get(&REMOTE_PROBLEMS_TAG).cloned().unwrap_or_default();
-        Ok(String::from_utf8_lossy(&text).lines().map(str::to_owned).collect())
+        let text = |tag| response.unknown_tagged_fields.get(&tag).cloned().unwrap_or_default();
+        Ok(tags.map(|tag| String::from_utf8_lossy(&text(tag)).lines().map(str::to_owned).collect()))
     }
 
     /// Starts to move replicas of the broker at `endpoint` to its log directory `path`. The directory that a replica is

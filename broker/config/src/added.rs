@@ -3,20 +3,32 @@
 use std::time::Duration;
 
 use roles::AddedSettings;
-use roles::controller::address_limits;
+use roles::controller::{Image, STATE_BUDGET, address_limits};
 use roles::group::Assignor;
 
 use crate::Config;
 use crate::entries::Entries;
 use crate::keys::{Draft, Key};
 use crate::problem::{Problem, Severity};
-use crate::table::INT_MAX;
+use crate::table::{INT_MAX, LONG_MAX};
 
 impl Config {
     pub fn added(&self) -> &AddedSettings {
         &self.topic_defaults.added
     }
+
+    /// The effective `memory.state.budget.bytes`, for a process that may use `machine_bytes`.
+    pub fn state_budget(&self, image: &Image, machine_bytes: Option<usize>) -> usize {
+        let dynamic = STATE_BUDGET.dynamic(image, self.node_id).and_then(|value| value.parse().ok());
+        match dynamic.unwrap_or(self.added().state_budget_bytes) {
+            0 if self.memory_bytes_max < MEMORY_BUDGET_DEFAULT => self.memory_bytes_max,
+            0 => self.memory_bytes_max.max(machine_bytes.unwrap_or(0) / 2),
+            bytes => bytes,
+        }
+    }
 }
+
+pub(crate) const MEMORY_BUDGET_DEFAULT: usize = 128 << 20;
 
 const PER_IP: &str = "max.connections.per.ip";
 const OVERRIDES: &str = "max.connections.per.ip.overrides";
@@ -26,6 +38,10 @@ pub(crate) const KEYS: &[Key] = keys! {
     in [topic_defaults added] {
         /// Whether topics can be deleted. If not, this node refuses DeleteTopics, also when another node forwards it.
         "delete.topic.enable" => may_delete_topics: bool, boolean();
+
+        /// The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the machine or container,
+        /// and at least `memory.budget.bytes`; with a budget below the default, it is that budget.
+        "memory.state.budget.bytes" => state_budget_bytes: usize, bytes(0, LONG_MAX);
 
         /// The most record bytes in a fetch response, whatever the client asks for. The first batch is always returned.
         "fetch.max.bytes" => fetch_bytes_max: usize, bytes(1024, INT_MAX);

@@ -274,7 +274,7 @@ table! {
         /// sockets and fetched records are sent from their files. An eighth is reserved for replication and the quorum.
         /// New idempotent producers are refused while producer state takes half of it: about 280 bytes for each
         /// producer in each partition. The limits on groups, members, transactions and share state are fractions of it too.
-        "memory.budget.bytes" => memory_bytes_max: usize = 128 << 20, bytes(64 << 10, LONG_MAX);
+        "memory.budget.bytes" => memory_bytes_max: usize = crate::added::MEMORY_BUDGET_DEFAULT, bytes(64 << 10, LONG_MAX);
 
         /// The maximum size of a request. If a client announces a larger one, its connection is closed.
         "socket.request.max.bytes" => request_bytes_max: usize = 100 << 20, bytes(1024, INT_MAX);

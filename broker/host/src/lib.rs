@@ -157,6 +157,11 @@ pub trait Host: Clone + Send + Sync + 'static {
         None
     }
 
+    /// The memory that this process may use, or `None` if it is unknown, as in a trial.
+    fn memory_bytes_max(&self) -> Option<usize> {
+        None
+    }
+
     /// Returns memory that the allocator keeps after it was freed to the operating system. May take milliseconds.
     fn release_free_memory(&self) {}
 

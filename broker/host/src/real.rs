@@ -230,6 +230,10 @@ impl Host for RealHost {
         malloc_trim(0);
     }
 
+    fn memory_bytes_max(&self) -> Option<usize> {
+        usage::memory_bytes_max()
+    }
+
     fn usage(&self) -> Option<Usage> {
         usage::now()
     }

@@ -14,6 +14,8 @@ use crate::group::streams::StreamsSettings;
 pub struct AddedSettings {
     pub may_delete_topics: bool,
     pub fetch_bytes_max: usize,
+    /// Zero scales it with the machine.
+    pub state_budget_bytes: usize,
     pub described_partitions_max: usize,
     pub connection_rate_max: u64,
     pub connections_per_ip_max: u64,
@@ -45,6 +47,7 @@ impl Default for AddedSettings {
         AddedSettings {
             may_delete_topics: true,
             fetch_bytes_max: 55 << 20,
+            state_budget_bytes: 0,
             described_partitions_max: 2000,
             connection_rate_max: i32::MAX as u64,
             connections_per_ip_max: i32::MAX as u64,

@@ -41,7 +41,7 @@ impl StateKind {
         }
     }
 
-    /// The limit on a broker with this `memory.budget.bytes`. A budget below 1 MiB counts as that much, to leave space
+    /// The limit on a broker with this `memory.state.budget.bytes`. One below 1 MiB counts as that much, to leave space
     /// for a few groups.
     pub fn bytes_max(self, budget: usize) -> usize {
         let eighths = match self {

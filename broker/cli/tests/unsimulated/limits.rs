@@ -113,3 +113,34 @@ async fn the_topologies_of_streams_groups_count_towards_the_limit() {
     };
     assert!(10 < fill("value", join).await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_warns_of_a_limit_which_can_be_raised_without_a_restart() {
+    let broker = start(tempfile::tempdir().unwrap(), 1 << 20).await;
+    let warns = || {
+        String::from_utf8_lossy(&run(&["doctor", "--bootstrap", &broker.address]).stdout)
+            .contains("transactional ids take")
+    };
+    assert!(!warns());
+    let ids = fill("id", async |name| init_producer(&broker, name).await).await;
+    assert!(warns());
+    let raised = [("memory.state.budget.bytes".into(), Some((3 << 20).to_string()))].into();
+    broker.admin().alter_settings(&client::Resource::Cluster, &raised).await.unwrap();
+    assert!((0..100).any(|_| !warns()));
+    assert!(2 * ids < fill("id", async |name| init_producer(&broker, name).await).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_without_a_committed_offset_fails_if_it_is_configured_to() {
+    let broker = start(tempfile::tempdir().unwrap(), 1 << 20).await;
+    let mut config = client::ConsumerConfig::new(ClientConfig::new(vec![broker.address.parse().unwrap()]));
+    config.out_of_range = client::OutOfRange::Fail;
+    let mut member =
+        client::GroupConsumer::new(broker.host.clone(), config, client::GroupConfig::new("new"), &["orders".into()]);
+    for _ in 0..100 {
+        if let Err(error) = member.poll(Duration::from_millis(200)).await {
+            return assert!(error.to_string().contains("offset -1 is out of range"), "{error}");
+        }
+    }
+    panic!("it has started at the earliest offset");
+}

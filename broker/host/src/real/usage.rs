@@ -24,6 +24,32 @@ pub(super) fn now() -> Option<Usage> {
     })
 }
 
+/// Assumed where the system has no /proc.
+const MEMORY_BYTES_ASSUMED: u64 = 8 << 30;
+
+/// The least of the machine's memory, the limits of the process's control groups, and its resource limits.
+pub(super) fn memory_bytes_max() -> Option<usize> {
+    let limits = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
+    usize::try_from(limits.fold(memory_by_files(read), u64::min)).ok()
+}
+
+fn memory_by_files(read: impl Fn(&str) -> Option<String>) -> u64 {
+    let total_kib = || read("/proc/meminfo")?.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<u64>().ok();
+    let mut least = total_kib().map_or(MEMORY_BYTES_ASSUMED, |kib| kib << 10);
+    for line in read("/proc/self/cgroup").unwrap_or_default().lines() {
+        let (root, group, file) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+            [_, "", group] => ("/sys/fs/cgroup", group, "memory.max"),
+            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"),
+            _ => continue,
+        };
+        // The limits of its ancestors apply too, and a container sees its own group as the root.
+        let groups = std::iter::successors(Some(group), |group| Some(group.rsplit_once('/')?.0));
+        let limits = groups.filter_map(|group| read(&format!("{root}{group}/{file}"))?.trim().parse().ok());
+        least = limits.fold(least, u64::min);
+    }
+    least
+}
+
 /// The fields of proc_pid_stat(5), counted from 1 as there.
 struct Stat(String);
 
@@ -71,6 +97,17 @@ mod tests {
         assert_eq!(before.started, after.started);
         assert!(Timestamp(1_700_000_000_000) < after.started);
         drop(opened);
+    }
+
+    #[test]
+    fn a_control_group_or_its_ancestor_limits_the_memory() {
+        let with = |group: &str, file: &str, limit: &str| {
+            let files = [("/proc/meminfo", "MemTotal:  8 kB\n"), ("/proc/self/cgroup", group), (file, limit)];
+            memory_by_files(|path| files.iter().find(|(name, _)| *name == path).map(|(_, text)| (*text).into()))
+        };
+        assert_eq!(with("0::/a/b\n", "/sys/fs/cgroup/a/b/memory.max", "max\n"), 8192);
+        assert_eq!(with("0::/a/b\n", "/sys/fs/cgroup/a/memory.max", "500\n"), 500);
+        assert_eq!(with("3:cpu:/\n2:memory:/docker/1\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes", "70\n"), 70);
     }
 
     #[test]

@@ -62,6 +62,13 @@ pub static REMOTE_FETCH_THROTTLE: BrokerSetting = BrokerSetting {
     means: "The most that a broker reads per second from the object store for consumers, on average.",
 };
 
+pub static STATE_BUDGET: BrokerSetting = BrokerSetting {
+    name: "memory.state.budget.bytes",
+    kind: bytes(0, i64::MAX),
+    default: "0",
+    means: "The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the machine or container, and at least `memory.budget.bytes`; with a budget below the default, it is that budget.",
+};
+
 /// The replication throttles.
 pub static BROKER_SETTINGS: [&BrokerSetting; 3] = [&FOLLOWER_THROTTLE, &LEADER_THROTTLE, &DIRECTORY_THROTTLE];
 
@@ -195,6 +202,7 @@ impl BrokerSetting {
             &VERIFICATION,
             &COPY_THROTTLE,
             &REMOTE_FETCH_THROTTLE,
+            &STATE_BUDGET,
         ];
         BROKER_SETTINGS.into_iter().chain(others).chain(&UNUSED)
     }

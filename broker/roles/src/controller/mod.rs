@@ -61,7 +61,7 @@ use model::{BrokerId, MetadataVersion, Planted, Time};
 pub use self::broker_settings::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES,
     COPY_THROTTLE, DIRECTORY_THROTTLE, DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, REMOTE_FETCH_THROTTLE,
-    dynamic_kind, is_tls_setting,
+    STATE_BUDGET, dynamic_kind, is_tls_setting,
 };
 pub use self::command::{
     AlterConfigs, AlterPartition, AssignDirectories, Command, ConfigChanges, ConfigOperation, ConfigResource,

@@ -14,6 +14,7 @@ pub(crate) mod records;
 mod security;
 mod session;
 mod share;
+mod state_limits;
 mod streams;
 mod throttling;
 mod transactions;

@@ -11,6 +11,7 @@ mod peers;
 mod producer_ids;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use config::Config;
@@ -34,6 +35,8 @@ pub(crate) struct Cluster<H: Host> {
     /// As the node was started. For a key that can change while it runs, use [`Cluster::current_config`].
     pub(crate) config: Arc<Config>,
     current_config: watch::Sender<Arc<Config>>,
+    /// The effective `memory.state.budget.bytes`.
+    pub(crate) state_budget: Arc<AtomicUsize>,
     pub(crate) host: H,
     pub(crate) id: ClusterId,
     pub(crate) metadata: Metadata<H>,
@@ -76,6 +79,7 @@ impl<H: Host> Cluster<H> {
         Cluster {
             controller: ControllerChannel::new(dialer.clone(), metadata.clone(), config.request_timeout),
             current_config: watch::Sender::new(config.clone()),
+            state_budget: Arc::new(config.state_budget(&Image::default(), host.memory_bytes_max()).into()),
             config,
             host,
             id: directories.cluster_id.clone(),
@@ -100,6 +104,7 @@ impl<H: Host> Cluster<H> {
     /// Makes metadata that the partitions have applied visible to the rest of the node.
     pub(crate) fn publish(&self, image: Arc<Image>) {
         if !image.has_broker_configs_of(&self.image()) {
+            self.state_budget.store(self.config.state_budget(&image, self.host.memory_bytes_max()), Ordering::Relaxed);
             let config = self.config.with_dynamic_settings(&image);
             if config != *self.current_config() {
                 self.current_config.send_replace(Arc::new(config));

@@ -4,6 +4,7 @@
 //! reservations by a measurement. State that it loads from its log is counted, but never refused.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use model::Time;
@@ -14,19 +15,30 @@ use crate::warning::Warning;
 
 /// The time from a change to the next measurement, which visits the whole state of the shard.
 const MEASUREMENT_DELAY: Duration = Duration::from_secs(1);
+/// It is that much longer for each so many bytes of state, so that measuring takes a bounded share of the time.
+const BYTES_PER_DELAY: usize = 8 << 20;
 /// A shard measures at once when it has reserved this part of a limit. Otherwise a busy one would fill the limit with
 /// the reservations of transactions that have ended.
 const UNMEASURED_DIVISOR: usize = 128;
 
 pub(crate) struct StateLimits {
-    budget: usize,
+    budget: Arc<AtomicUsize>,
     used: Mutex<Footprint>,
     warning: Warning,
 }
 
 impl StateLimits {
-    pub(super) fn new(budget: usize) -> StateLimits {
+    pub(super) fn new(budget: Arc<AtomicUsize>) -> StateLimits {
         StateLimits { budget, used: Mutex::default(), warning: Warning::default() }
+    }
+
+    pub(crate) fn bytes_max(&self, kind: StateKind) -> usize {
+        kind.bytes_max(self.budget.load(Ordering::Relaxed))
+    }
+
+    /// The last eighth of each limit is only for what exists already.
+    pub(crate) fn new_bytes_max(&self, kind: StateKind) -> usize {
+        self.bytes_max(kind) - self.bytes_max(kind) / 8
     }
 
     pub(crate) fn used(&self) -> Footprint {
@@ -50,15 +62,15 @@ impl Reservation {
         reservation
     }
 
-    /// Reserves all of `growth` or nothing. The last eighth of each limit is only for what exists already.
+    /// Reserves all of `growth` or nothing.
     pub(super) fn grow(&mut self, now: Time, growth: Growth) -> Result<(), StateKind> {
         if growth == Growth::default() {
             return Ok(());
         }
         let (more, mut used) = (growth.new + growth.existing, self.limits.used.lock());
         for kind in StateKind::all().filter(|&kind| 0 < more[kind]) {
-            let limit = kind.bytes_max(self.limits.budget);
-            let available = if growth.new[kind] == 0 { limit } else { limit - limit / 8 };
+            let limit = self.limits.bytes_max(kind);
+            let available = if growth.new[kind] == 0 { limit } else { self.limits.new_bytes_max(kind) };
             if available < used[kind] + more[kind] {
                 if self.limits.warning.is_due(now) {
                     tracing::warn!(used = used[kind], requested = more[kind], limit, "{}", message(kind));
@@ -72,7 +84,8 @@ impl Reservation {
 
     /// The state may have changed.
     pub(super) fn changed(&mut self, now: Time) {
-        self.measure_at.get_or_insert(now + MEASUREMENT_DELAY);
+        let delays = || 1 + StateKind::all().map(|kind| self.measured[kind]).sum::<usize>() / BYTES_PER_DELAY;
+        self.measure_at.get_or_insert_with(|| now + MEASUREMENT_DELAY * delays() as u32);
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -80,7 +93,7 @@ impl Reservation {
     }
 
     pub(super) fn needs_measurement(&self, now: Time) -> bool {
-        let is_large = |kind: StateKind| kind.bytes_max(self.limits.budget) / UNMEASURED_DIVISOR < self.reserved[kind];
+        let is_large = |kind: StateKind| self.limits.bytes_max(kind) / UNMEASURED_DIVISOR < self.reserved[kind];
         self.measure_at.is_some_and(|at| at <= now) || StateKind::all().any(is_large)
     }
 
@@ -100,7 +113,7 @@ impl Drop for Reservation {
 pub(super) fn message(kind: StateKind) -> String {
     format!(
         "the broker has reached its memory limit for {}, and refuses requests that need more; raise \
-         memory.budget.bytes, or delete unused ones or let them expire",
+         memory.state.budget.bytes, or delete unused ones or let them expire",
         kind.name().replace('_', " ")
     )
 }
@@ -119,7 +132,7 @@ mod tests {
 
     #[test]
     fn shards_share_each_limit_and_loaded_state_may_exceed_it() {
-        let limits = Arc::new(StateLimits::new(1 << 20));
+        let limits = Arc::new(StateLimits::new(Arc::new((1 << 20).into())));
         let mut shard = Reservation::new(limits.clone(), Footprint::default());
         let mut grow = |kind, new, existing| shard.grow(Time::ZERO, growth(kind, new, existing));
         let loaded = Reservation::new(limits, growth(Groups, 1_000, 0).new);

@@ -76,7 +76,7 @@ pub(crate) struct Coordinators<H: Host> {
 impl<H: Host> Coordinators<H> {
     pub(crate) fn new(replicas: Arc<ReplicaManager<H>>) -> Coordinators<H> {
         let (config, host, cluster) = (replicas.config.clone(), replicas.host.clone(), replicas.cluster.clone());
-        let limits = Arc::new(StateLimits::new(config.memory_bytes_max));
+        let limits = Arc::new(StateLimits::new(replicas.cluster.state_budget.clone()));
         Coordinators {
             config,
             host,

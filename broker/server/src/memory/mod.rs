@@ -59,7 +59,7 @@ impl Memory {
             used: AtomicUsize::new(0),
             state_bytes: AtomicUsize::new(0),
             shortage: Notify::new(),
-            producers: ProducerLimit::new(limit),
+            producers: ProducerLimit::default(),
             buffers: SpareBuffers::default(),
         }
     }
@@ -91,8 +91,8 @@ impl Memory {
     }
 
     /// Called regularly with what the producer state of all partitions takes.
-    pub(crate) fn tick(&self, host: &impl Host, state: StateBytes) {
-        self.set_state(host.now(), state);
+    pub(crate) fn tick(&self, host: &impl Host, state: StateBytes, state_budget: usize) {
+        self.set_state(host.now(), state, state_budget);
         let bytes = state.producers + state.aborted;
         if self.state_bytes.swap(bytes, Ordering::Relaxed) != bytes {
             host.witness(Event::StateMeasured { bytes: bytes as u64 });
@@ -107,9 +107,11 @@ impl Memory {
         }
     }
 
-    fn set_state(&self, now: Time, state: StateBytes) {
-        self.producers.measured(now, state);
-        self.change(|pool| pool.set_state(state.producers + state.aborted));
+    fn set_state(&self, now: Time, state: StateBytes, state_budget: usize) {
+        self.producers.measured(now, state, state_budget);
+        // A larger budget for state is memory of its own, which requests do not compete for.
+        let uncharged = state_budget.saturating_sub(self.limit) / 2;
+        self.change(|pool| pool.set_state(state.producers + state.aborted, uncharged));
     }
 
     /// A trace event, if the highest use or the number of waits has risen since the last call.

@@ -58,6 +58,8 @@ pub(super) struct Pool {
     charged: [usize; 3],
     queues: [BTreeMap<Place, Waiter>; 3],
     state: usize,
+    /// The part of `state` that counts against the budget.
+    charged_state: usize,
     waits: u64,
     grants: u64,
     peak: usize,
@@ -80,6 +82,7 @@ impl Pool {
             charged,
             queues,
             state: 0,
+            charged_state: 0,
             waits: 0,
             grants: 0,
             peak: 0,
@@ -90,7 +93,7 @@ impl Pool {
 
     /// State counts up to half of the budget. What a log contains cannot be refused, and must not stop all requests.
     pub(super) fn used(&self) -> usize {
-        self.charged[Class::Node as usize] + self.charged[Class::Client as usize] + self.state.min(self.limit / 2)
+        self.charged[Class::Node as usize] + self.charged[Class::Client as usize] + self.charged_state
     }
 
     pub(super) fn usage(&self) -> Usage {
@@ -104,8 +107,8 @@ impl Pool {
         (std::mem::replace(&mut self.reported, now) != now).then_some(now)
     }
 
-    pub(super) fn set_state(&mut self, bytes: usize) {
-        self.state = bytes;
+    pub(super) fn set_state(&mut self, bytes: usize, uncharged: usize) {
+        (self.state, self.charged_state) = (bytes, bytes.saturating_sub(uncharged).min(self.limit / 2));
         self.peak = self.peak.max(self.used());
     }
 

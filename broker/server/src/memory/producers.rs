@@ -38,8 +38,10 @@ impl std::ops::AddAssign for StateBytes {
     }
 }
 
+#[derive(Default)]
 pub(crate) struct ProducerLimit {
-    bytes_max: usize,
+    /// Used and allowed bytes at the last measurement.
+    pub(crate) usage: Mutex<(usize, usize)>,
     is_nearly_full: AtomicBool,
     is_full: AtomicBool,
     /// It was full within the last [`RETRY_TIME`].
@@ -48,14 +50,11 @@ pub(crate) struct ProducerLimit {
 }
 
 impl ProducerLimit {
-    pub(super) fn new(budget: usize) -> ProducerLimit {
-        let (is_nearly_full, is_full, was_full, full_at) = Default::default();
-        ProducerLimit { bytes_max: budget / 2, is_nearly_full, is_full, was_full, full_at }
-    }
-
     /// Takes a new measurement of all partitions.
-    pub(super) fn measured(&self, now: Time, StateBytes { producers, .. }: StateBytes) {
-        let is_full = self.bytes_max <= producers;
+    pub(super) fn measured(&self, now: Time, StateBytes { producers, .. }: StateBytes, budget: usize) {
+        let bytes_max = budget / 2;
+        *self.usage.lock() = (producers, bytes_max);
+        let is_full = bytes_max <= producers;
         let mut full_at = self.full_at.lock();
         if is_full {
             *full_at = Some(now);
@@ -64,12 +63,12 @@ impl ProducerLimit {
         if !self.was_full.swap(was_full, Ordering::Relaxed) && is_full {
             tracing::warn!(
                 bytes = producers,
-                "producer state takes half of memory.budget.bytes; new idempotent producers are refused until others \
-                 expire. Raise the budget, or reuse producers instead of creating new ones"
+                "producer state takes half of memory.state.budget.bytes; new idempotent producers are refused until \
+                 others expire. Raise the budget, or reuse producers instead of creating new ones"
             );
         }
         self.is_full.store(is_full, Ordering::Relaxed);
-        self.is_nearly_full.store(self.bytes_max / 4 * 3 <= producers, Ordering::Relaxed);
+        self.is_nearly_full.store(bytes_max / 4 * 3 <= producers, Ordering::Relaxed);
     }
 
     /// Whether a partition must refuse a batch with this first sequence number if it does not know the producer.

@@ -73,7 +73,7 @@ fn oversized_requests_are_served_one_at_a_time_and_hold_up_no_others() {
 #[test]
 fn state_takes_memory_from_requests_but_never_all() {
     let memory = memory();
-    memory.set_state(at(0), StateBytes { producers: 0, aborted: 10 * LIMIT });
+    memory.set_state(at(0), StateBytes { producers: 0, aborted: 10 * LIMIT }, LIMIT);
     let first = take(&memory, 200);
     assert!(first.is_ok() && take(&memory, 101).is_err());
     assert!(!memory.producers.refuses_unknown(0));
@@ -83,7 +83,7 @@ fn state_takes_memory_from_requests_but_never_all() {
 fn a_refused_first_batch_can_come_again_before_those_behind_it() {
     let (memory, day) = (memory(), Duration::from_secs(86_400));
     let after = |seconds, producers| {
-        memory.set_state(at(seconds), StateBytes { producers, aborted: 0 });
+        memory.set_state(at(seconds), StateBytes { producers, aborted: 0 }, LIMIT);
         let limit = &memory.producers;
         (limit.refuses_unknown(0), limit.refuses_unknown(5), limit.expiration(day) < day)
     };

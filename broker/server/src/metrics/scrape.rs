@@ -127,11 +127,18 @@ fn memory<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: &Co
         StateKind::all()
             .try_for_each(|kind| family.encode_family(&[("kind", kind.name())])?.encode_gauge(&(bytes(kind) as i64)))
     };
-    let (used, budget) = (services.coordinators.limits.used(), services.config.memory_bytes_max);
+    let used = services.coordinators.limits.used();
     by_kind("kafka_server_memory_coordinator_used_bytes", "memory used by coordinators", &|kind| used[kind])?;
     by_kind("kafka_server_memory_coordinator_limit_bytes", "memory that coordinators may use", &|kind| {
-        kind.bytes_max(budget)
+        services.coordinators.limits.bytes_max(kind)
     })?;
+    let (_, producers_max) = *services.memory.producers.usage.lock();
+    page.gauge("kafka_server_memory_producer_state_limit_bytes", "memory that producer state may use", producers_max)?;
+    page.gauge(
+        "kafka_server_memory_limits_nearly_reached",
+        "limits of state that are 80% used",
+        services.nearly_reached_limits().len(),
+    )?;
     page.gauge("kafka_server_memory_waiting_connections", "connections waiting for memory", waiting)?;
     let help = "times a connection had to wait for memory";
     encode_count(&mut page.0.encode_descriptor("kafka_server_memory_waits", help, None, MetricType::Counter)?, waits)?;

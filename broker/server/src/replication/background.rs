@@ -127,7 +127,7 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
             now = (now.0 + responses, now.1 + fetches);
             state += partition.state_bytes();
         }
-        memory.tick(&replicas.host, state);
+        memory.tick(&replicas.host, state, replicas.cluster.state_budget.load(std::sync::atomic::Ordering::Relaxed));
         // While responses are pending, the event is repeated on every tick, which shows that the tick ran.
         if now != reported || 0 < now.0 {
             reported = now;

@@ -18,7 +18,7 @@ pub(super) fn exceeded(scenario: &ExtendedScenario, heaps: &Heaps) -> Option<Str
     let items = partitions.chain(scenario.workloads().map(|workload| workload.count)).sum::<u32>() as usize;
     cluster::plans_of(scenario).into_iter().find_map(|Plan { name, config, .. }| {
         let internal = (config.groups.partitions + config.transactions.partitions + config.shares.partitions) as usize;
-        let (used, budget) = (heaps.largest(&name), config.memory_bytes_max);
+        let (used, budget) = (heaps.largest(&name), config.memory_bytes_max.max(config.added().state_budget_bytes));
         let bound = budget.max(BUDGET_MIN).saturating_mul(BUDGETS).saturating_add((items + internal) * ITEM_BYTES);
         (bound < used)
             .then(|| format!("{name} held {used} bytes of heap, but a memory.budget.bytes of {budget} allows {bound}"))

@@ -32,6 +32,7 @@ pub(super) struct Facts {
     hanging: Vec<(TopicPartition, Offset, ProducerId)>,
     /// What brokers report about tiered storage.
     remote_problems: Vec<String>,
+    near_limits: Vec<String>,
     /// What could not be checked, and why.
     unchecked: Vec<String>,
 }
@@ -92,6 +93,12 @@ pub(super) fn check(facts: &Facts) -> Report {
         "bring the object store back, or correct the keys remote.log.storage.* of these brokers",
     );
     findings.extend(remote.about(facts.remote_problems.iter().cloned()));
+    let limits = Finding::warning(
+        "memory-limit",
+        "brokers are close to a memory limit, at which they refuse new groups, transactions or producers",
+        "raise memory.state.budget.bytes, which needs no restart, or let unused ones expire sooner",
+    );
+    findings.extend(limits.about(facts.near_limits.iter().cloned()));
     let incomplete = Finding::warning(
         "incomplete",
         "some checks could not run",

@@ -33,10 +33,14 @@ impl Handler for DescribeLogDirsRequest {
             }
         });
         let mut response = DescribeLogDirsResponse::default().with_results(directories.collect());
-        let problems = tiering::problems(&services.replicas).join("\n");
-        // Only flexible versions have tagged fields.
-        if !problems.is_empty() && 2 <= context.version {
-            response.unknown_tagged_fields.insert(client::REMOTE_PROBLEMS_TAG, problems.into());
+        for (tag, lines) in [
+            (client::REMOTE_PROBLEMS_TAG, tiering::problems(&services.replicas)),
+            (client::NEAR_LIMITS_TAG, services.nearly_reached_limits()),
+        ] {
+            // Only flexible versions have tagged fields.
+            if !lines.is_empty() && 2 <= context.version {
+                response.unknown_tagged_fields.insert(tag, lines.join("\n").into());
+            }
         }
         response
     }

@@ -44,10 +44,14 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     let Some((at, view)) = best.map(|(at, node)| (at.clone(), node.clone())) else { return facts };
     describe_nodes(&admin, addresses(&view), &mut facts).await;
     let live = || view.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
-    let problems = join_all(live().map(|(_, broker)| admin.remote_storage_problems(&broker.endpoint))).await;
-    for ((id, _), problems) in live().zip(problems) {
+    let tags = [client::REMOTE_PROBLEMS_TAG, client::NEAR_LIMITS_TAG];
+    let reports = join_all(live().map(|(_, broker)| admin.reported_lines(&broker.endpoint, tags))).await;
+    for ((id, _), report) in live().zip(reports) {
+        let lists = [&mut facts.remote_problems, &mut facts.near_limits];
         // Other checks report a broker that does not respond.
-        facts.remote_problems.extend(problems.into_iter().flatten().map(|problem| format!("broker {id}: {problem}")));
+        for (list, lines) in lists.into_iter().zip(report.unwrap_or_default()) {
+            list.extend(lines.iter().map(|line| format!("broker {id}: {line}")));
+        }
     }
     facts.view = Some(view);
 

@@ -221,8 +221,7 @@ fn append<H: Host>(
         && !partition.knows_producer(stamp.id)
     {
         // Clients retry after this error, and it tells them that nothing was written.
-        let message =
-            "the broker has no memory for another producer; raise memory.budget.bytes, or wait until others expire";
+        let message = "no memory for another producer; raise memory.state.budget.bytes, or wait until others expire";
         return Err(Refused::new(ErrorCode::NotEnoughReplicas, message));
     }
     let acks = params.acks;
