@@ -30,7 +30,7 @@ enum Problem {
 
 /// Changes when a topic of the topology is created, is deleted or gains partitions.
 pub(super) fn hash(topology: &Topology, cluster: &Image) -> u64 {
-    let topics = topology.topics().into_iter().filter_map(|topic| cluster.topic_by_name(topic));
+    let topics = topology.topics().filter_map(|topic| cluster.topic_by_name(topic));
     crate::group::topics_hash::of(topics.map(|topic| (topic.id, topic.partitions.len())))
 }
 
