@@ -10,17 +10,30 @@
 //! TRIAL_SEED=17 cargo test -p own-tale         # the one that a failure named
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Action, History, MicroOperation, Outcome, Value};
 
 /// Orders that were confirmed and that nobody picked up: acknowledged sends that no poll brought.
+///
+/// Orders below a log start offset that a client has seen have expired, and do not count.
 pub fn forgotten(history: &History) -> BTreeSet<Value> {
     let answered = || history.operations.iter().filter(|line| line.outcome == Outcome::Ok);
+    let mut log_starts = BTreeMap::new();
+    for line in answered() {
+        if let Action::End(ranges) = &line.action {
+            for (key, &(start, _)) in ranges {
+                let highest = log_starts.entry(key).or_insert(start);
+                *highest = start.max(*highest);
+            }
+        }
+    }
     let mut forgotten = BTreeSet::new();
     for line in answered().filter(|line| matches!(line.action, Action::Send(_))) {
         for sent in line.action.micro_operations() {
-            if let MicroOperation::Send { value, .. } = sent {
+            if let MicroOperation::Send { key, value, offset } = sent
+                && offset.zip(log_starts.get(key)).is_none_or(|(offset, &start)| start <= offset)
+            {
                 forgotten.insert(value.clone());
             }
         }

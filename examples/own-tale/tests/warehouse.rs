@@ -20,6 +20,15 @@ fn no_confirmed_order_is_forgotten() {
 }
 
 #[test]
+fn an_order_that_has_expired_is_not_forgotten() {
+    let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/tales/short-retention.toml");
+    trial::assert_scenario_with(scenario, 1..=1, |finished| {
+        let forgotten = forgotten(&finished.history);
+        if forgotten.is_empty() { Ok(()) } else { Err(format!("{forgotten:?}")) }
+    });
+}
+
+#[test]
 fn whatever_goes_wrong_the_promises_hold() {
     trial::assert_random(Profile::Nodes, 1..=2);
 }
