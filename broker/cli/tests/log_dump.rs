@@ -1,8 +1,11 @@
 //! Looking into the files that a node left.
 
 use std::fs;
+use std::time::Duration;
 
-use crate::support::{printed, refused, run, run_with, single};
+use crate::support::{printed, refused, run, single};
+use client::{ClientConfig, Message, Producer, ProducerConfig};
+use host::real::RealHost;
 use serde_json::Value;
 
 /// The directory of a partition that was written to and closed in order.
@@ -11,8 +14,18 @@ fn partition() -> (tempfile::TempDir, String) {
     let data = directory.path().join("data").to_str().unwrap().to_owned();
     let (node, address) = single(&data);
     printed(run(&["topic", "create", "orders", "--partitions", "1", "--bootstrap", &address]));
-    let arguments = ["produce", "orders", "--key-separator", "=", "--bootstrap", &address];
-    assert!(run_with(&arguments, "a=one\nb=two\n").status.success());
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let mut config = ProducerConfig::new(ClientConfig::new(vec![address.parse().unwrap()]));
+        // Both records must be in one batch, also on a busy machine.
+        config.linger = Duration::from_secs(10);
+        let producer = Producer::new(RealHost::new(directory.path().join("client")).unwrap(), config);
+        let send = |(key, value)| producer.send(&"orders".into(), Some(0), Message::new(value).with_key(key));
+        let results = [("a", "one"), ("b", "two")].map(send);
+        producer.flush().await;
+        for result in results {
+            result.await.unwrap();
+        }
+    });
     node.stop();
     (directory, format!("{data}/orders-0"))
 }
