@@ -138,6 +138,7 @@ async fn a_member_without_a_committed_offset_fails_if_it_is_configured_to() {
     let mut member =
         client::GroupConsumer::new(broker.host.clone(), config, client::GroupConfig::new("new"), &["orders".into()]);
     for _ in 0..100 {
+        member.take_changes();
         if let Err(error) = member.poll(Duration::from_millis(200)).await {
             return assert!(error.to_string().contains("offset -1 is out of range"), "{error}");
         }
