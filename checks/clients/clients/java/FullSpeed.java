@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicLong;
+import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -12,7 +13,7 @@ import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Usage: BOOTSTRAP TOPIC PARTITIONS TRANSACTIONS. Clients without pauses; any error ends the program. See full_speed.py. */
+/** Usage: BOOTSTRAP TOPIC PARTITIONS TRANSACTIONS. Clients without pauses; a fatal error ends the program. See full_speed.py. */
 public class FullSpeed {
     static final int PRODUCERS = 8;
     static final Duration POLL = Duration.ofMillis(100);
@@ -107,6 +108,9 @@ public class FullSpeed {
                 consumer.commitSync();
             } catch (RebalanceInProgressException retriable) {
                 // The next poll completes the rebalance.
+            } catch (CommitFailedException error) {
+                // A heartbeat can raise the epoch while a commit is in flight. Kafka refuses that commit too, before KIP-1251.
+                if (!error.getMessage().contains("stale member epoch")) throw error;
             }
         }
     }
