@@ -225,7 +225,29 @@ impl<H: Host> TransactionalProducer<H> {
         if self.producer.buffer.has_failed() {
             return Err(TransactionError::MustAbort);
         }
-        self.end(true).await
+        let was_open = self.is_open;
+        self.end(true).await?;
+        if was_open
+            && self.version != TransactionVersion::One
+            && host::buggify!(*self.cluster.host(), "a commit was sent before its records", 0.2)
+        {
+            Box::pin(self.commit_early()).await;
+        }
+        Ok(())
+    }
+
+    /// Only in simulated runs: sends the next commit before any of its records, as a race in the Java producer does.
+    async fn commit_early(&mut self) {
+        let (request, wait_max) = (self.end_request(true), self.cluster.config().request_timeout);
+        let Ok(response) = self.coordinator.ask(|_version| request.clone(), wait_max).await else {
+            // It may still arrive, so no record may have this epoch.
+            self.is_open = true;
+            while self.end(false).await.is_err() && self.fatal.check().is_ok() {}
+            return;
+        };
+        if response.error_code == ErrorCode::InvalidTxnState.code() {
+            self.fatal.note(self.cluster.host(), ApiKey::EndTxn, ErrorCode::InvalidTxnState, self.identity.fenced());
+        }
     }
 
     /// Flushes and aborts the current transaction.
@@ -249,15 +271,19 @@ impl<H: Host> TransactionalProducer<H> {
         self.end(false).await
     }
 
+    fn end_request(&self, is_commit: bool) -> EndTxnRequest {
+        EndTxnRequest::default()
+            .with_transactional_id(transactional_id(&self.id))
+            .with_producer_id(WireProducerId(self.identity.id.0))
+            .with_producer_epoch(self.identity.epoch)
+            .with_committed(is_commit)
+    }
+
     async fn end(&mut self, is_commit: bool) -> Result<(), TransactionError> {
         if !self.is_open {
             return Ok(());
         }
-        let request = EndTxnRequest::default()
-            .with_transactional_id(transactional_id(&self.id))
-            .with_producer_id(WireProducerId(self.identity.id.0))
-            .with_producer_epoch(self.identity.epoch)
-            .with_committed(is_commit);
+        let request = self.end_request(is_commit);
         let keeps_epoch = self.version == TransactionVersion::One;
         let requester = if is_commit || keeps_epoch { self.requester() } else { self.recovering() };
         let code = |answer: &EndTxnResponse| {

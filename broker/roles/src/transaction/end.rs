@@ -58,8 +58,14 @@ impl Transactions {
             // The Java producer looks for unsent batches before it takes the lock of its request queue, so a commit can
             // overtake all records of its transaction. After a retriable error it sends those first.
             (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, true)
-                if bumps_epoch && !is_retry && transaction.early_commit != Some(state.epoch) =>
+                if bumps_epoch
+                    && !is_retry
+                    && transaction.early_commit != Some(state.epoch)
+                    && !model::planted!(planted, "early-commit-is-fatal",
+                        missing: "A commit that has overtaken all records of its transaction is told to retry.",
+                        had: "Trial's broker", breaks: "a healthy Java producer dies of INVALID_TXN_STATE") =>
             {
+                model::reached!("a commit overtook the records of its transaction");
                 transaction.early_commit = Some(state.epoch);
                 return Err(Refusal::Concurrent);
             }
