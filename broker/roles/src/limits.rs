@@ -94,3 +94,7 @@ pub const FIRST_EXPIRY_CHECK: Duration = Duration::from_secs(60);
 /// Subtopologies and tasks of one streams group. The coordinator assigns all tasks in one step, and logs them as one batch.
 pub const STREAMS_SUBTOPOLOGIES_MAX: usize = 10_000;
 pub const STREAMS_TASKS_MAX: i64 = 100_000;
+
+/// How long an idle leader with enough replicas in sync keeps the eligible ones: long enough for a whole cluster to stop,
+/// and well below the session timeout, for which a Kafka leader depends on its controller after a failure.
+pub const ELIGIBLE_TIME_MAX: Duration = Duration::from_secs(2);

@@ -2,7 +2,7 @@
 //!
 //! The controller cannot know whether the brokers that remain in a set are alive. So a replica that leaves stays eligible,
 //! and the high watermark waits for it, until the leader *releases* it by proposing the unchanged set. Only a live leader
-//! with `min.insync.replicas` in sync and something to commit does that. When a partition loses its leader and has no other
+//! with `min.insync.replicas` in sync does that. When a partition loses its leader and has no other
 //! in-sync replica online, the eligible replicas return to the set, and the first one online leads.
 //!
 //! The list is stored as a setting of a broker that cannot exist, in the record after the partition's change.

@@ -7,6 +7,7 @@
 use model::{BrokerEpoch, BrokerId, Bug, Event, PartitionEpoch, Time};
 
 use super::{InSyncProposal, LogView, Output, Replica, Role};
+use crate::limits::ELIGIBLE_TIME_MAX;
 
 /// Where a proposal stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,12 +29,13 @@ impl Replica {
         self.propose_in_sync(now, None, out);
     }
 
-    /// Releases the eligible replicas as soon as something waits for them. Until then they can take over an idle partition.
+    /// Releases the eligible replicas as soon as something waits for them, and in any case soon: a later write must not
+    /// depend on the controller.
     pub(super) fn release_eligible(&mut self, now: Time, log: LogView<'_>, out: &mut Vec<Output>) {
         let has_work = self.high_watermark < log.end || self.is_withholding();
         let Some(leader) = self.leader_state() else { return };
-        if (has_work || leader.is_deletion_held_by_eligible()) && !leader.eligible.is_empty() && !leader.awaits_eligible
-        {
+        let is_due = has_work || leader.eligible_since + ELIGIBLE_TIME_MAX <= now;
+        if (is_due || leader.is_deletion_held_by_eligible()) && !leader.eligible.is_empty() && !leader.awaits_eligible {
             leader.awaits_eligible = true;
             self.propose_in_sync(now, None, out);
         }

@@ -25,7 +25,9 @@ pub(crate) struct Leader {
     pub(crate) in_sync_at_most: Members,
     /// Outside the in-sync set, but the controller may elect them. They are part of `in_sync_at_most`.
     pub(crate) eligible: Vec<BrokerId>,
-    /// A record or a request waits for the eligible replicas.
+    /// When the metadata last named them.
+    pub(crate) eligible_since: Time,
+    /// The eligible replicas are to be released.
     pub(crate) awaits_eligible: bool,
     /// The highest offset below which a DeleteRecords request has asked this leader to delete.
     pub(crate) deleting_below: Offset,
@@ -79,6 +81,7 @@ impl Leader {
             epoch_start: log_end,
             in_sync_at_most: in_sync.iter().chain(eligible.iter().copied()).collect(),
             eligible: eligible.to_vec(),
+            eligible_since: now,
             awaits_eligible: false,
             deleting_below: Offset::ZERO,
             in_sync,
@@ -104,7 +107,7 @@ impl Leader {
         eligible: &[BrokerId],
     ) {
         self.in_sync = assignment.in_sync.iter().copied().collect();
-        (self.eligible, self.awaits_eligible) = (eligible.to_vec(), false);
+        (self.eligible, self.eligible_since, self.awaits_eligible) = (eligible.to_vec(), now, false);
         self.forget_proposals();
         self.refusals.keep(|id| self.in_sync_at_most.contains(id));
         self.in_sync_min = assignment.in_sync_min;

@@ -48,10 +48,7 @@ fn takes_writes(partition: PartitionId, world: &World) -> bool {
     let newest = world.partition(partition).and_then(|state| state.newest());
     let is_there = |member: &BrokerId| world.node_of(*member).is_some_and(|node| is_reachable(node, world));
     newest.and_then(|newest| world.leader_of(partition, newest.leader_epoch)).is_some_and(|(_, leader)| {
-        // An idle leader need not have released its eligible replicas.
-        let awaited =
-            if leader.end <= world.high_watermark(partition) { &leader.in_sync } else { &leader.in_sync_at_most };
-        leader.in_sync_min <= leader.in_sync.len() && awaited.iter().all(is_there)
+        leader.in_sync_min <= leader.in_sync.len() && leader.in_sync_at_most.iter().all(is_there)
     })
 }
 
