@@ -22,6 +22,12 @@ pub const QUORUM_SOON_DIVISOR: u32 = 8;
 /// applies, so that a node that cannot win does not flood the voters.
 pub const QUORUM_SOON_AGAIN_MAX: u32 = 3;
 
+/// A pre-vote with a majority waits this fraction of the election timeout for a voter with a longer log to stand.
+pub const QUORUM_HEARING_DIVISOR: u32 = 4;
+
+/// How many elections in a row a voter leaves to one with a longer log, which may be unable to win.
+pub const QUORUM_YIELDS_MAX: u32 = 3;
+
 /// The leader parks a fetch for at most a quarter of the fetch timeout, so that it responds well before the follower
 /// times out.
 pub const QUORUM_FETCH_WAIT_DIVISOR: u32 = 4;

@@ -1,4 +1,8 @@
 //! The candidate's side of an election: a pre-vote (KIP-996), then a vote in the next epoch.
+//!
+//! A majority is no proof of a complete log if one of its disks was rolled back. So the longest reachable log gets the
+//! first chance: a pre-vote that has its majority briefly waits for the other voters, one with a longer log stands at
+//! once, and the shorter one yields.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +11,7 @@ use model::{BrokerId, Bug, LeaderEpoch, Time};
 use super::message::{Request, RequestId, VoteRequest};
 use super::unattached::Unattached;
 use super::{Quorum, QuorumState, Role};
-use crate::limits::{QUORUM_EPOCH_MAX, QUORUM_SOON_AGAIN_MAX};
+use crate::limits::{QUORUM_EPOCH_MAX, QUORUM_HEARING_DIVISOR, QUORUM_SOON_AGAIN_MAX, QUORUM_YIELDS_MAX};
 
 /// Collects pre-votes, which bind no voter and do not bump the epoch.
 #[derive(Debug)]
@@ -29,6 +33,10 @@ pub(super) struct Candidate {
 struct Votes {
     asked: BTreeMap<RequestId, BrokerId>,
     granted: BTreeSet<BrokerId>,
+    /// Their requests failed, or this is the leader whose silence began the election.
+    unreachable: BTreeSet<BrokerId>,
+    /// A pre-vote has its majority, and waits for the other voters until its deadline.
+    has_majority: bool,
 }
 
 impl Quorum {
@@ -50,9 +58,48 @@ impl Quorum {
         if never || QUORUM_EPOCH_MAX <= self.state.epoch {
             return self.change_role(Role::Prospective(Prospective { deadline, votes: Votes::default() }));
         }
-        let votes = self.ask_for_votes(self.state.epoch, true);
+        let mut votes = self.ask_for_votes(self.state.epoch, true);
+        if let Role::Follower(follower) = &self.role
+            && follower.give_up_at <= self.now
+        {
+            votes.unreachable.insert(follower.leader);
+        }
         self.change_role(Role::Prospective(Prospective { deadline, votes }));
         self.count_votes();
+    }
+
+    pub(super) fn is_hearing_the_rest(&self) -> bool {
+        matches!(&self.role, Role::Prospective(prospective) if prospective.votes.has_majority)
+    }
+
+    pub(super) fn end_pre_vote(&mut self) {
+        if self.is_hearing_the_rest() { self.become_candidate() } else { self.stand() }
+    }
+
+    /// Takes the pre-vote request of another voter. An empty log only asks whether the cluster is new.
+    pub(super) fn prefer_longer_log(&mut self, vote: VoteRequest) {
+        let (own, other) = (self.log.rank(), (vote.last_epoch, vote.log_end));
+        if own == other || vote.last_epoch == LeaderEpoch::NONE || self.is_any_majority_trusted() {
+            return;
+        }
+        if other < own {
+            let is_busy = self.is_hearing_the_rest() || matches!(self.role, Role::Candidate(_));
+            if !is_busy && self.may_stand() && self.grants_pre_vote() && self.resigned_in < self.state.epoch {
+                self.stand();
+            }
+        } else if matches!(self.role, Role::Prospective(_)) && self.elections_yielded < QUORUM_YIELDS_MAX {
+            model::reached!("a voter left an election to one with a longer log");
+            self.elections_yielded += 1;
+            let unattached = Unattached::patient(self);
+            self.become_unattached(unattached);
+        }
+    }
+
+    fn is_any_majority_trusted(&self) -> bool {
+        self.config.planted.has(Bug::VoteWithoutLogCheck)
+            || model::planted!(self.config.planted, "old-disk-outvotes",
+            missing: "A candidate leaves the election to a reachable voter with a longer log.",
+            had: "Trial's broker", breaks: "a voter with an old disk and one that was down elect a leader without committed metadata")
     }
 
     fn become_candidate(&mut self) {
@@ -103,7 +150,9 @@ impl Quorum {
             Role::Prospective(Prospective { votes, .. }) | Role::Candidate(Candidate { votes, .. }) => votes,
             Role::Unattached(_) | Role::Follower(_) | Role::Leader(_) => return,
         };
-        if votes.asked.remove(&id).is_some() {
+        if let Some(voter) = votes.asked.remove(&id) {
+            votes.unreachable.insert(voter);
+            self.count_votes();
             self.give_up_if_lost();
         }
     }
@@ -140,12 +189,23 @@ impl Quorum {
         }
     }
 
+    fn hear_the_rest(&mut self) {
+        let (others, is_enough) = (self.other_voters(), self.is_any_majority_trusted());
+        let Role::Prospective(Prospective { votes, deadline }) = &mut self.role else { return };
+        if is_enough || others.iter().all(|one| votes.granted.contains(&one.id) || votes.unreachable.contains(&one.id))
+        {
+            self.become_candidate();
+        } else if !std::mem::replace(&mut votes.has_majority, true) {
+            *deadline = self.now + self.config.election_timeout / QUORUM_HEARING_DIVISOR;
+        }
+    }
+
     fn count_votes(&mut self) {
         let voters = self.voters();
         let is_elected =
             |votes: &Votes| voters.majority() <= votes.granted.iter().filter(|id| voters.contains(**id)).count();
         match &self.role {
-            Role::Prospective(prospective) if is_elected(&prospective.votes) => self.become_candidate(),
+            Role::Prospective(prospective) if is_elected(&prospective.votes) => self.hear_the_rest(),
             Role::Candidate(candidate) if is_elected(&candidate.votes) => self.become_leader(),
             Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) | Role::Follower(_) | Role::Leader(_) => {}
         }

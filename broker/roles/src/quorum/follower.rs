@@ -14,7 +14,7 @@ pub(super) struct Follower {
     pub(super) leader: BrokerId,
     pub(super) fetching: Fetching,
     /// When the fetch timeout expires.
-    give_up_at: Time,
+    pub(super) give_up_at: Time,
     /// The leader has responded to a fetch in this epoch, so the follower rejects pre-votes (KIP-996).
     pub(super) has_fetched: bool,
     /// The snapshot being downloaded.
@@ -147,7 +147,7 @@ impl Quorum {
         }
         follower.give_up_at = self.now + self.config.fetch_timeout;
         follower.has_fetched = true;
-        self.elections_lost = 0;
+        (self.elections_lost, self.elections_yielded) = (0, 0);
         true
     }
 

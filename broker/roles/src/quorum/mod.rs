@@ -267,6 +267,10 @@ pub struct Quorum {
     over_in: LeaderEpoch,
     /// Elections that this node could not win, since it last heard from a leader.
     elections_lost: u32,
+    /// Elections that it has left to a voter with a longer log, since then.
+    elections_yielded: u32,
+    /// The last epoch in which it resigned, to stop or because its disk is full.
+    resigned_in: LeaderEpoch,
     role: Role,
     /// Set while a node with an empty disk probes whether the cluster is new. It stays unattached and does nothing
     /// else.
@@ -310,6 +314,8 @@ impl Quorum {
             hurried_in: LeaderEpoch::NONE,
             over_in: LeaderEpoch::NONE,
             elections_lost: 0,
+            elections_yielded: 0,
+            resigned_in: LeaderEpoch::NONE,
             role: Role::Unattached(Unattached::default()),
             beginning: None,
             next_request: 0,
@@ -346,7 +352,10 @@ impl Quorum {
             Input::SnapshotInstalled { snapshot, end, voters } => self.snapshot_installed(snapshot, end, voters),
             Input::SnapshotRefused { snapshot } => self.snapshot_refused(snapshot),
             Input::ChangeVoters { ticket, change } => self.change_voters(ticket, &change),
-            Input::Resign => self.resign(),
+            Input::Resign => {
+                self.resigned_in = self.state.epoch;
+                self.resign();
+            }
         }
         self.tick();
         self.release(out);
@@ -423,7 +432,11 @@ impl Quorum {
         // Even the response to a stale request can reveal a newer epoch. But a voter that grants a vote has abandoned
         // the leader that it still names. Following that leader would undo the vote and, with two voters in lockstep,
         // every election.
-        let has_let_stand = matches!(response.body, Body::Vote { granted: true });
+        let has_let_stand = matches!(response.body, Body::Vote { granted: true }) || self.is_hearing_the_rest();
+        // A restored voter repeats epochs, and denies that it leads one until it has won it again.
+        if response.leader == Some(from) && response.epoch == self.over_in {
+            self.over_in = LeaderEpoch::NONE;
+        }
         self.learn(response.epoch, response.leader.filter(|_| !has_let_stand));
         match response.body {
             Body::Vote { granted } => self.vote_answered(id, from, response.epoch, granted),
@@ -488,7 +501,7 @@ impl Quorum {
         match &self.role {
             _ if self.beginning.is_some() => {}
             Role::Unattached(_) => self.tick_unattached(),
-            Role::Prospective(prospective) if prospective.deadline <= self.now => self.stand(),
+            Role::Prospective(prospective) if prospective.deadline <= self.now => self.end_pre_vote(),
             Role::Candidate(candidate) if candidate.deadline <= self.now => self.stand(),
             Role::Prospective(_) | Role::Candidate(_) => {}
             Role::Follower(_) => self.tick_follower(),

@@ -31,6 +31,9 @@ impl Quorum {
             self.speak(Output::VoteGranted { epoch: vote.epoch, candidate: vote.candidate });
         }
         self.reply(ticket, Body::Vote { granted });
+        if vote.pre_vote {
+            self.prefer_longer_log(vote);
+        }
     }
 
     /// An elected leader's log must have all that is committed, and so be no shorter than those of a majority.
@@ -47,7 +50,7 @@ impl Quorum {
 
     /// A pre-vote is not binding. A node with a live leader rejects it, so that an isolated node cannot disrupt the
     /// leader (KIP-996).
-    fn grants_pre_vote(&self) -> bool {
+    pub(super) fn grants_pre_vote(&self) -> bool {
         match &self.role {
             Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) => true,
             Role::Follower(follower) => {

@@ -83,6 +83,11 @@ pub(crate) async fn set_log_aside<D: Disk>(config: &Config, disk: &D, reason: &s
             (QuorumState::default(), VoterSet::new([]))
         }
     };
+    // The other history may have another leader in this epoch.
+    if state.leader.is_some() {
+        let written = state_file::write(disk.clone(), path, QuorumState { leader: None, ..state }).await;
+        written.map_err(|error| failed(config, &error))?;
+    }
     recovery::set_log_aside(config, disk, state, &voters, reason).await.map(drop)
 }
 
