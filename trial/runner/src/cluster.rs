@@ -78,6 +78,10 @@ pub fn plans(cluster: &Cluster) -> Vec<Plan> {
         config.node_id = id;
         config.cluster_id = Some(ClusterId(CLUSTER_ID.into()));
         config.is_broker = id.0 <= brokers;
+        if !config.is_broker {
+            // It has no partitions, so operators leave the default.
+            config.flush_policy = config::FlushPolicy::Commit;
+        }
         config.voters = voters.clone();
         config.may_join_quorum = may_vote(id) && !config.is_controller();
         config.log_directories = (1..=cluster.log_dirs).map(log_directory).collect();

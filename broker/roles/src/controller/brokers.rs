@@ -5,11 +5,19 @@ use model::{BrokerEpoch, BrokerId, Bug, DirectoryId, Time};
 use super::draft::Draft;
 use super::record::RegisterBroker;
 use super::rollback::inherited_epochs;
-use super::{Controller, Decision, Heartbeat, HeartbeatReply, Image, Record, Refusal, Registrant, Registration, Reply};
+use super::{
+    Controller, Decision, Heartbeat, HeartbeatReply, Image, Record, Refusal, RegisteredSettings, Registrant,
+    Registration, Reply,
+};
 
 impl Controller {
     /// A new process of a broker replaces the previous one at once, unless that one may still be running.
-    pub(super) fn register_broker(&self, now: Time, registrant: &Registrant) -> Result<Decision, Refusal> {
+    pub(super) fn register_broker(
+        &self,
+        now: Time,
+        registrant: &Registrant,
+        settings: RegisteredSettings,
+    ) -> Result<Decision, Refusal> {
         self.check_versions(registrant)?;
         if let Some(known) = self.image.brokers.get(&registrant.broker)
             && known.incarnation == registrant.incarnation
@@ -46,13 +54,27 @@ impl Controller {
         if stopped_in_order {
             model::reached!("a broker came back that had stopped in order");
         }
-        if !self.settings.answers_after_sync && !stopped_in_order {
+        let before = self.image.registered_settings(registrant.broker);
+        if settings != before {
+            draft.push(settings.record(registrant.broker));
+        }
+        if !stopped_in_order && !self.has_synced(before, settings) {
             draft.distrust(registrant.broker);
         }
         if !self.settings.planted.has(Bug::RestartKeepsLeadership) {
             draft.settle_partitions_of(&[registrant.broker]);
         }
         Ok(Decision { records: draft.records, reply: Reply::Registered { epoch } })
+    }
+
+    /// Whether the previous process synced what it acknowledged. The new one's policy counts too, because a controller of
+    /// an earlier release does not update the record.
+    fn has_synced(&self, previous: RegisteredSettings, new: RegisteredSettings) -> bool {
+        let is_assumed = model::planted!(self.settings.planted, "flush-policy-assumed",
+            missing: "The controller judges a restarted broker by that broker's `flush.policy`, not by its own.",
+            had: "Trial's broker", breaks: "a replica that has lost unsynced records is elected");
+        let reported = previous.syncs_before_ack.into_iter().chain(new.syncs_before_ack).min();
+        reported.filter(|_| !is_assumed).unwrap_or(self.settings.answers_after_sync)
     }
 
     pub(super) fn heartbeat(&self, heartbeat: &Heartbeat) -> Result<Decision, Refusal> {

@@ -27,6 +27,7 @@ mod delete_topics;
 mod draft;
 mod elect_leaders;
 mod eligible;
+mod facts;
 mod features;
 mod fields;
 mod fold;
@@ -71,6 +72,7 @@ pub use self::command::{
 };
 pub use self::create_topics::check_topic_name;
 use self::draft::Draft;
+pub use self::facts::{RegisteredSettings, STORE_ID};
 pub use self::image::{Image, Partition, Registration, Topic};
 pub use self::internal_topics::{GROUPS_TOPIC, InternalTopics, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 pub use self::named_settings::{
@@ -106,7 +108,7 @@ pub struct Settings {
     pub internal_topics: InternalTopics,
     /// `broker.session.timeout.ms`
     pub session_timeout: Duration,
-    /// `flush.policy = commit`: acknowledged records survive a crash or a power loss.
+    /// `flush.policy = commit` on this node. It stands in for that of a broker which reports none.
     pub answers_after_sync: bool,
     /// Topic defaults from this node's configuration.
     pub topic_defaults: TopicDefaults,
@@ -153,9 +155,23 @@ impl Controller {
     /// Decides, renews sessions and applies the records. The caller must append them as one batch at the image's
     /// previous end offset.
     pub fn step(&mut self, now: Time, chance: u64, command: &Command) -> Result<Decision, Refusal> {
+        self.step_with(now, chance, command, RegisteredSettings::default())
+    }
+
+    /// The same, with the `settings` of a broker that registers.
+    pub fn step_with(
+        &mut self,
+        now: Time,
+        chance: u64,
+        command: &Command,
+        settings: RegisteredSettings,
+    ) -> Result<Decision, Refusal> {
         let is_starting = |&broker: &BrokerId| !self.image.is_active(broker) && now < self.session_ends(broker);
         self.starting = self.starting.iter().copied().filter(is_starting).collect();
-        let decision = self.decide(now, chance, command)?;
+        let decision = match command {
+            Command::RegisterBroker(registrant) => self.register_broker(now, registrant, settings),
+            _ => self.decide(now, chance, command),
+        }?;
         if let Command::RegisterBroker(registrant) = command {
             self.starting.insert(registrant.broker);
         }
@@ -194,7 +210,7 @@ impl Controller {
     pub fn decide(&self, now: Time, chance: u64, command: &Command) -> Result<Decision, Refusal> {
         let decision = match command {
             Command::Heartbeat(heartbeat) => self.heartbeat(heartbeat).map(|decision| self.with_growth(decision)),
-            Command::RegisterBroker(registrant) => self.register_broker(now, registrant),
+            Command::RegisterBroker(registrant) => self.register_broker(now, registrant, RegisteredSettings::default()),
             Command::AlterPartition(request) => self.alter_partition(request),
             Command::AssignDirectories(request) => self.assign_directories(request),
             Command::CreateTopics(request) => self.create_topics(chance, request),

@@ -9,6 +9,7 @@ pub(crate) mod metadata;
 pub(crate) mod own_voter;
 mod peers;
 mod producer_ids;
+pub(crate) mod registered_settings;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -14,6 +14,7 @@ use roles::controller::DirectoryEpochs;
 use tokio::sync::watch;
 
 use crate::api::discovery::api_versions::on_the_wire;
+use crate::cluster::registered_settings;
 use crate::disks::directory_epochs;
 use crate::failure::Failure;
 use crate::replication::ReplicaManager;
@@ -77,7 +78,7 @@ async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epoc
         replicas.directories.online_ids().into_iter().map(|id| directory_uuid(Some(id))).collect();
     let previous = replicas.cluster.clean_shutdown_epoch;
     let version = REGISTRATION_VERSIONS[if previous.is_some() { 2 } else { usize::from(!directories.is_empty()) }];
-    let request = BrokerRegistrationRequest::default()
+    let mut request = BrokerRegistrationRequest::default()
         .with_broker_id(WireBrokerId(replicas.config.node_id.0))
         .with_cluster_id(string(&replicas.cluster.id.0))
         .with_incarnation_id(Uuid::from_u128(incarnation))
@@ -87,6 +88,7 @@ async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epoc
         .with_log_dirs(directories)
         .with_previous_broker_epoch(previous.map_or(-1, |epoch| epoch.0))
         .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
+    registered_settings::attach(&replicas.config, &mut request);
     let mut reminded: Option<Time> = None;
     loop {
         match replicas.cluster.controller.call(version, &request).await {

@@ -9,9 +9,9 @@ use roles::controller::{Command, NamedEndpoint, Refusal, Registrant, Reply};
 
 use crate::api::discovery::api_versions::versions;
 use crate::api::{Handler, RequestContext};
-use crate::cluster::Cluster;
 use crate::cluster::errors::submit_code;
 use crate::cluster::metadata::SubmitError;
+use crate::cluster::{Cluster, registered_settings};
 use crate::disks::directory_epochs;
 
 impl Handler for BrokerRegistrationRequest {
@@ -39,6 +39,7 @@ async fn register<H: Host>(cluster: &Cluster<H>, request: BrokerRegistrationRequ
             .ok_or(ErrorCode::InvalidRegistration.code())?,
         None => MetadataVersions::default(),
     };
+    let (settings, conflicts) = registered_settings::read(&request, &cluster.config);
     let registrant = Registrant {
         broker: BrokerId(request.broker_id.0),
         incarnation: request.incarnation_id.as_u128(),
@@ -51,8 +52,16 @@ async fn register<H: Host>(cluster: &Cluster<H>, request: BrokerRegistrationRequ
         directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
         is_controller: cluster.process.lock().incarnation == Some(request.incarnation_id.as_u128()),
     };
-    match cluster.metadata.submit(Command::RegisterBroker(registrant)).await {
-        Ok(Reply::Registered { epoch }) => Ok(epoch.0),
+    match cluster.metadata.submit_with(Command::RegisterBroker(registrant), settings).await {
+        Ok(Reply::Registered { epoch }) => {
+            for conflict in conflicts {
+                tracing::warn!(
+                    "broker {} has registered, and {conflict}; set the key on all nodes",
+                    request.broker_id.0
+                );
+            }
+            Ok(epoch.0)
+        }
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(error) => {
             if let SubmitError::Refused(Refusal::UnsupportedVersion(why)) = &error {

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use model::{Offset, Time};
-use roles::controller::{Command, Controller, Image, Record, Refusal, Reply, Settings};
+use roles::controller::{Command, Controller, Image, Record, Refusal, RegisteredSettings, Reply, Settings};
 use roles::quorum::VoterSet;
 use tokio::sync::oneshot;
 
@@ -35,8 +35,14 @@ impl Active {
     ///
     /// So does a refusal, because it may rest on uncommitted records: a client that retries takes "already exists" for
     /// proof that its first attempt succeeded.
-    pub(super) fn decide(&mut self, now: Time, chance: u64, command: &Command, submitter: Submitter) -> Vec<Record> {
-        let (records, result) = match self.controller.step(now, chance, command) {
+    pub(super) fn decide(
+        &mut self,
+        now: Time,
+        chance: u64,
+        (command, settings): (&Command, RegisteredSettings),
+        submitter: Submitter,
+    ) -> Vec<Record> {
+        let (records, result) = match self.controller.step_with(now, chance, command, settings) {
             Ok(decision) => (decision.records, Ok(decision.reply)),
             Err(refusal) => (Vec::new(), Err(refusal)),
         };

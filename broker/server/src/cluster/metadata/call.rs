@@ -33,6 +33,7 @@ pub(super) enum Call {
     },
     Submit {
         command: Command,
+        settings: roles::controller::RegisteredSettings,
         submitter: Submitter,
     },
     /// Answered when it is committed, or will not be for a reason.

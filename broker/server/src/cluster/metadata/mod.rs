@@ -29,7 +29,9 @@ use config::{Config, FlushPolicy};
 use host::{Host, Task, spawn, timeout};
 use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, StrBytes, string};
-use roles::controller::{Command, CredentialRecord, Image, LeaderImbalance, Record, Refusal, Reply, Settings};
+use roles::controller::{
+    Command, CredentialRecord, Image, LeaderImbalance, Record, Refusal, RegisteredSettings, Reply, Settings,
+};
 use roles::quorum::{self, ChangeRefusal, Positions, Quorum, Recovered, VoterChange, VoterSet};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -197,8 +199,17 @@ impl<H: Host> Metadata<H> {
 
     /// Has the active controller, if it is this node, decide about `command`; answers once the decision is committed.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, SubmitError> {
+        self.submit_with(command, RegisteredSettings::default()).await
+    }
+
+    /// The same for a broker's registration.
+    pub(crate) async fn submit_with(
+        &self,
+        command: Command,
+        settings: RegisteredSettings,
+    ) -> Result<Reply, SubmitError> {
         let (submitter, response) = oneshot::channel();
-        let call = Call::Submit { command, submitter: Some(submitter) };
+        let call = Call::Submit { command, settings, submitter: Some(submitter) };
         if self.calls.send(call).await.is_err() {
             return Err(SubmitError::NotController);
         }

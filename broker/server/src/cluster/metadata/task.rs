@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use host::{Host, buggify};
 use model::{BrokerId, Bug, Endpoint, Event, LeaderEpoch, MetadataVersion, Offset, PartitionId, SnapshotId, Time};
-use roles::controller::{Command, FeatureLevel, Image, Record, Settings};
+use roles::controller::{Command, FeatureLevel, Image, Record, RegisteredSettings, Settings};
 use roles::quorum::{
     Body, ChangeRefusal, Input, Output, Quorum, QuorumState, Refusal, Request, RequestId, Response, Standing, Ticket,
     VoterSet,
@@ -325,7 +325,7 @@ impl<H: Host> MetadataTask<H> {
                 let _ = respond_to.send(self.quorum.describe(now).map(|description| (description, now)));
                 Ok(())
             }
-            Call::Submit { command, submitter } => self.submit(&command, submitter),
+            Call::Submit { command, settings, submitter } => self.submit(&command, settings, submitter),
             Call::ChangeVoters { respond_to, .. } if !self.may_change_voters() => {
                 // The caller may have stopped waiting.
                 let _ = respond_to.send(Err(ChangeRefusal::BelowLevel));
@@ -422,19 +422,24 @@ impl<H: Host> MetadataTask<H> {
     fn tick(&mut self) -> Result<(), TaskFailure> {
         self.step(Input::Tick)?;
         match self.active.as_ref().and_then(|active| active.due(self.host.now())) {
-            Some(command) => self.submit(&command, None),
+            Some(command) => self.submit(&command, RegisteredSettings::default(), None),
             None => Ok(()),
         }
     }
 
     /// Decides, appends; the answer follows when it is committed.
-    fn submit(&mut self, command: &Command, submitter: Submitter) -> Result<(), TaskFailure> {
+    fn submit(
+        &mut self,
+        command: &Command,
+        settings: RegisteredSettings,
+        submitter: Submitter,
+    ) -> Result<(), TaskFailure> {
         let Some(active) = &mut self.active else {
             active::respond(submitter, Err(SubmitError::NotController));
             return Ok(());
         };
         assert!(active.end() == self.log.end(), "the controller decides over all that is in the log");
-        let records = active.decide(self.host.now(), self.host.entropy(), command, submitter);
+        let records = active.decide(self.host.now(), self.host.entropy(), (command, settings), submitter);
         if records.is_empty() {
             active.respond_committed(self.image.end);
             return Ok(());
@@ -465,7 +470,7 @@ impl<H: Host> MetadataTask<H> {
         // All of the log is committed, and the first record of this leader's epoch with it: nobody else decides now.
         if self.active.is_none() && self.quorum.is_leader() && self.image.end == self.log.end() {
             self.active = Some(Active::new(self.settings.clone(), self.image.clone(), self.host.now()));
-            self.submit(&Command::TakeOver(self.history.take_over()), None)?;
+            self.submit(&Command::TakeOver(self.history.take_over()), RegisteredSettings::default(), None)?;
         }
         // Not before the take-over is committed, which has the first users of a new cluster.
         if self.active.is_some() && !*self.is_current.borrow() && self.image.history().is_some() {
