@@ -43,12 +43,13 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// The first empty batch that a [repair](crate::repair) of this log may have left in the `bytes_max` bytes that a
+    /// The first batch that a [repair](crate::repair) on any replica may have written in the `bytes_max` bytes that a
     /// read of `from..below` returns. It leaves errors to that read.
     pub fn first_gap(&self, from: Offset, below: Offset, bytes_max: usize) -> Option<Range<Offset>> {
-        // A repair leaves a cleaner checkpoint, so most logs need no search.
-        let compacted = self.compacted?;
-        let is_gap = |header: &BatchHeader| header.is_emptied() && compacted < header.end_offset();
+        let is_gap = |header: &BatchHeader| {
+            let is_restored = header.is_control() && header.max_timestamp == crate::repair::RESTORED_MARKER_TIME;
+            is_restored || header.is_emptied() && self.compacted < Some(header.end_offset())
+        };
         let bytes = Cell::new(0);
         let is_last = |header: &BatchHeader| {
             bytes.set(bytes.get() + header.size);

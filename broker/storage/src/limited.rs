@@ -89,6 +89,22 @@ impl<D: Disk> Log<D> {
         Ok(aborted.filter(|ended| read.end <= ended.marker || markers.binary_search(&ended.marker).is_ok()).collect())
     }
 
+    /// The first abort marker that `records` lack, although they have a batch of its transaction and go on after it.
+    /// Repairs of release 85fcbc68 have left such logs. A `read_committed` response must end there.
+    pub fn first_lost_marker(&self, records: &Records) -> Option<Offset> {
+        let Records::InMemory(bytes) = records else { return None };
+        self.compacted?;
+        let headers: Vec<BatchHeader> = batches(bytes).map_while(Result::ok).map(|(header, _)| header).collect();
+        let (from, end) = (headers.first()?.base_offset, headers.last()?.end_offset());
+        let place = |offset: Offset| headers.binary_search_by_key(&offset, |header| header.base_offset);
+        let is_lost = |ended: &&Ended| {
+            let Err(after) = place(ended.marker) else { return false };
+            let mut batches = headers[..after].iter().rev().take_while(|header| ended.first <= header.base_offset);
+            ended.marker < end && batches.any(|header| header.producer_id == ended.producer.0)
+        };
+        self.producers.transactions().aborted_in(from, end).find(is_lost).map(|ended| ended.marker)
+    }
+
     /// The consecutive batches with records from the first one at or after `from`.
     fn records_in_file(
         &self,

@@ -270,6 +270,12 @@ impl Replica {
         Ok(followers.map(|(_, progress)| progress.log_start).fold(log.start, Offset::min))
     }
 
+    /// True if every follower has fetched from this leader, and none has records from `offset` on.
+    pub fn do_followers_end_by(&self, offset: Offset) -> bool {
+        let ends_by = |progress: &Progress| (Offset::ZERO..=offset).contains(&progress.end);
+        self.leading(LeaderEpoch::NONE).is_ok_and(|leader| leader.followers.values().all(ends_by))
+    }
+
     /// Does this replica lead in `epoch`?
     ///
     /// # Errors

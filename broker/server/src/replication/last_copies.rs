@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, on_disk};
-use model::{Offset, PartitionId};
+use model::{Offset, PartitionId, Producers};
 use roles::controller::{self, Image, Topic};
 use storage::StorageError;
-use storage::repair::{BadSectors, Survey};
+use storage::repair::Survey;
 
 use super::ReplicaManager;
 use super::opening::Origin;
@@ -78,7 +78,10 @@ impl<H: Host> ReplicaManager<H> {
             // It may have moved since the damage was found.
             directory = partition.directory();
             // Even if this fails, the log is opened again and serves what it can.
-            if let Err(error) = self.repair(self.closed_log(directory, id, &topic.name), state, end).await {
+            if let Err(error) = self
+                .repair(self.closed_log(directory, id, &topic.name), state, Some((end, partition.producers())))
+                .await
+            {
                 self.resume(self.open(directory, id, &topic.name, settings, Origin::Disk).await?, image, settings)?;
                 self.on_log_damaged(directory, id, &error);
                 return Err(error.into());
@@ -86,7 +89,7 @@ impl<H: Host> ReplicaManager<H> {
         }
         let partition = match self.open(directory, id, &topic.name, settings, Origin::Disk).await {
             Err(StorageError::Corrupt { .. }) => {
-                self.repair(self.closed_log(directory, id, &topic.name), state, Offset::ZERO).await?;
+                self.repair(self.closed_log(directory, id, &topic.name), state, None).await?;
                 self.open(directory, id, &topic.name, settings, Origin::Disk).await?
             }
             opened => opened?,
@@ -98,13 +101,14 @@ impl<H: Host> ReplicaManager<H> {
         &self,
         log: ClosedLog<H::Disk>,
         state: &controller::Partition,
-        end: Offset,
+        closed: Option<(Offset, Producers)>,
     ) -> Result<(), StorageError> {
+        let planted = self.host.planted();
         let (replicas, log_directory) = (state.replicas.len(), log.log_directory.clone());
         let open = self.opening.clone().read_owned().await;
         let repairing = async move {
             let _open = open;
-            log.repair(Survey::of(&log.disk, &log.path(), end, BadSectors::Fail)?, replicas).await
+            log.repair(Survey::with_state(&log.disk, &log.path(), closed, planted)?, replicas).await
         };
         on_disk(&self.host, &log_directory, repairing).await?;
         model::reached!("the last in-sync replica repaired its log");

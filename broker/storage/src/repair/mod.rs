@@ -8,15 +8,18 @@
 mod extent;
 mod reader;
 mod survey;
+mod transactions;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
 use host::{Disk, File};
-use model::{EpochStart, Epochs, LeaderEpoch, Offset, Timestamp};
+use model::{EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers, Timestamp, patch_batch};
 
 use self::extent::Extent;
 use self::reader::{Reader, append};
+pub(crate) use self::transactions::RESTORED_MARKER_TIME;
 use crate::checkpoint::{TEMPORARY, discard, replace_file};
 use crate::compaction::{self, Placeholder};
 use crate::recovery::{numbered, segment_path};
@@ -42,6 +45,8 @@ pub struct Loss {
     pub position: u64,
     /// Empty if the end of the log is lost and nothing says how many records it had.
     pub offsets: Range<Offset>,
+    /// They are intact, but the marker of their transaction may be lost.
+    pub is_undecided: bool,
 }
 
 /// What is left of a log that is not open.
@@ -56,6 +61,10 @@ pub struct Survey<D> {
     torn_segment: Option<Offset>,
     /// The intact batches after those bytes.
     tail: Vec<Span>,
+    /// Written instead of placeholders.
+    markers: BTreeMap<Offset, Marker>,
+    /// The first offsets of lost spans that are intact, but whose transaction has no known outcome.
+    undecided: BTreeSet<Offset>,
 }
 
 /// Adjacent batches of one leader epoch in one segment.
@@ -78,9 +87,11 @@ impl Span {
 
 impl fmt::Display for Loss {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Loss { file, position, offsets: Range { start, end } } = self;
+        let Loss { file, position, offsets: Range { start, end }, is_undecided } = self;
         write!(formatter, "{file} at byte {position}: ")?;
-        if start < end {
+        if *is_undecided {
+            write!(formatter, "offsets {start} to {} are lost with the marker of their transaction", end.plus(-1))
+        } else if start < end {
             write!(formatter, "offsets {start} to {} are lost", end.plus(-1))
         } else {
             write!(formatter, "any records from offset {start} on are lost, and their offsets will be reused")
@@ -123,6 +134,38 @@ impl<D: Disk> Survey<D> {
     /// # Errors
     /// Disk errors.
     pub fn of(disk: &D, directory: &str, end_min: Offset, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
+        let mut survey = Survey::of_batches(disk, directory, end_min, bad_sectors)?;
+        survey.settle_transactions(None)?;
+        Ok(survey)
+    }
+
+    /// The same for a running broker. `closed` are the end and the producer state of the log, if it was open.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn with_state(
+        disk: &D,
+        directory: &str,
+        closed: Option<(Offset, Producers)>,
+        planted: Planted,
+    ) -> Result<Survey<D>, StorageError> {
+        let end_min = closed.as_ref().map_or(Offset::ZERO, |(end, _)| *end);
+        let mut survey = Survey::of_batches(disk, directory, end_min, BadSectors::Fail)?;
+        if !model::planted!(planted, "lost-marker-commits",
+            missing: "A repair restores a lost transaction marker, or gives up the records that it would have ended.",
+            had: "Trial's broker", breaks: "read_committed consumers get aborted records")
+        {
+            survey.settle_transactions(closed)?;
+        }
+        Ok(survey)
+    }
+
+    fn of_batches(
+        disk: &D,
+        directory: &str,
+        end_min: Offset,
+        bad_sectors: BadSectors,
+    ) -> Result<Survey<D>, StorageError> {
         let mut survey = Survey::unread(disk, directory, bad_sectors)?;
         survey.extent.end_min = survey.extent.end_min.max(end_min);
         survey.read_from(Offset::ZERO, 0, Offset::ZERO)?;
@@ -132,7 +175,8 @@ impl<D: Disk> Survey<D> {
     fn unread(disk: &D, directory: &str, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
         let (extent, disk, directory) =
             (Extent::read(disk, directory, bad_sectors)?, disk.clone(), directory.to_owned());
-        Ok(Survey { disk, directory, bad_sectors, extent, spans: Vec::new(), torn_segment: None, tail: Vec::new() })
+        let (spans, tail, markers, undecided) = Default::default();
+        Ok(Survey { disk, directory, bad_sectors, extent, spans, torn_segment: None, tail, markers, undecided })
     }
 
     pub fn losses(&self) -> Vec<Loss> {
@@ -140,6 +184,7 @@ impl<D: Disk> Survey<D> {
             file: segment_path(&self.directory, span.segment),
             position: span.bytes.start,
             offsets: span.offsets.clone(),
+            is_undecided: self.undecided.contains(&span.offsets.start),
         };
         self.spans.iter().filter(|span| span.is_lost()).map(loss).collect()
     }
@@ -150,14 +195,15 @@ impl<D: Disk> Survey<D> {
     }
 
     /// Durably copies what a repair takes out to `target`: damaged bytes as `<offset>.damaged`, and the intact batches
-    /// of a torn tail as segments.
+    /// of a torn tail or an undecided transaction as segments.
     ///
     /// # Errors
     /// Disk errors.
     pub async fn save(&self, target: &str) -> Result<(), StorageError> {
         let leaving: Vec<&Span> = self.spans.iter().filter(|span| span.is_lost()).chain(&self.tail).collect();
         for span in leaving {
-            let path = numbered(target, span.offsets.start, if span.is_lost() { ".damaged" } else { ".log" });
+            let is_damaged = span.is_lost() && !self.undecided.contains(&span.offsets.start);
+            let path = numbered(target, span.offsets.start, if is_damaged { ".damaged" } else { ".log" });
             let file = self.disk.create(&path).map_err(|error| StorageError::of(&path, &error))?;
             self.reader(span.segment)?.copy(&span.bytes, &file, &path)?;
             file.sync().await.map_err(|error| StorageError::of(&path, &error))?;
@@ -262,16 +308,28 @@ impl<D: Disk> Survey<D> {
                 reader.copy(&span.bytes, &file, path)?;
                 continue;
             }
-            for first in (span.offsets.start.0..span.offsets.end.0).step_by(i32::MAX as usize) {
-                let end = span.offsets.end.min(Offset(first.saturating_add(i32::MAX.into())));
-                append(
-                    &file,
-                    path,
-                    &Placeholder { base: Offset(first), end, epoch: span.epoch, latest: span.latest }.encode(),
-                )?;
+            let mut base = span.offsets.start;
+            while base < span.offsets.end {
+                let (end, batch) = self.replacement(span, base);
+                append(&file, path, &batch)?;
+                base = end;
             }
         }
         file.sync().await.and_then(|()| file.length()).map_err(failed)
+    }
+
+    /// The batch that stands for the lost offsets of `span` from `base` on, and its end.
+    fn replacement(&self, span: &Span, base: Offset) -> (Offset, Vec<u8>) {
+        let end = match self.markers.range(base..span.offsets.end).next() {
+            Some((&offset, marker)) if offset == base => {
+                let mut batch = marker.encode(RESTORED_MARKER_TIME);
+                patch_batch(&mut batch, base, span.epoch);
+                return (base.plus(1), batch);
+            }
+            next => next.map_or(span.offsets.end, |(&offset, _)| offset),
+        };
+        let end = end.min(Offset(base.0.saturating_add(i32::MAX.into())));
+        (end, Placeholder { base, end, epoch: span.epoch, latest: span.latest }.encode())
     }
 
     /// True if the whole segment lies below the recovery point.

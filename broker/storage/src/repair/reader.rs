@@ -79,7 +79,7 @@ impl<F: File> Reader<F> {
         Ok(())
     }
 
-    fn header(&mut self, position: u64) -> Result<Option<BatchHeader>, StorageError> {
+    pub(super) fn header(&mut self, position: u64) -> Result<Option<BatchHeader>, StorageError> {
         if self.length < position + BATCH_HEADER_LENGTH as u64 {
             return Ok(None);
         }
@@ -87,7 +87,7 @@ impl<F: File> Reader<F> {
         Ok(header.filter(|header| position + header.size as u64 <= self.length))
     }
 
-    fn bytes(&mut self, position: u64, length: usize) -> Result<&[u8], StorageError> {
+    pub(super) fn bytes(&mut self, position: u64, length: usize) -> Result<&[u8], StorageError> {
         let end = position + length as u64;
         if position < self.buffer_position || self.buffer_position + (self.buffer.len() as u64) < end {
             let from = position / SECTOR * SECTOR;

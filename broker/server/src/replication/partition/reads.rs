@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use host::{Disk, Host};
-use model::{BrokerId, Offset, ProducerId};
+use model::{BrokerId, Offset, Planted, ProducerId};
 use roles::replica::{ConsumerFetch, FollowerFetch, Input, LogView, Refusal};
 use storage::{Log, ReadLimits, Records, StorageError};
 
@@ -185,7 +185,7 @@ impl<H: Host> Partition<H> {
         }
         // The fetch carried the follower's log start offset.
         wake(&mut state.start_watchers);
-        read_to_end(&mut state, fetch, limits, watcher)
+        read_to_end(&mut state, fetch, limits, watcher, self.host.planted())
     }
 
     /// Reads again for a follower's waiting fetch. Its position was recorded when it arrived, and only the next fetch
@@ -198,7 +198,7 @@ impl<H: Host> Partition<H> {
     ) -> Result<Read, PartitionError> {
         let mut state = self.state.lock();
         state.replica.admit_fetch(state.view(self.flush_policy), &fetch)?;
-        read_to_end(&mut state, fetch, limits, watcher)
+        read_to_end(&mut state, fetch, limits, watcher, self.host.planted())
     }
 }
 
@@ -231,13 +231,35 @@ fn backlog<D: Disk>(log: &Log<D>, records: &Records, from: Offset, below: Offset
     })
 }
 
+/// A repair's placeholders go only to the follower with the longest log. Another one could take over with them while a
+/// replica still has the records.
+fn end_for_follower<H: Host>(state: &State<H>, offset: Offset, planted: Planted) -> Result<Offset, Refusal> {
+    let end = state.log.end();
+    match state.log.readable_below(offset, end) {
+        Ok(below) => Ok(below),
+        Err(_) if state.replica.do_followers_end_by(offset) => Ok(end),
+        Err(_)
+            if model::planted!(planted, "placeholder-replicated",
+            missing: "A follower gets the placeholders of a repair only if no other replica may have their records.",
+            had: "Trial's broker", breaks: "in-sync replicas differ, and consumers skip records that one of them has") =>
+        {
+            Ok(end)
+        }
+        Err(_) => {
+            model::reached!("a follower waited for a replica that may have what its leader has lost");
+            Err(Refusal::OffsetNotAvailable)
+        }
+    }
+}
+
 fn read_to_end<H: Host>(
     state: &mut State<H>,
     FollowerFetch { replica, offset, log_start, .. }: FollowerFetch,
     limits: ReadLimits,
     watcher: Option<Watcher<'_>>,
+    planted: Planted,
 ) -> Result<Read, PartitionError> {
-    let end = state.log.end();
+    let end = end_for_follower(state, offset, planted)?;
     let is_there = offset < end && 0 < limits.bytes_max;
     let records = if is_there { state.log.read_to_send_within(offset, end, limits)? } else { Records::default() };
     let is_new = offset == log_start && Offset::ZERO < offset && state.is_tiered();
@@ -245,6 +267,6 @@ fn read_to_end<H: Host>(
     let read = Read { log_start: state.log.start(), producers, ..found(state, records) };
     // More is there for it once the log grows.
     let is_watched = state.fetches.watch_if_too_little(watcher, Change::End, &read);
-    let is_settled = is_watched && end <= offset && !state.replica.is_withholding();
+    let is_settled = is_watched && state.log.end() <= offset && !state.replica.is_withholding();
     Ok(Read { is_settled, awaits_next_fetch: state.replica.awaits_fetch_from(replica), ..read })
 }
