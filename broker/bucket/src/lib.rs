@@ -77,7 +77,15 @@ impl Drop for Bucket {
 
 impl host::ObjectStore for Bucket {
     fn put(&self, name: String, parts: Vec<Bytes>) -> StoreRequest<'_, ()> {
-        self.run(|at| async move { at.store.put(&at.path(&name), PutPayload::from_iter(parts)).await.map(drop) })
+        self.run(|at| async move {
+            let path = at.path(&name);
+            at.store.put(&path, PutPayload::from_iter(parts.clone())).await?;
+            if at.lacks_checksums && !is_equal(at.store.get(&path).await?.into_stream(), &parts).await? {
+                at.store.delete(&path).await?;
+                return Err(Error::Generic { store: "upload", source: "the object was damaged on its way".into() });
+            }
+            Ok(())
+        })
     }
 
     fn get(&self, name: String, start: u64, lengths: Vec<usize>) -> StoreRequest<'_, Vec<Bytes>> {
@@ -111,7 +119,11 @@ impl host::ObjectStore for Bucket {
             let mut first = BTreeMap::new();
             while let Some(object) = listed.try_next().await? {
                 let name = object.location.as_ref().strip_prefix(prefix.as_ref()).unwrap_or_default();
-                first.insert(name.trim_start_matches('/').to_owned(), object.size);
+                let name = name.trim_start_matches('/');
+                // Some stores ignore where a listing should start.
+                if after.as_str() < name {
+                    first.insert(name.to_owned(), object.size);
+                }
                 // Only a directory is listed in no order.
                 if count_max == first.len() && !at.is_directory {
                     break;
@@ -136,6 +148,23 @@ impl host::ObjectStore for Bucket {
             Ok(())
         })
     }
+}
+
+async fn is_equal(mut body: BoxStream<'_, Result<Bytes, Error>>, parts: &[Bytes]) -> Result<bool, Error> {
+    let (mut parts, mut expected) = (parts.iter(), Bytes::new());
+    while let Some(mut received) = body.try_next().await? {
+        while !received.is_empty() {
+            if expected.is_empty() {
+                let Some(next) = parts.next() else { return Ok(false) };
+                expected = next.clone();
+            }
+            let length = expected.len().min(received.len());
+            if expected.split_to(length) != received.split_to(length) {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(expected.is_empty() && parts.all(Bytes::is_empty))
 }
 
 /// Copies a response's body into buffers of these `lengths`.
@@ -213,6 +242,11 @@ mod tests {
         let body = || stream::iter(["ab", "", "cdefg", "h"].map(|piece| Ok(piece.into()))).boxed();
         assert_eq!(split(body(), &[3, 1, 3, 1]).await.unwrap(), ["abc", "d", "efg", "h"]);
         assert_eq!(split(body(), &[5, 5, 5]).await.unwrap(), ["abcde", "fgh"]);
+        for (parts, expected) in
+            [(["abc", "defgh"], true), (["abc", "dxfgh"], false), (["a", "b"], false), (["abcdefgh", "i"], false)]
+        {
+            assert_eq!(is_equal(body(), &parts.map(Bytes::from)).await.unwrap(), expected, "{parts:?}");
+        }
     }
 
     #[test]

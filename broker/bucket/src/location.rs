@@ -1,10 +1,9 @@
 //! Turns the keys `remote.log.storage.*` into a client of `object_store`.
 
-use std::path::Component;
 use std::time::Duration;
 
-use model::remote::StoreSettings;
-use object_store::aws::AmazonS3Builder;
+use model::remote::{StoreSettings, without_credentials};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
@@ -14,12 +13,12 @@ use object_store::{ObjectStore, RetryConfig};
 /// The broker retries too, and an operator should hear of the error rather than of a timeout.
 const RETRIES_MAX: usize = 2;
 
-const FORMS: &str = "write a directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX";
-
 pub(crate) struct Location {
     pub(crate) store: Box<dyn ObjectStore>,
     prefix: Path,
     pub(crate) is_directory: bool,
+    /// `object_store` sends no checksum to this cloud, so each upload is read back.
+    pub(crate) lacks_checksums: bool,
 }
 
 /// Builds a cloud's client from the environment, and then from the options that have a value.
@@ -37,14 +36,17 @@ macro_rules! build {
 
 impl Location {
     pub(crate) fn of(settings: &StoreSettings) -> Result<Location, String> {
+        let settings = &with_environment(settings.clone());
+        if let Some((key, help)) = settings.mistake() {
+            return Err(format!(
+                "the value of {key}, or of the environment variable in its place, is not valid: {help}"
+            ));
+        }
         let url = settings.url.as_str();
         let location = match url.split_once("://") {
-            None if !url.is_empty() => directory(url),
-            Some(("file", path)) if path.starts_with('/') => directory(path),
-            Some((scheme @ ("s3" | "gs" | "az"), rest)) if !rest.is_empty() && !rest.starts_with('/') => {
-                cloud(scheme, rest, settings).map_err(|error| error.to_string())
-            }
-            _ => Err(FORMS.into()),
+            None => directory(url),
+            Some(("file", path)) => directory(path),
+            Some((scheme, rest)) => cloud(scheme, rest, settings).map_err(|error| error.to_string()),
         };
         location.map_err(|why| format!("cannot use remote.log.storage.url {url:?}: {why}"))
     }
@@ -54,14 +56,30 @@ impl Location {
     }
 }
 
+/// The library panics at a bad value from there too.
+fn with_environment(mut settings: StoreSettings) -> StoreSettings {
+    use AmazonS3ConfigKey::{AccessKeyId, Endpoint, Region, S3Endpoint};
+    let StoreSettings { url, endpoint, region, access_key, .. } = &mut settings;
+    let environment = AmazonS3Builder::from_env();
+    for (value, keys) in [(endpoint, &[S3Endpoint, Endpoint][..]), (region, &[Region]), (access_key, &[AccessKeyId])] {
+        if value.is_empty() && url.starts_with("s3://") {
+            *value = keys.iter().find_map(|key| environment.get_config_value(key)).unwrap_or_default();
+        }
+    }
+    settings
+}
+
 /// The first write creates the directory.
 fn directory(path: &str) -> Result<Location, String> {
     let absolute = std::path::absolute(path).map_err(|error| error.to_string())?;
-    if absolute.components().any(|part| part == Component::ParentDir) {
-        return Err("write the path without `..`".into());
-    }
+
     let prefix = Path::from_absolute_path(absolute).map_err(|error| error.to_string())?;
-    Ok(Location { store: Box::new(LocalFileSystem::new().with_fsync(true)), prefix, is_directory: true })
+    Ok(Location {
+        store: Box::new(LocalFileSystem::new().with_fsync(true)),
+        prefix,
+        is_directory: true,
+        lacks_checksums: false,
+    })
 }
 
 fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Result<Location> {
@@ -69,6 +87,8 @@ fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Re
     let _already_installed = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     let StoreSettings { endpoint, region, access_key, secret_key, .. } = settings;
+    // No store takes them from there, and errors repeat the address.
+    let endpoint = without_credentials(endpoint);
     let (endpoint, access_key, secret_key) = (endpoint.as_str(), access_key.as_str(), secret_key.expose().as_str());
     // The broker has its own timeout.
     let common = [("allow_http", if endpoint.starts_with("http://") { "true" } else { "" }), ("timeout", "1h")];
@@ -81,8 +101,8 @@ fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Re
                 ("region", region.as_str()),
                 ("access_key_id", access_key),
                 ("secret_access_key", secret_key),
-                // Chunks have their own checksums, and SHA-256 would take most of an upload's CPU time.
-                ("unsigned_payload", "true"),
+                // The store then verifies the SHA-256 of each upload.
+                ("unsigned_payload", "false"),
             ];
             build!(AmazonS3Builder::from_env().with_bucket_name(bucket), common.into_iter().chain(own))
         }
@@ -95,5 +115,5 @@ fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Re
             build!(MicrosoftAzureBuilder::from_env().with_container_name(bucket), common.into_iter().chain(own))
         }
     };
-    Ok(Location { store, prefix: Path::parse(prefix)?, is_directory: false })
+    Ok(Location { store, prefix: Path::parse(prefix)?, is_directory: false, lacks_checksums: scheme != "s3" })
 }

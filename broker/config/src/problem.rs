@@ -107,7 +107,10 @@ impl File {
     pub(crate) fn new(name: &str, text: &str) -> File {
         let lowercase = text.to_ascii_lowercase();
         let has_security = ["ssl.", "sasl.", "loginmodule", "private key"].iter().any(|word| lowercase.contains(word));
-        File { name: name.into(), text: text.into(), may_have_secrets: has_security || model::Secret::is_key(text) }
+        let has_url_secret =
+            |line: &str| (line.contains("://") || line.contains("remote.log")) && line.contains(['@', '?']);
+        let may_have_secrets = has_security || model::Secret::is_key(text) || text.lines().any(has_url_secret);
+        File { name: name.into(), text: text.into(), may_have_secrets }
     }
 
     fn line(&self, position: usize) -> usize {

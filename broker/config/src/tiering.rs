@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use model::Secret;
+use model::remote::{StoreSettings, without_credentials};
 
 use crate::entries::Entries;
 use crate::keys::{Key, Shape};
@@ -17,7 +18,7 @@ macro_rules! of_store {
     ($section:tt [] ($field:ident, $form:expr)) => {
         Shape::Text {
             form: $form,
-            get: |config| Some(config.added().tiering.store.$field.clone()),
+            get: |config| Some(without_credentials(&config.added().tiering.store.$field)),
             set: |draft, text| {
                 draft.config.topic_defaults.added.tiering.store.$field = text.into();
                 Ok(())
@@ -67,6 +68,13 @@ pub(crate) const KEYS: &[Key] = keys! {
 pub(crate) fn check(entries: &Entries) -> Option<Problem> {
     let enabled = entries.get(ENABLE).filter(|entry| entry.value.text().eq_ignore_ascii_case("true"))?;
     let help = format!("set {URL} to a directory, or to a bucket such as s3://BUCKET/PREFIX");
-    let has_url = entries.get(URL).is_some_and(|entry| !entry.value.text().is_empty());
-    (!has_url).then(|| enabled.problem(Severity::Error, "tiered storage needs an object store", help))
+    let text = |key: &str| entries.get(key).map_or("", |entry| entry.value.text()).to_owned();
+    let mut store = StoreSettings::default();
+    [store.url, store.endpoint, store.region, store.access_key] =
+        ["url", "endpoint", "region", "access.key"].map(|name| text(&format!("remote.log.storage.{name}")));
+    if store.url.is_empty() {
+        return Some(enabled.problem(Severity::Error, "tiered storage needs an object store", help));
+    }
+    let (key, help) = store.mistake()?;
+    Some(entries.get(key)?.problem(Severity::Error, format!("the value of {key} is not valid"), help))
 }

@@ -2,29 +2,19 @@
 //!
 //! `docs/internals/tiered-storage.md` explains why the two are enough, without a list of segments.
 
+mod settings;
+
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    EpochStart, Epochs, LeaderEpoch, LogStartReason, Offset, PartitionId, ProducerId, Secret, Timestamp, TopicId,
-};
+pub use self::settings::{StoreSettings, without_credentials};
+use crate::{EpochStart, Epochs, LeaderEpoch, LogStartReason, Offset, PartitionId, ProducerId, Timestamp, TopicId};
 
 /// Older epochs are dropped, since every commit repeats them all. Consumers that last read one of those are not told
 /// of a divergence.
 pub const REMOTE_EPOCHS_MAX: usize = 256;
-
-/// Where the object store is. An empty value is taken from the environment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct StoreSettings {
-    pub url: String,
-    pub endpoint: String,
-    pub region: String,
-    pub access_key: String,
-    pub secret_key: Secret,
-}
 
 /// Identifies one attempt to upload, so that no name is written twice. Only one process leads in an epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -119,6 +109,10 @@ pub enum RemoteEvent {
     },
     /// From the simulator: brokers have had time to finish their uploads and deletions.
     Settled,
+    /// From the simulated store: the last segment of a listing that a node has received.
+    Listed {
+        name: String,
+    },
 }
 
 impl RemoteLog {
@@ -290,6 +284,7 @@ impl fmt::Display for RemoteEvent {
             }
             RemoteEvent::Stored { name } => write!(f, "stores the object {name}"),
             RemoteEvent::Deleted { name } => write!(f, "deletes the object {name}"),
+            RemoteEvent::Listed { name } => write!(f, "lists the objects up to {name}"),
             RemoteEvent::Settled => f.write_str("tiered storage has had time to settle"),
         }
     }
