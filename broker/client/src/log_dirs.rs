@@ -16,6 +16,8 @@ const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 #[doc(hidden)]
 pub const REMOTE_PROBLEMS_TAG: i32 = 10_000;
 #[doc(hidden)]
+pub const UNEXPLAINED_OBJECTS_TAG: i32 = 10_001;
+#[doc(hidden)]
 pub const NEAR_LIMITS_TAG: i32 = 10_002;
 
 /// One of a broker's `log.dirs`.

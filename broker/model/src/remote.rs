@@ -113,6 +113,10 @@ pub enum RemoteEvent {
     Listed {
         name: String,
     },
+    /// From the simulated store: a node that has seen a running clone asks to delete this segment.
+    DeletesBesideClone {
+        name: String,
+    },
 }
 
 impl RemoteLog {
@@ -285,6 +289,7 @@ impl fmt::Display for RemoteEvent {
             RemoteEvent::Stored { name } => write!(f, "stores the object {name}"),
             RemoteEvent::Deleted { name } => write!(f, "deletes the object {name}"),
             RemoteEvent::Listed { name } => write!(f, "lists the objects up to {name}"),
+            RemoteEvent::DeletesBesideClone { name } => write!(f, "asks to delete {name} while a clone runs"),
             RemoteEvent::Settled => f.write_str("tiered storage has had time to settle"),
         }
     }

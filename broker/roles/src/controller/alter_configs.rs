@@ -77,9 +77,13 @@ impl Controller {
         topic_settings::check_together(&after, image, defaults)?;
         tiering_rules::check_change(&before, &after)?;
         // Kafka reports an invalid value first.
-        let topic = topic.ok_or(Refusal::UnknownTopicOrPartition)?.id;
-        let record = |(name, value)| Record::TopicConfig(TopicConfig { topic, name, value });
-        Ok(differences(&before, &after).map(record).collect())
+        let topic = topic.ok_or(Refusal::UnknownTopicOrPartition)?;
+        let record = |(name, value)| Record::TopicConfig(TopicConfig { topic: topic.id, name, value });
+        let mut records: Vec<Record> = differences(&before, &after).map(record).collect();
+        if !tiering_rules::is_enabled(&before) && tiering_rules::is_enabled(&after) {
+            records.extend(remote_logs::discard_remaining(image, topic));
+        }
+        Ok(records)
     }
 
     fn alter_broker(

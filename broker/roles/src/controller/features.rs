@@ -61,6 +61,15 @@ impl Controller {
                 "cannot downgrade to {level}: first delete all ACLs, SCRAM users, quotas and dynamic ssl settings"
             ));
         }
+        // The release that brought this level was also the first with tiered storage.
+        if level < current.min(MetadataVersion::ELIGIBLE_REPLICAS)
+            && let Some(topic) = self.image.first_tiered_topic()
+        {
+            return refused(format!(
+                "cannot downgrade to {level}: releases of that level cannot read the remote records of the tiered topic \
+                 {topic}; copy the records that you need, and disable its remote.storage.enable"
+            ));
+        }
         if request.change == LevelChange::LowerWithoutLoss && self.image.would_forget(level) {
             return refused(format!(
                 "a downgrade to {level} would lose metadata: bring the leaderless partitions back online, or request \

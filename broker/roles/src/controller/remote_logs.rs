@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::remote::RemoteLog;
+use model::remote::{RemoteLog, UploadId};
 use model::{BrokerId, PartitionId};
 
-use super::record::BrokerConfig;
-use super::{AlterConfigs, Command, ConfigChanges, ConfigResource, Image, Record, Refusal};
+use super::draft::changed;
+use super::record::{BrokerConfig, PartitionChange};
+use super::{AlterConfigs, Command, ConfigChanges, ConfigResource, Image, Record, Refusal, STORE_ID, Topic, facts};
 
 pub(super) const OWNER: Option<BrokerId> = Some(BrokerId(-5));
 
@@ -29,6 +30,15 @@ pub(super) fn commit(image: &Image, changes: &ConfigChanges) -> Result<Vec<Recor
     let invalid = || Refusal::InvalidRequest("the request has no valid state of a remote log".into());
     let ConfigChanges::Whole(settings) = changes else { return Err(invalid()) };
     let [(name, state)] = &settings[..] else { return Err(invalid()) };
+    if name == STORE_ID {
+        // Of several brokers that propose an id, the first one decides.
+        return Ok(image
+            .store_id()
+            .is_none()
+            .then(|| facts::record(name.clone(), state.clone()))
+            .into_iter()
+            .collect());
+    }
     let id = PartitionId::of_remote_name(name).ok_or_else(invalid)?;
     let next = state.as_deref().map(|text| RemoteLog::parse(text).ok_or_else(invalid)).transpose()?;
     let version = image.remote_logs.get(&id).map_or(0, |log| log.version);
@@ -41,7 +51,30 @@ pub(super) fn commit(image: &Image, changes: &ConfigChanges) -> Result<Vec<Recor
     }
 }
 
+/// Tiering is enabled again for `topic`. Empties the remote logs whose leaders have not acted on its being disabled. The new
+/// leader epoch tells later uploads from the discarded ones.
+pub(super) fn discard_remaining(image: &Image, topic: &Topic) -> Vec<Record> {
+    let mut records = Vec::new();
+    for (index, partition) in (0..).zip(&topic.partitions) {
+        let id = PartitionId { topic: topic.id, index };
+        let Some(log) = image.remote_logs.get(&id).filter(|log| log.is_enabled && !log.is_empty()) else { continue };
+        let (mut empty, leader_epoch) = (RemoteLog::default().starting_at(log.start), partition.leader_epoch.next());
+        (empty.leader_epoch, empty.version, empty.is_enabled) = (leader_epoch, log.version + 1, true);
+        empty.first_upload = UploadId { leader_epoch, number: 0 };
+        let change = changed(id, partition, partition.leader, partition.in_sync.clone(), true);
+        records.extend([record(id, Some(&empty)), Record::PartitionChange(PartitionChange { leader_epoch, ..change })]);
+    }
+    records
+}
+
 impl Image {
+    /// A topic that is tiered, or still has records in the object store.
+    pub(super) fn first_tiered_topic(&self) -> Option<&str> {
+        let mut with_records = self.remote_logs.iter().filter(|(_, log)| !log.is_empty());
+        let enabled = self.topics.values().find(|topic| super::tiering_rules::is_enabled(&topic.configs));
+        enabled.or_else(|| with_records.find_map(|(id, _)| self.topics.get(&id.topic))).map(|topic| topic.name.as_str())
+    }
+
     /// Of the partitions that have ever been tiered, including deleted ones.
     pub fn remote_logs(&self) -> &Arc<BTreeMap<PartitionId, Arc<RemoteLog>>> {
         &self.remote_logs

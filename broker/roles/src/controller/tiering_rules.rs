@@ -40,10 +40,14 @@ pub(super) fn check<'a>(value: impl Fn(&str) -> &'a str, has_store: bool) -> Res
     Ok(())
 }
 
+pub(super) fn is_enabled(settings: &BTreeMap<String, String>) -> bool {
+    settings.get(ENABLE).is_some_and(|value| value == "true")
+}
+
 /// Disabling tiered storage deletes records, which the request must confirm.
 pub(super) fn check_change(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Result<(), Refusal> {
-    let is_set = |settings: &BTreeMap<String, String>, name| settings.get(name).is_some_and(|value| value == "true");
-    if is_set(before, ENABLE) && !is_set(after, ENABLE) && !is_set(after, "remote.log.delete.on.disable") {
+    let is_confirmed = after.get("remote.log.delete.on.disable").is_some_and(|value| value == "true");
+    if is_enabled(before) && !is_enabled(after) && !is_confirmed {
         return Err(Refusal::InvalidConfig(
             "disabling remote.storage.enable deletes the remote records: confirm that with \
              remote.log.delete.on.disable=true, or keep them with remote.log.copy.disable=true"

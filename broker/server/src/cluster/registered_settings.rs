@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use config::{Config, Key};
+use config::Config;
+use config::keys::Key;
 use protocol::messages::BrokerRegistrationRequest;
 use roles::controller::RegisteredSettings;
 

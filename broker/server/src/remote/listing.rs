@@ -7,7 +7,7 @@ use model::{Offset, PartitionId};
 use super::{RemoteError, RemoteStore};
 
 /// What S3 returns at most for one request.
-const PAGE_OBJECTS: usize = 1_000;
+pub(crate) const PAGE_OBJECTS: usize = 1_000;
 
 pub(crate) struct Listing<'a, H: Host> {
     store: &'a RemoteStore<H>,
@@ -41,7 +41,7 @@ impl<H: Host> Listing<'_, H> {
     }
 
     /// The next segments that hold records of `log`. They may overlap.
-    pub(super) async fn next_segments(&mut self, log: &RemoteLog) -> Result<Option<Vec<RemoteSegment>>, RemoteError> {
+    pub(crate) async fn next_segments(&mut self, log: &RemoteLog) -> Result<Option<Vec<RemoteSegment>>, RemoteError> {
         let is_of_log = |(object, size): (RemoteObject, u64)| match object {
             RemoteObject::Segment(segment) if size == segment.object_bytes && log.has(&segment) => Some(segment),
             _ => None,

@@ -4,10 +4,12 @@
 
 mod cache;
 mod health;
+mod identity;
 mod listing;
 mod reads;
 mod time_lookup;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,10 +23,12 @@ use model::{ClusterId, LeaderEpoch, Offset, PartitionId};
 use parking_lot::Mutex;
 use storage::remote::{Chunk, ChunkPlace, INDEX_BYTES_MAX, SegmentIndex};
 use thiserror::Error;
+use tokio::sync::Notify;
 
 use self::cache::Cache;
 pub(crate) use self::health::{Activity, Health};
-pub(crate) use self::listing::Listing;
+pub(crate) use self::identity::{UserMark, Users};
+pub(crate) use self::listing::{Listing, PAGE_OBJECTS};
 use crate::counters::Count;
 use crate::throttle::Throttle;
 
@@ -42,6 +46,25 @@ pub(crate) enum RemoteError {
     Missing(Offset),
     #[error("the object {name} is damaged: restore it, or delete the records below offset {end}")]
     Damaged { name: String, end: Offset },
+    #[error(
+        "the object store lacks {0}, which identifies it: check that it is mounted, and that all brokers use the same \
+         store. To go on with this one, create that object, with any content"
+    )]
+    WrongStore(String),
+    #[error("the controller has not recorded the id of the object store yet; it must run this release")]
+    NotIdentified,
+    #[error(
+        "the offsets from {} were uploaded after the restored backup, and the object store lacks them: restore the objects, or \
+         delete the records below offset {}", .0.start, .0.end
+    )]
+    Forgotten(std::ops::Range<Offset>),
+    #[error(
+        "a broker outside this cluster uses the same cluster.id in the object store, so nothing is deleted there: stop the \
+         clone, or give it a copy of the store"
+    )]
+    Shared,
+    #[error("waiting three task intervals to see whether a clone of this cluster uses the object store")]
+    MayBeShared,
 }
 
 pub(crate) struct RemoteStore<H: Host> {
@@ -56,6 +79,9 @@ pub(crate) struct RemoteStore<H: Host> {
     pub(crate) throttle: Throttle,
     pub(crate) health: Health,
     pub(crate) counts: Counts,
+    /// Partitions that have work before their next interval.
+    pub(crate) due: Mutex<BTreeSet<PartitionId>>,
+    pub(crate) has_due: Notify,
 }
 
 /// Since the node's start.
@@ -82,7 +108,14 @@ impl<H: Host> RemoteStore<H> {
             throttle: Throttle::default(),
             health: Health::default(),
             counts: Counts::default(),
+            due: Mutex::default(),
+            has_due: Notify::new(),
         }
+    }
+
+    pub(crate) fn wake(&self, partition: PartitionId) {
+        self.due.lock().insert(partition);
+        self.has_due.notify_one();
     }
 
     pub(crate) fn next_upload(&self, leader_epoch: LeaderEpoch) -> UploadId {
@@ -103,16 +136,6 @@ impl<H: Host> RemoteStore<H> {
             self.request(self.objects.delete(names), &self.counts.delete_errors).await?;
             self.counts.deleted_objects.add(count);
         }
-        Ok(())
-    }
-
-    /// Reads an object of this node, so that a failure shows even while no topic needs the store.
-    pub(crate) async fn probe(&self, name: &str, writes: bool) -> Result<(), RemoteError> {
-        let name = format!("{}/{name}", self.cluster);
-        if writes {
-            self.request(self.objects.put(name.clone(), vec!["\n".into()]), &self.counts.write_errors).await?;
-        }
-        self.request(self.objects.get(name, 0, vec![1]), &self.counts.read_errors).await?;
         Ok(())
     }
 
@@ -192,7 +215,7 @@ impl<H: Host> RemoteStore<H> {
         format!("{}/{}", self.cluster, partition.remote_name())
     }
 
-    fn name(&self, partition: PartitionId, name: &str) -> String {
+    pub(crate) fn name(&self, partition: PartitionId, name: &str) -> String {
         format!("{}/{name}", self.directory(partition))
     }
 }

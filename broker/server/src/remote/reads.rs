@@ -99,7 +99,7 @@ impl<H: Host> RemoteStore<H> {
                 model::reached!("a read from the object store failed");
                 let activity = match error {
                     RemoteError::Missing(_) | RemoteError::Damaged { .. } => Activity::Read(partition, offset),
-                    RemoteError::NoStore | RemoteError::Unavailable(_) => Activity::Probe,
+                    _ => Activity::Probe,
                 };
                 self.health.failed(activity, error, self.host.now());
                 self.host.sleep(FAILURE_PAUSE).await;
@@ -166,7 +166,10 @@ impl<H: Host> RemoteStore<H> {
         offset: Offset,
     ) -> Result<(RemoteSegment, Vec<Offset>), RemoteError> {
         let find = |page: &[RemoteSegment]| {
-            let place = page.iter().rposition(|one| one.base <= offset && offset < one.end && log.has(one))?;
+            let having =
+                page.iter().enumerate().filter(|(_, one)| one.base <= offset && offset < one.end && log.has(one));
+            // Of two copies, the smaller one may have placeholders.
+            let (place, _) = having.max_by_key(|(_, one)| one.record_bytes)?;
             Some((page[place], page[place + 1..].iter().take(READ_AHEAD).map(|one| one.end).collect()))
         };
         let cached = self.cache.lock().pages(partition).find_map(|page| find(page));

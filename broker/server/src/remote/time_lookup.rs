@@ -82,6 +82,18 @@ impl<H: Host> RemoteStore<H> {
         Ok(latest)
     }
 
+    /// Checks that objects of `log` have all `offsets`.
+    pub(crate) async fn check_has(
+        &self,
+        partition: PartitionId,
+        log: &RemoteLog,
+        offsets: Range<Offset>,
+    ) -> Result<(), RemoteError> {
+        let mut cover = self.cover(partition, log, offsets);
+        while cover.next().await?.is_some() {}
+        Ok(())
+    }
+
     fn cover<'a>(&'a self, partition: PartitionId, log: &'a RemoteLog, offsets: Range<Offset>) -> Cover<'a, H> {
         Cover { listing: self.list_after(partition, offsets.start), log, page: Vec::new().into_iter(), rest: offsets }
     }

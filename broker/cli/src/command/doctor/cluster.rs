@@ -32,6 +32,7 @@ pub(super) struct Facts {
     hanging: Vec<(TopicPartition, Offset, ProducerId)>,
     /// What brokers report about tiered storage.
     remote_problems: Vec<String>,
+    unexplained_objects: Vec<String>,
     near_limits: Vec<String>,
     /// What could not be checked, and why.
     unchecked: Vec<String>,
@@ -93,6 +94,12 @@ pub(super) fn check(facts: &Facts) -> Report {
         "bring the object store back, or correct the keys remote.log.storage.* of these brokers",
     );
     findings.extend(remote.about(facts.remote_problems.iter().cloned()));
+    let unexplained = Finding::warning(
+        "unexplained-objects",
+        "the object store has records that a restore has undone, or that a clone of this cluster has uploaded",
+        "brokers neither serve nor expire them. Move or delete them once nothing needs them",
+    );
+    findings.extend(unexplained.about(facts.unexplained_objects.iter().cloned()));
     let limits = Finding::warning(
         "memory-limit",
         "brokers are close to a memory limit, at which they refuse new groups, transactions or producers",

@@ -35,6 +35,7 @@ impl Handler for DescribeLogDirsRequest {
         let mut response = DescribeLogDirsResponse::default().with_results(directories.collect());
         for (tag, lines) in [
             (client::REMOTE_PROBLEMS_TAG, tiering::problems(&services.replicas)),
+            (client::UNEXPLAINED_OBJECTS_TAG, tiering::unexplained_objects(&services.replicas)),
             (client::NEAR_LIMITS_TAG, services.nearly_reached_limits()),
         ] {
             // Only flexible versions have tagged fields.

@@ -78,7 +78,10 @@ impl<H: Host> Partition<H> {
         let ignores_leader_start = self.host.planted().has(Bug::DeletionOnLeaderAlone);
         let start = state.replica.follow_log_start(view, fetched.leader_epoch, fetched.leader_start);
         if let Some(to) = start.filter(|_| !ignores_leader_start) {
-            self.move_start(&mut state, to, LogStartReason::Leader);
+            let to = self.allowed_start(&mut state, fetched.leader_epoch, to);
+            if state.log.start() < to {
+                self.move_start(&mut state, to, LogStartReason::Leader);
+            }
         }
         Ok(self.begin_follower_sync(&mut state))
     }
@@ -93,7 +96,11 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         let view = state.view(self.flush_policy);
         if let Some(to) = state.replica.begin_anew(view, leader_epoch, offset, leader_start) {
-            if to == view.end && state.replica.has_unconfirmed_tail(view) {
+            let has_unconfirmed_tail = to == view.end && state.replica.has_unconfirmed_tail(view);
+            if self.allowed_start(&mut state, leader_epoch, to) < to {
+                return Ok(());
+            }
+            if has_unconfirmed_tail {
                 // Deleting the records would keep their producer state, such as a transaction that the leader's log ends.
                 model::reached!("a follower discarded the producer state of a tail that may have diverged");
                 self.begin_reset(&mut state, to);

@@ -109,6 +109,7 @@ impl<H: Host> Partition<H> {
             breaks: "a consumer that seeks to a time skips records",
         );
         let found = match (lookup, uploaded) {
+            (Lookup::Earliest, None) if state.has_forgotten_uploads() => return Err(Refusal::OffsetNotAvailable.into()),
             (Lookup::Earliest, _) => return starting_at(state.log_start()),
             (Lookup::EarliestLocal, _) => return starting_at(state.log_start().max(log.start())),
             (Lookup::LatestTiered, Some(end)) => return starting_at(end.plus(-1)),

@@ -7,6 +7,7 @@
 mod compaction;
 mod decisions;
 mod following;
+mod local_retention;
 mod log_start;
 mod look_up;
 mod moving;
@@ -41,11 +42,12 @@ use thiserror::Error;
 use tokio::sync::{Notify, oneshot};
 
 pub(crate) use self::following::Fetched;
+use self::local_retention::SeenCopy;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
 pub(crate) use self::look_up::{Lookup, Requester};
 pub(crate) use self::moving::{Pause, Place};
 pub(crate) use self::reads::{Backlog, Isolation, PRODUCERS_TAG, Read};
-pub(crate) use self::remote::LocalLog;
+pub(crate) use self::remote::{LocalLog, is_restore_between};
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};
 use self::saving::Saving;
@@ -178,6 +180,7 @@ struct State<H: Host> {
     /// Set while the log is being reset.
     reset: Option<Reset>,
     remote: Option<Arc<RemoteLog>>,
+    seen_copy: SeenCopy,
     /// An election that waits until the log continues the remote log.
     deferred: Option<Assignment>,
     saving: Saving,
@@ -232,6 +235,7 @@ impl<H: Host> Partition<H> {
             is_deleting_segments: false,
             reset: None,
             remote: None,
+            seen_copy: SeenCopy::default(),
             deferred: None,
             saving: Saving::Idle,
             fetches: Fetches::default(),
@@ -283,6 +287,9 @@ impl<H: Host> Partition<H> {
     /// Something else holds for its topic from now on.
     pub(crate) fn configure(&self, settings: TopicSettings) {
         let before = std::mem::replace(&mut *self.settings.write(), settings);
+        if before.tiering != settings.tiering {
+            self.wake_tiering(&self.state.lock());
+        }
         if before.log != settings.log && !self.host.planted().has(Bug::LogSettingsWaitForRestart) {
             self.state.lock().log.reconfigure(LogConfig { planted: self.host.planted(), ..settings.log });
         }
@@ -425,6 +432,10 @@ impl<H: Host> Partition<H> {
             );
         }
         state.unknown_producers.assigned(assignment.replicas.len());
+        if state.replica.leader_epoch() != assignment.leader_epoch {
+            state.seen_copy = SeenCopy::default();
+            self.wake_tiering(state);
+        }
         self.step(state, Input::Assigned(assignment))?;
         state.fetches.notify(Change::Leader);
         watchers::wake(&mut state.start_watchers);

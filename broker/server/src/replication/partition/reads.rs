@@ -180,6 +180,7 @@ impl<H: Host> Partition<H> {
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let mut state = self.state.lock();
+        let fetch = state.compare_with_remote(fetch);
         if let Some(refusal) = self.step(&mut state, Input::Fetch(fetch))? {
             return Err(refusal.into());
         }
@@ -197,7 +198,7 @@ impl<H: Host> Partition<H> {
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let mut state = self.state.lock();
-        state.replica.admit_fetch(state.view(self.flush_policy), &fetch)?;
+        state.replica.admit_fetch(state.view(self.flush_policy), &state.compare_with_remote(fetch))?;
         read_to_end(&mut state, fetch, limits, watcher, self.host.planted())
     }
 }

@@ -39,8 +39,36 @@ pub(super) enum RemoteRead {
     Skipped,
 }
 
+/// A restore raises each leader epoch by a step, of which the history that it undoes may have used a part.
+pub(crate) fn is_restore_between(earlier: LeaderEpoch, later: LeaderEpoch) -> bool {
+    roles::controller::RESTORE_EPOCH_STEP / 2 <= later.0.saturating_sub(earlier.0)
+}
+
 impl<H: Host> State<H> {
-    fn enabled_remote(&self) -> Option<&Arc<RemoteLog>> {
+    /// True if restored metadata ends before the local log starts. Until the leader has listed the store, the log start is unknown.
+    pub(super) fn has_forgotten_uploads(&self) -> bool {
+        self.enabled_remote().is_some_and(|remote| {
+            remote.end < self.log.start() && is_restore_between(remote.leader_epoch, self.replica.leader_epoch())
+        })
+    }
+
+    /// A follower may keep segments that its leader has deleted. The remote log then tells whether the two logs agree, and
+    /// the metadata has the log start offset, so a handover to that follower brings no deleted record back.
+    pub(super) fn compare_with_remote(&self, mut fetch: FollowerFetch) -> FollowerFetch {
+        let start = self.log.start();
+        let Some(remote) = self.enabled_remote().filter(|_| fetch.log_start < start) else { return fetch };
+        if fetch.offset == start
+            && start <= remote.end
+            && remote.epochs.epoch_at(start.plus(-1)) == Some(fetch.last_epoch)
+        {
+            fetch.last_epoch = LeaderEpoch::NONE;
+        } else if self.replica.is_log_distrusted() && start < fetch.offset && remote.start <= fetch.log_start {
+            fetch.log_start = start;
+        }
+        fetch
+    }
+
+    pub(super) fn enabled_remote(&self) -> Option<&Arc<RemoteLog>> {
         self.remote.as_ref().filter(|remote| remote.is_enabled)
     }
 
@@ -50,7 +78,11 @@ impl<H: Host> State<H> {
 
     /// The log start offset that clients see.
     pub(super) fn log_start(&self) -> Offset {
-        self.remote.as_ref().map_or(self.log.start(), |remote| remote.log_start(self.log.start()))
+        match &self.remote {
+            Some(remote) if self.has_forgotten_uploads() => remote.start,
+            Some(remote) => remote.log_start(self.log.start()),
+            None => self.log.start(),
+        }
     }
 
     /// The remote log, if it has records that the local one lacks.
@@ -60,7 +92,9 @@ impl<H: Host> State<H> {
 
     /// The first offsets of a local read that a repair has emptied, and that the store may have intact.
     pub(super) fn uploaded_gap(&self, offsets: Range<Offset>, bytes_max: usize) -> Option<Range<Offset>> {
-        let remote = self.enabled_remote().filter(|remote| remote.start <= offsets.start && 0 < bytes_max)?;
+        let remote = self
+            .enabled_remote()
+            .filter(|remote| (remote.start..remote.end).contains(&offsets.start) && 0 < bytes_max)?;
         self.log.first_gap(offsets.start, offsets.end.min(remote.end), bytes_max)
     }
 
@@ -117,9 +151,8 @@ impl<H: Host> Partition<H> {
             return;
         }
         self.host.witness_remote(RemoteEvent::Applied { partition: self.id, log: RemoteLog::clone(remote) });
-        if let Some((to, LogStartReason::Age { .. } | LogStartReason::Size { .. } | LogStartReason::Asked)) =
-            state.next_start.filter(|_| remote.is_enabled && !state.is_tiered())
-        {
+        let is_new = state.enabled_remote().is_none_or(|known| known.first_upload != remote.first_upload);
+        if let Some((to, _)) = state.next_start.filter(|_| remote.is_enabled && is_new) {
             model::reached!("a partition became tiered while retention was deleting records");
             self.host.witness_remote(RemoteEvent::DeletionUnderWay { partition: self.id, to });
         }
@@ -129,6 +162,9 @@ impl<H: Host> Partition<H> {
                 missing: "After a restart, a tiered partition starts where its local log does.",
                 had: "Kafka 3.6 (KAFKA-15351, KAFKA-16146)", breaks: "the records in the object store are skipped, and then deleted");
         state.remote = Some(if forgets { Arc::new(remote.starting_at(state.log.start())) } else { remote.clone() });
+        if state.seen_copy.is_awaited() {
+            self.wake_tiering(&state);
+        }
         wake(&mut state.start_watchers);
         state.fetches.notify(Change::Start);
     }
@@ -301,14 +337,7 @@ impl<H: Host> Partition<H> {
         }
     }
 
-    /// Deletes the uploaded segments that `retention` allows, as leader of `epoch`.
-    pub(crate) fn retain_locally(&self, epoch: LeaderEpoch, retention: Retention, now: Timestamp) {
-        let mut state = self.state.lock();
-        let Some(uploaded) = state.enabled_remote().map(|remote| remote.end) else { return };
-        let due = state.log.due_by(retention, now, uploaded.min(state.replica.high_watermark()));
-        if let Some((to, reason)) = due.filter(|_| state.replica.check_leads(epoch).is_ok()) {
-            model::reached!("uploaded segments were deleted from a disk");
-            self.move_start(&mut state, to, reason);
-        }
+    pub(crate) fn has_forgotten_uploads(&self) -> bool {
+        self.state.lock().has_forgotten_uploads()
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use host::{Host, timeout};
 use model::remote::RemoteLog;
-use model::{LeaderEpoch, Offset, PartitionId};
+use model::{LeaderEpoch, Offset};
 use protocol::ErrorCode;
 use protocol::messages::AlterPartitionRequest;
 use roles::controller::{Command, commit_remote_log};
@@ -22,7 +22,7 @@ use crate::replication::partition::Partition;
 const TAG: i32 = 10_000;
 
 /// How long a leader waits for the metadata before it sends a commit again.
-const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The controller's command, if `request` is a commit.
 pub(crate) fn command_of(request: &AlterPartitionRequest) -> Option<Command> {
@@ -31,16 +31,16 @@ pub(crate) fn command_of(request: &AlterPartitionRequest) -> Option<Command> {
     Some(commit_remote_log(name.into(), state))
 }
 
-/// Without a state, the controller forgets the deleted partition.
-pub(super) async fn send<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, state: Option<&RemoteLog>) {
-    let text = state.map_or_else(|| id.remote_name(), |state| format!("{} {state}", id.remote_name()));
+/// `name` is that of a partition, or of the store's id. Without a state, the controller forgets the deleted partition.
+pub(super) async fn send<H: Host>(replicas: &ReplicaManager<H>, name: &str, state: Option<String>) {
+    let text = state.map_or_else(|| name.to_owned(), |state| format!("{name} {state}"));
     let request = isr_updates::request(replicas, &BTreeMap::new());
     let request = request.with_unknown_tagged_fields(BTreeMap::from([(TAG, text.into())]));
     let controller = &replicas.cluster.controller;
     match controller.call(ALTER_PARTITION_VERSION, &request).await {
         Ok(response) if response.error_code == ErrorCode::NotController.code() => controller.disconnect().await,
         Ok(_) => {}
-        Err(error) => tracing::debug!(partition = %id, %error, "cannot commit the state of the remote log"),
+        Err(error) => tracing::debug!(name, %error, "cannot commit the state of the remote log"),
     }
 }
 
@@ -65,7 +65,7 @@ pub(super) async fn update<H: Host>(
             return Err(TieringError::NotCommitted);
         }
         (next.leader_epoch, next.version) = (epoch, current.version + 1);
-        Box::pin(send(replicas, partition.id, Some(&next))).await;
+        Box::pin(send(replicas, &partition.id.remote_name(), Some(next.to_string()))).await;
         let is_unchanged = || leads() && partition.remote().map_or(0, |remote| remote.version) == current.version;
         let changed = async { while is_unchanged() && applied.changed().await.is_ok() {} };
         let _sent_again = timeout(host, RETRY_INTERVAL, changed).await;

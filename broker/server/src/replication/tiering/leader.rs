@@ -9,8 +9,8 @@ use storage::{Extent, Retention};
 
 use super::survey::Survey;
 use super::{Schedule, Size, Tiering, TieringError, commit};
-use crate::remote::Activity;
-use crate::replication::partition::{LocalLog, Partition};
+use crate::remote::{Activity, RemoteError};
+use crate::replication::partition::{LocalLog, Partition, is_restore_between};
 use crate::topic_settings;
 
 /// Uploads in one round, so that a partition with a backlog does not hold up the others.
@@ -21,9 +21,11 @@ pub(super) struct Leader<H: Host> {
     pub(super) partition: Arc<Partition<H>>,
     pub(super) epoch: LeaderEpoch,
     pub(super) size: Size,
+    pub(super) has_failed: bool,
+    /// The state that this leadership began with is from a backup.
+    pub(super) is_restored: bool,
     schedule: Schedule,
-    /// None until the store is known to be the one that has this partition. No local segment is deleted before that.
-    survey: Option<Survey>,
+    pub(super) survey: Option<Survey>,
     /// For a planted bug: what there was to upload when the leadership began.
     first_upload_end: Option<Offset>,
 }
@@ -31,23 +33,38 @@ pub(super) struct Leader<H: Host> {
 impl<H: Host> Leader<H> {
     pub(super) fn new(partition: Arc<Partition<H>>, epoch: LeaderEpoch) -> Leader<H> {
         let (size, schedule) = Default::default();
-        Leader { partition, epoch, size, schedule, survey: None, first_upload_end: None }
+        let is_restored = partition.remote().is_some_and(|log| is_restore_between(log.leader_epoch, epoch));
+        Leader {
+            partition,
+            epoch,
+            size,
+            has_failed: false,
+            is_restored,
+            schedule,
+            survey: None,
+            first_upload_end: None,
+        }
     }
 
     /// True if there is more to upload at once.
     pub(super) async fn work(&mut self, tiering: &Tiering<H>) -> bool {
         let (id, host, health) = (self.partition.id, &tiering.replicas.host, &tiering.store.health);
         let settings = self.partition.settings().tiering;
-        let result = self.work_on_store(tiering, settings).await;
+        let mut result = self.work_on_store(tiering, settings).await;
         self.partition.follow_remote_start();
         if let Some(settings) = settings.filter(|settings| settings.is_copying && self.survey.is_some()) {
-            self.partition.retain_locally(self.epoch, settings.local_retention, host.wall_clock());
+            let deleted = self.retain_locally(tiering, settings.local_retention).await;
+            result = result.and_then(|has_more| deleted.map(|()| has_more));
+        }
+        self.has_failed = result.is_err();
+        if tiering.may_delete() && self.survey.as_ref().is_some_and(|survey| survey.has_garbage) {
+            self.schedule.hurry();
         }
         self.measure(tiering, settings);
         match (&result, self.survey.as_ref().and_then(Survey::problem)) {
             (Err(TieringError::Partition(error)), _) => tiering.replicas.handle_error(id, error),
             (Err(error), _) => {
-                self.schedule = Schedule::default();
+                self.schedule.hurry();
                 health.failed(Activity::Maintain(id), error, host.now());
             }
             (Ok(_), Some(problem)) => health.failed(Activity::Maintain(id), &problem, host.now()),
@@ -56,49 +73,73 @@ impl<H: Host> Leader<H> {
         result.unwrap_or(false)
     }
 
+    async fn retain_locally(&self, tiering: &Tiering<H>, retention: Retention) -> Result<(), TieringError> {
+        let now = tiering.replicas.host.wall_clock();
+        if let Some(end) = self.partition.locally_expired(retention, now) {
+            tiering.see_copy(&self.partition, end).await?;
+            self.partition.retain_locally(self.epoch, retention, now);
+        }
+        Ok(())
+    }
+
     async fn work_on_store(
         &mut self,
         tiering: &Tiering<H>,
         settings: Option<topic_settings::Tiering>,
     ) -> Result<bool, TieringError> {
         self.enable_or_disable(tiering, settings.is_some()).await?;
-        let (host, log) = (&tiering.replicas.host, self.remote());
-        let is_outdated = self.survey.as_ref().is_none_or(|survey| !survey.is_of(&log));
-        if is_outdated || self.schedule.next <= host.now() {
-            self.survey_store(tiering).await?;
-        }
-        let Some(settings) = settings.filter(|_| log.is_enabled) else { return Ok(false) };
+        self.update_survey(tiering).await?;
+        let Some(settings) = settings.filter(|_| self.remote().is_enabled) else { return Ok(false) };
         if self.remote().end < self.partition.local_start() {
             Box::pin(self.close_gap(tiering)).await?;
             self.survey_store(tiering).await?;
         }
-        self.apply_retention(tiering, settings).await?;
-        for _ in 0..UPLOADS_MAX {
-            let local = self.local(tiering, settings);
-            let from = self.remote().end;
-            let is_throttled = tiering.replicas.throttles.uploads.available_bytes(host.now()) == Some(0);
-            let waits = local.upload_end == *self.first_upload_end.get_or_insert(local.upload_end)
-                && model::planted!(host.planted(), "upload-not-resumed",
-                    missing: "A new leader uploads nothing until it closes a segment itself.",
-                    had: "Redpanda (issue 8959)", breaks: "segments of an idle partition stay on the brokers' disks");
-            if !settings.is_copying || from < local.start || local.upload_end <= from || waits {
-                return Ok(false);
-            }
-            if is_throttled {
-                let until = tiering.replicas.throttles.uploads.closed_until();
-                host.sleep_until(until.min(host.now() + tiering.interval)).await;
-                break;
-            }
-            let segment = Box::pin(self.upload(tiering, from, &local)).await?;
+        self.is_restored = false;
+        let has_expired = self.apply_retention(tiering, settings).await?;
+        Ok(settings.is_copying && Box::pin(self.upload_some(tiering, settings)).await? || has_expired)
+    }
+
+    /// Uploads a few objects, and commits them together. True if more are due.
+    async fn upload_some(
+        &mut self,
+        tiering: &Tiering<H>,
+        settings: topic_settings::Tiering,
+    ) -> Result<bool, TieringError> {
+        let (host, throttle) = (&tiering.replicas.host, &tiering.replicas.throttles.uploads);
+        let (local, mut from) = (self.local(tiering, settings), self.remote().end);
+        let waits = local.upload_end == *self.first_upload_end.get_or_insert(local.upload_end)
+            && model::planted!(host.planted(), "upload-not-resumed",
+                missing: "A new leader uploads nothing until it closes a segment itself.",
+                had: "Redpanda (issue 8959)", breaks: "segments of an idle partition stay on the brokers' disks");
+        if from < local.start || local.upload_end <= from || waits {
+            return Ok(false);
+        }
+        if throttle.available_bytes(host.now()) == Some(0) {
+            host.sleep_until(throttle.closed_until().min(host.now() + tiering.interval)).await;
+            return Ok(true);
+        }
+        // Nothing is to fill the disk below an empty mount point.
+        tiering.check_store().await?;
+        let (mut uploads, mut result) = (Vec::new(), Ok(()));
+        while result.is_ok()
+            && from < local.upload_end
+            && uploads.len() < UPLOADS_MAX
+            && throttle.available_bytes(host.now()) != Some(0)
+        {
+            result = self.upload(tiering, from, &local).await.map(|upload| uploads.push(upload));
+            from = uploads.last().map_or(from, |(segment, _)| segment.end);
+        }
+        self.commit_uploads(tiering, &uploads).await?;
+        for (segment, _) in uploads {
             if self.survey.as_ref().is_some_and(|survey| survey.deletion_error.is_some()) {
                 model::reached!("uploads went on while deletions failed");
             }
             match &mut self.survey {
                 Some(survey) if self.partition.remote().is_some_and(|log| log.has(&segment)) => survey.add(segment),
-                _ => self.schedule = Schedule::default(),
+                _ => self.schedule.hurry(),
             }
         }
-        Ok(true)
+        result.map(|()| from < local.upload_end)
     }
 
     async fn enable_or_disable(&self, tiering: &Tiering<H>, is_wanted: bool) -> Result<(), TieringError> {
@@ -121,38 +162,50 @@ impl<H: Host> Leader<H> {
         self.commit(tiering, change).await
     }
 
-    /// Lists the partition, deletes what is left over, and makes up for objects that are missing. Returns the oldest segments.
-    async fn survey_store(&mut self, tiering: &Tiering<H>) -> Result<Vec<RemoteSegment>, TieringError> {
+    async fn update_survey(&mut self, tiering: &Tiering<H>) -> Result<(), TieringError> {
+        let log = self.remote();
+        let is_current = match &mut self.survey {
+            Some(survey) => survey.is_of(&log) || Box::pin(survey.advance(tiering, self.partition.id, &log)).await?,
+            None => false,
+        };
+        if !is_current {
+            self.survey = None;
+        }
+        if !is_current || self.schedule.is_due(tiering.replicas.host.now(), tiering.interval) {
+            self.survey_store(tiering).await?;
+        }
+        Ok(())
+    }
+
+    /// Lists the partition, deletes what is left over, and makes up for objects that are missing.
+    async fn survey_store(&mut self, tiering: &Tiering<H>) -> Result<(), TieringError> {
         loop {
             let log = self.remote();
-            let (survey, oldest) = Box::pin(Survey::take(tiering, self.partition.id, self.epoch, &log)).await?;
-            let corrected = self.corrected(&log, &survey);
-            if !matches!(corrected, Ok(None)) {
-                self.survey = None;
+            let survey = Box::pin(Survey::take(tiering, self.partition.id, self.epoch, &log)).await?;
+            if self.is_restored && log.start < survey.recorded_start && !tiering.may_delete() {
+                return Err(RemoteError::MayBeShared.into());
             }
-            let Some(corrected) = corrected? else {
-                if survey.deletion_error.is_some() {
-                    self.schedule = Schedule::default();
+            let Some(corrected) = self.corrected(&log, &survey, tiering.replicas.host.planted()) else {
+                if !survey.gaps.is_empty() {
+                    self.schedule.hurry();
                 }
+                self.schedule.listed(tiering.replicas.host.now(), survey.segments);
                 self.survey = Some(survey);
-                self.schedule.listed(tiering.replicas.host.now(), tiering.interval);
-                return Ok(oldest);
+                return Ok(());
             };
+            self.survey = None;
             self.commit(tiering, |now| (now.version == log.version).then(|| corrected.clone())).await?;
         }
     }
 
+    /// True if more may have expired.
     async fn apply_retention(
         &mut self,
         tiering: &Tiering<H>,
         settings: topic_settings::Tiering,
-    ) -> Result<(), TieringError> {
-        let first = self.survey.as_ref().and_then(|survey| survey.first);
-        if self.expired(tiering, settings, first.as_slice()).is_none() {
-            return Ok(());
-        }
-        let oldest = if first.is_some() { self.survey_store(tiering).await? } else { Vec::new() };
-        let Some((to, reason, local_bytes)) = self.expired(tiering, settings, &oldest) else { return Ok(()) };
+    ) -> Result<bool, TieringError> {
+        let oldest: Vec<RemoteSegment> = self.survey.iter().flat_map(|survey| &survey.oldest).copied().collect();
+        let Some((to, reason, local_bytes)) = self.expired(tiering, settings, &oldest) else { return Ok(false) };
         let (partition, host) = (self.partition.id, &tiering.replicas.host);
         model::reached!("retention deleted records of a tiered partition");
         host.witness_remote(RemoteEvent::Expiring { partition, to, reason, local_bytes });
@@ -163,7 +216,9 @@ impl<H: Host> Leader<H> {
             let names: Vec<String> = oldest.iter().filter(|one| one.end <= to).map(ToString::to_string).collect();
             tiering.store.delete(partition, &names).await?;
         }
-        self.commit(tiering, |log| (log.is_enabled && log.start < to).then(|| log.starting_at(to))).await
+        self.commit(tiering, |log| (log.is_enabled && log.start < to).then(|| log.starting_at(to))).await?;
+        self.update_survey(tiering).await?;
+        Ok(oldest.last().is_some_and(|last| last.end == to))
     }
 
     /// The new start offset, its reason, and the size of what is kept and not uploaded.
@@ -179,7 +234,8 @@ impl<H: Host> Leader<H> {
         let LocalLog { pending, high_watermark, .. } = self.local(tiering, settings);
         let remote =
             oldest.iter().map(|one| Extent { end: one.end, bytes: one.record_bytes, latest: Some(one.written) });
-        let has_all = oldest.len() as u64 == survey.segments;
+        let has_all =
+            oldest.last().map_or(log.start, |last| last.end) == log.end || oldest.len() as u64 == survey.segments;
         let extents = remote.chain(pending.iter().copied().filter(|_| has_all));
         let local_bytes = |from| pending.iter().filter(|one| from < one.end).map(|one| one.bytes).sum::<u64>();
         let (bytes, now) = (survey.bytes + local_bytes(log.start), tiering.replicas.host.wall_clock());
@@ -194,6 +250,7 @@ impl<H: Host> Leader<H> {
         self.size.lag_bytes = settings.filter(|one| one.is_copying).map_or(0, |one| lag(self.local(tiering, one)));
         if let Some(survey) = &self.survey {
             (self.size.remote_bytes, self.size.remote_segments) = (survey.bytes, survey.segments);
+            self.size.unexplained = survey.unexplained;
         }
     }
 

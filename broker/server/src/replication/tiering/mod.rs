@@ -1,13 +1,14 @@
 //! Tiered storage (KIP-405): leaders upload segments, apply retention to both tiers and delete what is left over.
 //!
 //! ```text
-//!   put object ──▶ commit the new end at the controller ──▶ delete local segments
+//!   put objects ──▶ commit the new end at the controller ──▶ each replica sees them, and deletes its segments
 //!   commit the new start at the controller ──▶ delete objects
 //! ```
 //! `docs/internals/tiered-storage.md` has the design.
 
 mod commit;
 mod leader;
+mod ownership;
 mod recovery;
 mod survey;
 mod upload;
@@ -17,23 +18,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use host::Host;
-use model::{PartitionId, Time};
+use host::{Host, Task, timeout};
+use model::{Offset, PartitionId, Time};
+use parking_lot::Mutex;
 use roles::replica::Refusal;
 use thiserror::Error;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use self::commit::{command_of, delete_below};
 use self::leader::Leader;
 use super::ReplicaManager;
-use super::partition::PartitionError;
+use super::partition::{Partition, PartitionError};
 use crate::remote::{Activity, RemoteError, RemoteStore};
 use crate::warning::Warning;
 
-/// Partitions that are worked on at once.
+/// Partitions that are worked on at once, and as many again whose last round has failed.
 const PARTITIONS_AT_ONCE: usize = 16;
 
-/// The longest pause between two listings of a partition, in task intervals.
+/// How soon a follower looks again for objects that its metadata or the store lacked.
+const FOLLOWER_BACKOFF: Duration = Duration::from_secs(1);
+
+/// The longest pause between two listings of a partition, in task intervals for each page.
 const LISTING_INTERVALS_MAX: u32 = 64;
 
 /// For so many task intervals, a day by default, the objects of a deleted topic are looked for again: a leader that has
@@ -62,6 +67,8 @@ pub(crate) struct Size {
     pub(crate) remote_bytes: u64,
     pub(crate) remote_segments: u64,
     pub(crate) lag_bytes: u64,
+    /// How many objects the metadata cannot explain, and the first of them.
+    pub(crate) unexplained: Option<(u64, model::remote::RemoteSegment)>,
 }
 
 /// What the work on all partitions shares.
@@ -72,59 +79,142 @@ struct Tiering<H: Host> {
     /// Bounds the memory of uploads.
     uploads: Semaphore,
     object_bytes_max: usize,
+    /// For partitions whose last round has succeeded, and for the others, which may hang until the timeout.
+    rounds: [Semaphore; 2],
+    /// Those others take turns to upload, so that they cannot use up `uploads`.
+    retried_upload: Semaphore,
+    identifying: tokio::sync::Mutex<()>,
+    is_only_user: Mutex<bool>,
 }
 
 /// When a partition is listed next. A late write can arrive at any time, but most do so soon after a failure or an
 /// election, so the pauses double from then on.
 #[derive(Default)]
 struct Schedule {
-    next: Time,
+    listed_at: Time,
     intervals: u32,
+    /// The requests of the last listing, besides the first. Each makes the pause longer, so that the rate of requests does not
+    /// grow with the partition.
+    more_pages: u32,
 }
 
 impl Schedule {
-    fn listed(&mut self, now: Time, interval: Duration) {
+    fn listed(&mut self, now: Time, objects: u64) {
         self.intervals = (2 * self.intervals).clamp(1, LISTING_INTERVALS_MAX);
-        self.next = now + interval * self.intervals;
+        (self.listed_at, self.more_pages) = (now, (objects / crate::remote::PAGE_OBJECTS as u64) as u32);
+    }
+
+    fn hurry(&mut self) {
+        self.intervals = 0;
+    }
+
+    fn is_due(&self, now: Time, interval: Duration) -> bool {
+        self.listed_at + interval * (self.intervals + self.more_pages * self.intervals.max(1)) <= now
     }
 }
 
-/// Runs until the node stops.
+/// Runs until the node stops. Each tiered replica has a task, so that none waits for another.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let (host, interval) = (replicas.host.clone(), replicas.config.added().tiering.task_interval);
     let Some(store) = replicas.store.clone() else { return warn_of_missing_store(&replicas).await };
-    let _probe = host::spawn(&host, probe(replicas.clone(), store.clone()));
+    let mut applied = replicas.cluster.applied.subscribe();
+    let _or_the_node_stops = applied.wait_for(|image| replicas.cluster.is_registered_in(image)).await.is_ok();
     let (uploads, object_bytes_max) = upload::limits(replicas.config.memory_bytes_max);
-    let tiering = Tiering { replicas, store, interval, uploads: Semaphore::new(uploads), object_bytes_max };
-    let (mut leaders, mut deleted) = (BTreeMap::new(), BTreeMap::new());
+    let tiering = Arc::new(Tiering {
+        replicas: replicas.clone(),
+        store: store.clone(),
+        interval,
+        uploads: Semaphore::new(uploads),
+        object_bytes_max,
+        rounds: [PARTITIONS_AT_ONCE; 2].map(Semaphore::new),
+        retried_upload: Semaphore::new(1),
+        identifying: tokio::sync::Mutex::default(),
+        is_only_user: Mutex::new(false),
+    });
+    let mut tasks: BTreeMap<PartitionId, (Arc<Notify>, Task)> = BTreeMap::new();
+    let _others = [host::spawn(&host, tiering.clone().probe()), host::spawn(&host, tiering.clone().clean_up())];
     loop {
-        tiering.find_leaders(&mut leaders);
-        let rounds: Vec<_> = leaders.values_mut().map(|leader| Box::pin(leader.work(&tiering))).collect();
-        let has_more: Vec<bool> = stream::iter(rounds).buffer_unordered(PARTITIONS_AT_ONCE).collect().await;
-        *tiering.replicas.remote_sizes.lock() = leaders.iter().map(|(&id, leader)| (id, leader.size)).collect();
-        tiering.clear_deleted_topics(&mut deleted).await;
-        tiering.store.health.retain(|activity| match activity {
-            Activity::Probe => true,
-            Activity::Maintain(id) => leaders.contains_key(&id) || deleted.contains_key(&id),
-            Activity::Read(id, offset) => leaders.get(&id).is_some_and(|leader| leader.partition.log_start() <= offset),
-        });
-        if has_more.contains(&true) {
-            host::yield_now().await;
-        } else {
-            host.sleep(interval).await;
+        let due = std::mem::take(&mut *store.due.lock());
+        for id in due {
+            if replicas.partition(id).is_none() {
+                tasks.remove(&id);
+            } else if let Some((wake, _)) = tasks.get(&id) {
+                wake.notify_one();
+            } else {
+                let wake = Arc::new(Notify::new());
+                tasks.insert(id, (wake.clone(), host::spawn(&host, tiering.clone().serve(id, wake))));
+            }
         }
+        store.has_due.notified().await;
     }
 }
 
 impl<H: Host> Tiering<H> {
-    fn find_leaders(&self, leaders: &mut BTreeMap<PartitionId, Leader<H>>) {
-        leaders.retain(|_, leader| leader.partition.leads() == Some(leader.epoch));
-        for partition in self.replicas.partitions().into_iter().filter(|one| one.internal_topic.is_none()) {
-            if (partition.settings().tiering.is_some() || partition.remote().is_some())
-                && let Some(epoch) = partition.leads()
-            {
-                leaders.entry(partition.id).or_insert_with(|| Leader::new(partition, epoch));
-            }
+    async fn serve(self: Arc<Self>, id: PartitionId, wake: Arc<Notify>) {
+        let (host, mut leader, mut has_failed) = (&self.replicas.host, None::<Leader<H>>, false);
+        loop {
+            let permit = self.rounds[usize::from(has_failed)].acquire().await;
+            let Some(partition) = self.replicas.partition(id) else {
+                drop(permit);
+                self.store.wake(id);
+                wake.notified().await;
+                continue;
+            };
+            leader.take_if(|leader| leader.partition.leads() != Some(leader.epoch));
+            let pause = if let Some(epoch) = partition.leads() {
+                let leader = leader.get_or_insert_with(|| Leader::new(partition, epoch));
+                let has_more = Box::pin(leader.work(&self)).await;
+                self.replicas.remote_sizes.lock().insert(id, leader.size);
+                has_failed = leader.has_failed;
+                if has_more { Duration::ZERO } else { self.interval }
+            } else {
+                has_failed = !self.follow(&partition).await;
+                drop(partition);
+                if has_failed { FOLLOWER_BACKOFF.min(self.interval) } else { self.interval }
+            };
+            drop(permit);
+            host::yield_now().await;
+            let _or_woken = timeout(host, pause, wake.notified()).await;
+        }
+    }
+
+    /// Lets a follower delete the segments that its leader has deleted. False if it must try again.
+    async fn follow(&self, partition: &Partition<H>) -> bool {
+        let end = partition.awaited_start().min(partition.remote().map(|log| log.end)).unwrap_or_default();
+        // Deleted records need no store.
+        partition.follow_awaited_start();
+        match self.see_copy(partition, end).await {
+            Ok(()) => self.store.health.succeeded(Activity::Maintain(partition.id)),
+            Err(error) => self.store.health.failed(Activity::Maintain(partition.id), &error, self.replicas.host.now()),
+        }
+        partition.follow_awaited_start()
+    }
+
+    /// Checks that the cluster's store has the records of this replica below `end`, which it may then delete.
+    async fn see_copy(&self, partition: &Partition<H>, end: Offset) -> Result<(), RemoteError> {
+        let log = partition.remote().unwrap_or_default();
+        let offsets = partition.local_start().max(log.start)..end;
+        if !offsets.is_empty() {
+            self.check_store().await?;
+            self.store.check_has(partition.id, &log, offsets).await?;
+            partition.saw_copy(end);
+        }
+        Ok(())
+    }
+
+    /// Deletes the objects of deleted topics, and forgets the problems and sizes of partitions that have left.
+    async fn clean_up(self: Arc<Self>) {
+        let mut deleted = BTreeMap::new();
+        loop {
+            self.replicas.host.sleep(self.interval).await;
+            self.clear_deleted_topics(&mut deleted).await;
+            let led = |id| self.replicas.partition(id).filter(|partition| partition.leads().is_some());
+            self.replicas.remote_sizes.lock().retain(|id, _| led(*id).is_some());
+            self.store.health.retain(|activity| match activity {
+                Activity::Probe => true,
+                Activity::Maintain(id) => self.replicas.partition(id).is_some() || deleted.contains_key(&id),
+                Activity::Read(id, offset) => led(id).is_some_and(|partition| partition.log_start() <= offset),
+            });
         }
     }
 
@@ -137,7 +227,9 @@ impl<H: Host> Tiering<H> {
         for id in image.remote_logs().keys().copied().filter(is_own) {
             deleted.entry(id).or_insert((host.now(), Schedule::default()));
         }
-        let due = deleted.iter_mut().filter(|(_, (_, schedule))| schedule.next <= host.now());
+        let due = deleted
+            .iter_mut()
+            .filter(|(_, (_, schedule))| self.may_delete() && schedule.is_due(host.now(), self.interval));
         let rounds: Vec<_> = due.map(|(&id, (since, schedule))| Box::pin(self.clear(id, *since, schedule))).collect();
         stream::iter(rounds).buffer_unordered(PARTITIONS_AT_ONCE).count().await;
     }
@@ -148,15 +240,18 @@ impl<H: Host> Tiering<H> {
             return self.store.health.failed(Activity::Maintain(id), &error, host.now());
         }
         self.store.health.succeeded(Activity::Maintain(id));
-        schedule.listed(host.now(), self.interval);
+        schedule.listed(host.now(), 0);
         if since + self.interval * DELETED_INTERVALS <= host.now() {
-            commit::send(&self.replicas, id, None).await;
+            commit::send(&self.replicas, &id.remote_name(), None).await;
         }
     }
 
     async fn delete_all(&self, id: PartitionId) -> Result<(), RemoteError> {
+        self.check_store().await?;
         let mut listing = self.store.list_all(id);
-        while let Some(page) = listing.next_page().await? {
+        while let Some(page) = listing.next_page().await?
+            && self.may_delete()
+        {
             let names: Vec<String> = page.iter().map(|(object, _)| object.to_string()).collect();
             self.store.delete(id, &names).await?;
             if !names.is_empty() {
@@ -164,21 +259,6 @@ impl<H: Host> Tiering<H> {
             }
         }
         Ok(())
-    }
-}
-
-async fn probe<H: Host>(replicas: Arc<ReplicaManager<H>>, store: Arc<RemoteStore<H>>) {
-    let (host, config) = (&replicas.host, &replicas.config);
-    let (name, mut has_failed) = (format!("broker-{}.probe", config.node_id), true);
-    loop {
-        let result = store.probe(&name, has_failed).await;
-        match &result {
-            Ok(()) => store.health.succeeded(Activity::Probe),
-            Err(error) => store.health.failed(Activity::Probe, error, host.now()),
-        }
-        has_failed = result.is_err();
-        store.expire_cache();
-        host.sleep(config.added().tiering.task_interval).await;
     }
 }
 
@@ -212,4 +292,15 @@ pub(crate) fn problems<H: Host>(replicas: &ReplicaManager<H>) -> Vec<String> {
         None => error,
     };
     store.health.problems().into_iter().map(describe).collect()
+}
+
+/// One sentence for each partition that has some.
+pub(crate) fn unexplained_objects<H: Host>(replicas: &ReplicaManager<H>) -> Vec<String> {
+    let image = replicas.cluster.image();
+    let describe = |(id, size): (&PartitionId, &Size)| {
+        let ((count, first), topic) = (size.unexplained?, image.topics.get(&id.topic)?);
+        let name = replicas.store.as_ref()?.name(*id, &first.to_string());
+        Some(format!("{}/{}: {count} object(s), such as {name}", topic.name, id.index))
+    };
+    replicas.remote_sizes.lock().iter().filter_map(describe).collect()
 }

@@ -1,9 +1,9 @@
 //! What a leader does when the store, the metadata and its own log do not fit together: after a restore from a backup,
-//! with objects that were lost, or with the wrong store.
+//! or with objects that were lost.
 
 use host::Host;
 use model::remote::{RemoteLog, RemoteObject, RemoteSegment};
-use model::{LeaderEpoch, Offset};
+use model::{Epochs, LeaderEpoch, Offset, Planted};
 use storage::Retention;
 use storage::remote::{Chunk, SegmentWriter};
 
@@ -15,58 +15,63 @@ use crate::replication::partition::{Isolation, LocalLog, Lookup, Requester};
 
 impl<H: Host> Leader<H> {
     /// The state to commit, if the gaps that `survey` found in `log` call for one.
-    ///
-    /// # Errors
-    /// The store has nothing of this partition, so it is probably the wrong one.
-    pub(super) fn corrected(&self, log: &RemoteLog, survey: &Survey) -> Result<Option<RemoteLog>, RemoteError> {
-        let (Some(first), Some(last)) = (survey.gaps.first(), survey.gaps.last()) else { return Ok(None) };
+    pub(super) fn corrected(&self, log: &RemoteLog, survey: &Survey, planted: Planted) -> Option<RemoteLog> {
+        let (first, last) = (survey.gaps.first()?, survey.gaps.last()?);
         let (partition, local_start) = (self.partition.id, self.partition.local_start());
         let deleted_below = survey.recorded_start.min(first.end).min(local_start);
-        if first.start == log.start && log.start < deleted_below {
+        if first.start == log.start
+            && log.start < deleted_below
+            && (self.is_restored
+                || model::planted!(planted, "foreign-start-adopted",
+                    missing: "Only restored metadata takes its log start offset from the object store.",
+                    had: "Trial's broker", breaks: "consumers silently skip the records that a clone has deleted"))
+        {
             model::reached!("the object store had a later start offset than the metadata");
-            return Ok(Some(log.starting_at(deleted_below)));
+            return Some(log.starting_at(deleted_below));
         }
-        if survey.segments == 0 && log.start < local_start {
-            return Err(RemoteError::Missing(log.start));
-        }
-        Ok((local_start < last.end).then(|| {
+        (local_start < last.end).then(|| {
             let mut shorter = log.clone();
             shorter.end = last.start.max(local_start);
             tracing::warn!(%partition, from = %shorter.end, "objects are missing from the store; uploading them again");
             shorter.epochs.truncate_to(shorter.end);
             shorter
-        }))
+        })
     }
 
     /// Extends the remote log to the start of the local one, with the objects that restored metadata has forgotten.
-    /// Offsets that no object has were deleted by a replica that had not yet heard of tiering, or are lost.
+    /// Without a restore, offsets that no object has were deleted by a replica that had not yet heard of tiering. It is one commit, so
+    /// that after a failure the next leader still sees that the state is from a backup.
     pub(super) async fn close_gap(&self, tiering: &Tiering<H>) -> Result<(), TieringError> {
-        let id = self.partition.id;
-        let mut listed: Vec<RemoteSegment> = Vec::new();
-        loop {
-            let (log, now) = (self.remote(), tiering.replicas.host.wall_clock());
-            let local = self.partition.local_log(Retention::default(), now);
-            if local.start <= log.end || !log.is_enabled {
-                return Ok(());
-            }
-            // Only then is it known which of the objects that reach into the local log are committed.
-            self.partition.look_up(Lookup::Latest, Requester::Consumer(Isolation::ReadUncommitted), self.epoch).await?;
-            listed.retain(|segment| log.end < segment.end && fits_between(&log, segment, &local));
-            if listed.is_empty() {
+        // Only then is it known which of the objects that reach into the local log are committed.
+        self.partition.look_up(Lookup::Latest, Requester::Consumer(Isolation::ReadUncommitted), self.epoch).await?;
+        let local = self.partition.local_log(Retention::default(), tiering.replicas.host.wall_clock());
+        let deleted_below = self.survey.as_ref().map_or(Offset::ZERO, |survey| survey.recorded_start);
+        let (mut log, mut listed) = (RemoteLog::clone(&self.remote()), Vec::new());
+        while log.is_enabled && log.end < local.start {
+            listed.retain(|segment: &RemoteSegment| log.end < segment.end && fits_between(&log, segment, &local));
+            if listed.iter().all(|segment| log.end < segment.base) {
                 listed = self.list_candidates(tiering, &log, &local).await?;
             }
-            let next = match listed.iter().filter(|one| one.base <= log.end).max_by_key(|one| one.upload) {
+            log = match listed.iter().filter(|one| one.base <= log.end).max_by_key(|one| one.upload) {
                 Some(segment) => {
                     model::reached!("a leader found uploads that the metadata had forgotten");
-                    log.extended_by(segment, &tiering.store.index(id, segment).await?.0.epochs)
+                    let mut epochs = Epochs::default();
+                    if log.epochs.last() != Some(segment.last_epoch) {
+                        epochs = tiering.store.index(self.partition.id, segment).await?.0.epochs;
+                    }
+                    log.extended_by(segment, &epochs)
                 }
                 None => {
+                    tiering.check_store().await?;
                     let to = listed.iter().map(|segment| segment.base).fold(local.start, Offset::min);
+                    if self.is_restored && deleted_below < to {
+                        return Err(RemoteError::Forgotten(log.end..to).into());
+                    }
                     if log.is_empty() { log.starting_at(to) } else { self.skip(tiering, &log, to).await? }
                 }
             };
-            self.commit(tiering, |now| (now.version == log.version).then(|| next.clone())).await?;
         }
+        self.commit(tiering, |now| (now.version == log.version).then(|| log.clone())).await
     }
 
     async fn list_candidates(

@@ -9,13 +9,13 @@ use std::ops::Range;
 use host::Host;
 use model::remote::{RemoteLog, RemoteObject, RemoteSegment, UploadId};
 use model::{LeaderEpoch, Offset, PartitionId, Planted};
-use roles::controller::RESTORE_EPOCH_STEP;
 
 use super::Tiering;
 use crate::remote::RemoteError;
+use crate::replication::partition::is_restore_between;
 
 /// How many segments one round of retention can delete.
-const OLDEST_MAX: usize = 1_000;
+const OLDEST_MAX: usize = 256;
 /// A segment is compared with so many before it, which it may cover.
 const OVERLAP_MAX: usize = 64;
 
@@ -26,13 +26,18 @@ pub(super) struct Survey {
     of: (Offset, Offset, UploadId),
     pub(super) bytes: u64,
     pub(super) segments: u64,
-    pub(super) first: Option<RemoteSegment>,
+    /// The first segments, so that retention needs no listing.
+    pub(super) oldest: VecDeque<RemoteSegment>,
+    /// How many objects are of another history, and the first of them.
+    pub(super) unexplained: Option<(u64, RemoteSegment)>,
     /// The first offsets that no object has, and the last ones.
     pub(super) gaps: Vec<Range<Offset>>,
     /// The highest start offset that an object records.
     pub(super) recorded_start: Offset,
     /// Why orphans or expired objects are left. Uploads go on, since the disks would fill up otherwise.
     pub(super) deletion_error: Option<RemoteError>,
+    /// Some are left, for that reason or because a clone may be running.
+    pub(super) has_garbage: bool,
 }
 
 /// A survey in progress.
@@ -41,7 +46,6 @@ struct Pass<'a> {
     epoch: LeaderEpoch,
     planted: Planted,
     survey: Survey,
-    oldest: Vec<RemoteSegment>,
     /// The last segments of the log so far.
     recent: VecDeque<RemoteSegment>,
     /// Where the segments before those end.
@@ -50,27 +54,82 @@ struct Pass<'a> {
 }
 
 impl Survey {
-    /// Also returns the oldest segments. `epoch` is that of this leader.
+    /// `epoch` is that of this leader.
     pub(super) async fn take<H: Host>(
         tiering: &Tiering<H>,
         id: PartitionId,
         epoch: LeaderEpoch,
         log: &RemoteLog,
-    ) -> Result<(Survey, Vec<RemoteSegment>), RemoteError> {
-        let (store, mut pass) = (&tiering.store, Pass::new(log, epoch, tiering.replicas.host.planted()));
-        let (mut listing, mut is_start_recorded) = (store.list_all(id), false);
+    ) -> Result<Survey, RemoteError> {
+        tiering.check_store().await?;
+        let (mut listing, mut pass) =
+            (tiering.store.list_all(id), Pass::new(log, epoch, tiering.replicas.host.planted()));
         while let Some(page) = listing.next_page().await? {
             page.into_iter().for_each(|(object, size)| pass.add(object, size));
-            if !is_start_recorded && pass.garbage.iter().any(|object| is_below(object, log.start)) {
-                store.put(id, &RemoteObject::Start(log.start).to_string(), Vec::new()).await?;
-                is_start_recorded = true;
-            }
-            let names: Vec<String> = pass.garbage.drain(..).map(|object| object.to_string()).collect();
-            if pass.survey.deletion_error.is_none() {
-                pass.survey.deletion_error = store.delete(id, &names).await.err();
-            }
+            pass.survey.delete(tiering, id, std::mem::take(&mut pass.garbage)).await;
         }
-        Ok(pass.finish())
+        let survey = pass.finish();
+        if !survey.gaps.is_empty() {
+            // The store may have been unmounted meanwhile.
+            tiering.check_store().await?;
+        }
+        Ok(survey)
+    }
+
+    /// Follows the start of `log`, and deletes the segments below it. False if that takes a new survey.
+    pub(super) async fn advance<H: Host>(
+        &mut self,
+        tiering: &Tiering<H>,
+        id: PartitionId,
+        log: &RemoteLog,
+    ) -> Result<bool, RemoteError> {
+        let (_, end, first_upload) = self.of;
+        let known_end = self.oldest.back().map_or(self.of.0, |last| last.end);
+        let is_known = log.start <= known_end || known_end == end;
+        if !is_known || !self.gaps.is_empty() || (log.end, log.first_upload) != (end.max(log.start), first_upload) {
+            return Ok(false);
+        }
+        tiering.check_store().await?;
+        let count = self.oldest.partition_point(|segment| segment.end <= log.start);
+        let mut refill = Pass::new(log, log.leader_epoch, Planted::NONE);
+        if count == self.oldest.len() && !log.is_empty() {
+            let page = tiering.store.list_after(id, log.start).next_segments(log).await?;
+            page.into_iter().flatten().for_each(|segment| refill.add_segment(segment));
+        }
+        let refill = refill.finish();
+        // An overlapping segment is kept without its size, so only a listing has its name.
+        if self.oldest.iter().take(count).any(|segment| segment.record_bytes == 0) {
+            return Ok(false);
+        }
+        let expired: Vec<RemoteSegment> = self.oldest.drain(..count).collect();
+        self.oldest.extend(refill.oldest);
+        self.bytes = self.bytes.saturating_sub(expired.iter().map(|segment| segment.record_bytes).sum());
+        self.segments = self.segments.saturating_sub(count as u64);
+        self.of = (log.start, log.end, first_upload);
+        self.delete(tiering, id, expired.into_iter().map(RemoteObject::Segment).collect()).await;
+        Ok(self.oldest.front().map_or(log.is_empty(), |first| first.base <= log.start))
+    }
+
+    /// Records the start offset in the store first, if the objects are below it.
+    async fn delete<H: Host>(&mut self, tiering: &Tiering<H>, id: PartitionId, mut objects: Vec<RemoteObject>) {
+        self.has_garbage |= !objects.is_empty() && !tiering.may_delete();
+        if self.has_garbage {
+            return;
+        }
+        let (start, recorded_start) = (self.of.0, &mut self.recorded_start);
+        let deletion = async {
+            if *recorded_start != start && objects.iter().any(|object| is_below(object, start)) {
+                tiering.store.put(id, &RemoteObject::Start(start).to_string(), Vec::new()).await?;
+                objects.extend((*recorded_start < start).then_some(RemoteObject::Start(*recorded_start)));
+                *recorded_start = start.max(*recorded_start);
+            }
+            if !objects.is_empty() && !tiering.may_delete() {
+                return Err(RemoteError::MayBeShared);
+            }
+            tiering.store.delete(id, &objects.iter().map(ToString::to_string).collect::<Vec<_>>()).await
+        };
+        self.deletion_error = deletion.await.err();
+        self.has_garbage = self.deletion_error.is_some();
     }
 
     pub(super) fn problem(&self) -> Option<RemoteError> {
@@ -86,8 +145,9 @@ impl Survey {
         if self.of.1 == segment.base {
             self.of.1 = segment.end;
             self.bytes += segment.record_bytes;
+            let is_next = self.oldest.back().map_or(self.segments == 0, |last| last.end == segment.base);
+            self.oldest.extend((is_next && self.oldest.len() < OLDEST_MAX).then_some(segment));
             self.segments += 1;
-            self.first.get_or_insert(segment);
         }
     }
 }
@@ -103,14 +163,18 @@ fn is_below(object: &RemoteObject, start: Offset) -> bool {
 impl Pass<'_> {
     fn new(log: &RemoteLog, epoch: LeaderEpoch, planted: Planted) -> Pass<'_> {
         let survey = Survey { of: (log.start, log.end, log.first_upload), ..Survey::default() };
-        let (oldest, recent, garbage) = Default::default();
-        Pass { log, epoch, planted, survey, oldest, recent, end: log.start, garbage }
+        let (recent, garbage) = Default::default();
+        Pass { log, epoch, planted, survey, recent, end: log.start, garbage }
     }
 
     /// Objects come in the order of their ends.
     fn add(&mut self, object: RemoteObject, size: u64) {
         let log = self.log;
         match object {
+            RemoteObject::Segment(segment) if self.is_of_another_history(&segment) => {
+                model::reached!("an object of another history was kept");
+                self.survey.unexplained.get_or_insert((0, segment)).0 += 1;
+            }
             RemoteObject::Segment(segment) if self.epoch < segment.upload.leader_epoch => {}
             _ if is_below(&object, log.start) => self.garbage.push(object),
             RemoteObject::Start(start) => self.survey.recorded_start = start,
@@ -119,17 +183,29 @@ impl Pass<'_> {
             RemoteObject::Segment(segment) if size != segment.object_bytes => {}
             RemoteObject::Segment(segment) if log.has(&segment) => self.add_segment(segment),
             RemoteObject::Segment(segment) if log.end <= segment.base => self.add_uncommitted(segment),
-            // From before a restore, it may have the only copy of records that the restore has undone.
-            RemoteObject::Segment(segment) if RESTORE_EPOCH_STEP <= self.epoch.0 - segment.upload.leader_epoch.0 => {}
+
             RemoteObject::Segment(segment) => self.add_orphan(segment),
             _ => {}
         }
     }
 
+    /// It is from a clone, or may have the only copy of records that a restore has undone.
+    fn is_of_another_history(&self, segment: &RemoteSegment) -> bool {
+        let (log, uploaded_in) = (self.log, segment.upload.leader_epoch);
+        // If the log's first record is from before the restore, then the two histories part after that.
+        let first_epoch = log.epochs.entries().first().filter(|_| segment.end <= log.start).map(|first| first.epoch);
+        let is_earlier = is_restore_between(uploaded_in, first_epoch.unwrap_or(self.epoch));
+        let is_later = is_restore_between(self.epoch, uploaded_in);
+        is_later || is_earlier && log.first_upload <= segment.upload && !log.has(segment)
+    }
+
     fn add_segment(&mut self, segment: RemoteSegment) {
         let start = self.log.start;
-        let covers =
-            |one: &RemoteSegment, other: &RemoteSegment| one.base <= other.base.max(start) && other.end <= one.end;
+        let covers = |one: &RemoteSegment, other: &RemoteSegment| {
+            // A copy with fewer bytes has placeholders, unless the other one has records below the start.
+            let is_whole = other.record_bytes <= one.record_bytes || other.base < one.base;
+            one.base <= other.base.max(start) && other.end <= one.end && is_whole
+        };
         while let Some(covered) = self.recent.pop_back_if(|last| covers(&segment, last)) {
             self.add_orphan(covered);
         }
@@ -179,7 +255,7 @@ impl Pass<'_> {
         self.end = segment.end;
         self.survey.bytes += segment.record_bytes;
         self.survey.segments += 1;
-        self.oldest.extend((self.oldest.len() < OLDEST_MAX).then_some(segment));
+        self.survey.oldest.extend((self.survey.oldest.len() < OLDEST_MAX).then_some(segment));
     }
 
     fn note_gap(&mut self, next: Offset) {
@@ -189,10 +265,10 @@ impl Pass<'_> {
         }
     }
 
-    fn finish(mut self) -> (Survey, Vec<RemoteSegment>) {
+    fn finish(mut self) -> Survey {
         std::mem::take(&mut self.recent).into_iter().for_each(|segment| self.count(segment));
         self.note_gap(self.log.end);
-        (Survey { first: self.oldest.first().copied(), ..self.survey }, self.oldest)
+        self.survey
     }
 }
 
@@ -208,7 +284,7 @@ mod tests {
         objects.iter().for_each(|short| pass.add(RemoteObject::parse(&name(short)).unwrap(), 20));
         let garbage =
             pass.garbage.iter().map(|object| object.to_string()[17..].replace("_0_0_0_10_20.segment", "")).collect();
-        (pass.finish().0, garbage)
+        (pass.finish(), garbage)
     }
 
     #[test]
@@ -233,5 +309,15 @@ mod tests {
         let objects = ["200_100_1_1", "250_200_2_2", "400_300_1_1"];
         let (survey, garbage) = survey("1 9 true 0 500 0 0 0 1@0", 10_005, &objects);
         assert_eq!((survey.gaps, garbage), (vec![Offset(0)..Offset(100), Offset(400)..Offset(500)], vec![]));
+    }
+
+    #[test]
+    fn the_start_passes_an_object_from_before_a_restore_only_within_the_shared_history() {
+        let kept = |log| {
+            let (survey, garbage) = survey(log, 10_005, &["200_100_1_1", "200_100_20009_20009"]);
+            (survey.unexplained.map(|(count, _)| count), garbage.len())
+        };
+        assert_eq!(kept("1 9 true 300 500 0 0 0 1@300"), (Some(1), 1));
+        assert_eq!(kept("1 9 true 300 500 0 0 0 10002@300"), (Some(2), 0));
     }
 }

@@ -23,17 +23,18 @@ pub(super) fn limits(memory_bytes_max: usize) -> (usize, usize) {
 }
 
 impl<H: Host> Leader<H> {
-    /// Uploads from `from`, the end of the remote log. The result is not committed if that end has moved meanwhile.
+    /// Uploads one object from `from` on. Also returns the leader epochs of its records.
     pub(super) async fn upload(
         &self,
         tiering: &Tiering<H>,
         from: Offset,
         local: &LocalLog,
-    ) -> Result<RemoteSegment, TieringError> {
+    ) -> Result<(RemoteSegment, Epochs), TieringError> {
         let (host, id) = (&tiering.replicas.host, self.partition.id);
         let extent = local.pending.iter().find(|extent| from < extent.end).ok_or(Refusal::OffsetOutOfRange)?;
-        // The semaphore is never closed.
-        let permit = tiering.uploads.acquire().await;
+        // The semaphores are never closed.
+        let _turn = if self.has_failed { Some(tiering.retried_upload.acquire().await) } else { None };
+        let _permit = tiering.uploads.acquire().await;
         let are_tiny = buggify!(*host, "an object was uploaded in tiny chunks");
         let mut writer = SegmentWriter::new(id, from);
         while writer.end() < extent.end && !writer.is_full() {
@@ -50,11 +51,26 @@ impl<H: Host> Leader<H> {
         let (segment, epochs, parts) = writer.finish(tiering.store.next_upload(self.epoch), written);
         tiering.replicas.throttles.uploads.record(host.now(), segment.object_bytes as usize);
         tiering.store.put(id, &segment.to_string(), parts).await?;
-        drop(permit);
+        Ok((segment, epochs))
+    }
+
+    /// Commits consecutive uploads, unless the end of the remote log has moved meanwhile.
+    pub(super) async fn commit_uploads(
+        &self,
+        tiering: &Tiering<H>,
+        uploads: &[(RemoteSegment, Epochs)],
+    ) -> Result<(), TieringError> {
+        let Some(from) = uploads.first().map(|(first, _)| first.base) else { return Ok(()) };
+        let extended = |log: &RemoteLog| {
+            let continues = log.is_enabled && log.end == from && self.partition.local_start() <= from;
+            continues.then(|| uploads.iter().fold(log.clone(), |log, (one, epochs)| log.extended_by(one, epochs)))
+        };
+        let Some(log) = extended(&self.remote()) else { return Ok(()) };
+        // The store may have been unmounted for some of them.
+        tiering.check_store().await?;
+        tiering.store.check_has(self.partition.id, &log, from..log.end).await?;
         model::reached!("an upload was about to be committed");
-        let continues = |log: &RemoteLog| log.is_enabled && log.end == from && self.partition.local_start() <= from;
-        self.commit(tiering, |log| continues(log).then(|| log.extended_by(&segment, &epochs))).await?;
-        Ok(segment)
+        self.commit(tiering, extended).await
     }
 
     /// The checksums are computed on the disk's threads, where they delay no request.

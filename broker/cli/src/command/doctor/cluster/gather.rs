@@ -44,10 +44,10 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     let Some((at, view)) = best.map(|(at, node)| (at.clone(), node.clone())) else { return facts };
     describe_nodes(&admin, addresses(&view), &mut facts).await;
     let live = || view.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
-    let tags = [client::REMOTE_PROBLEMS_TAG, client::NEAR_LIMITS_TAG];
+    let tags = [client::REMOTE_PROBLEMS_TAG, client::UNEXPLAINED_OBJECTS_TAG, client::NEAR_LIMITS_TAG];
     let reports = join_all(live().map(|(_, broker)| admin.reported_lines(&broker.endpoint, tags))).await;
     for ((id, _), report) in live().zip(reports) {
-        let lists = [&mut facts.remote_problems, &mut facts.near_limits];
+        let lists = [&mut facts.remote_problems, &mut facts.unexplained_objects, &mut facts.near_limits];
         // Other checks report a broker that does not respond.
         for (list, lines) in lists.into_iter().zip(report.unwrap_or_default()) {
             list.extend(lines.iter().map(|line| format!("broker {id}: {line}")));
