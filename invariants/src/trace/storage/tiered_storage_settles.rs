@@ -15,8 +15,8 @@ use crate::Clue;
 use crate::trace::world::Kept;
 use crate::trace::{Invariant, NodeId, World};
 
-/// A restore raises every leader epoch by at least this.
-const RESTORE_EPOCH_STEP: i32 = 10_000;
+/// A restore raises every leader epoch by twice this, and the history that it undoes has used less.
+const RESTORE_EPOCH_STEP: i32 = 5_000;
 
 #[derive(Clone, Default)]
 pub(crate) struct TieredStorageSettles {
@@ -45,12 +45,17 @@ impl TieredStorageSettles {
         let (log, (_, epoch)) = (&remote.log, leader(world, partition)?);
         let is_covered = |one: &RemoteSegment| {
             let covers = |other: &RemoteSegment| other.base <= one.base.max(log.start) && one.end <= other.end;
-            all.iter().any(|other| other != one && log.has(other) && covers(other))
+            all.iter().any(|other| {
+                other != one
+                    && log.has(other)
+                    && covers(other)
+                    && (one.record_bytes <= other.record_bytes || one.base < other.base)
+            })
         };
         let is_orphan = |one: &&RemoteSegment| {
             let is_recent = epoch.0 - one.upload.leader_epoch.0 < RESTORE_EPOCH_STEP;
             let is_unneeded = if log.has(one) { is_covered(one) } else { one.base < log.end && is_recent };
-            one.end <= log.start || one.upload < log.first_upload || is_unneeded
+            one.end <= log.start && is_recent || one.upload < log.first_upload || is_unneeded
         };
         all.iter().find(is_orphan)
     }
