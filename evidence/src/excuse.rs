@@ -65,7 +65,7 @@ excuses! {
         /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
         DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; a damaged checkpoint and fatal errors of its clients, from then on";
         /// `damaged_file` has destroyed the last copy of acknowledged records.
-        DestroyedRecords = "destroyed-records", covers: "the offsets of the batches that no disk has intact right after the fault";
+        DestroyedRecords = "destroyed-records", covers: "the offsets of the batches that no disk has intact right after the fault, and of the transactions that were open there";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or in sync again after the faults";
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.

@@ -20,13 +20,20 @@ impl World {
             self.partitions_of(node).filter(|(_, log)| log.is_hurt).map(|(id, _)| id).collect();
         for id in damaged {
             let (start, Some(place)) = (self.on_disks_from(id), self.place(id)) else { continue };
-            let state = &mut self.known[place].partition;
+            let (state, replica) = self.known[place].both_mut(node);
             for batch in state.canonical.overlapping(start, state.high_watermark) {
                 let offsets = batch.base..batch.end;
                 if state.vouched.overlaps(&offsets)
                     && !state.gone.overlaps(&offsets)
                     && !logs.iter().any(|log| log.partition == id && batch.is_in(log))
                 {
+                    // No broker can tell whether this was the marker that aborted them.
+                    if !state.destroyed.contains(&batch.base.plus(-1)) {
+                        let undecided = replica.transactions.open_batches_at(batch.base).into_iter();
+                        state.destroyed.extend(
+                            undecided.filter_map(|base| state.canonical.holding(base)).map(|one| one.base..one.end),
+                        );
+                    }
                     state.destroyed.insert(offsets);
                     state.destroyed_at.get_or_insert(self.now);
                 }

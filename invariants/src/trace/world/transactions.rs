@@ -79,6 +79,12 @@ impl TransactionLog {
         Some(summary)
     }
 
+    /// The base offsets of the earlier batches of the transactions that are open at `offset`.
+    pub(super) fn open_batches_at(&self, offset: Offset) -> Vec<Offset> {
+        let below = self.written.iter().map(|written| written.offset).take_while(|base| *base < offset);
+        below.filter(|base| self.visibility(*base, offset) == Some(Visibility::Open)).collect()
+    }
+
     /// The last stable offset of the log below `end`, or zero if that is unknown.
     pub(super) fn stable_offset(&self, end: Offset) -> Offset {
         let mut below = self.clone();
