@@ -108,9 +108,9 @@ excuses! {
     Generator {
         /// A feature that needs a particular order of events drops most other faults.
         FewerFaults = "fewer-faults", covers: "one scenario";
-        /// An operator's procedure has no disk faults or optional features beside it, and a rollback has no retention.
+        /// An operator's procedure has no disk faults beside it, and of the optional features only groups, transactions and tiers, and a rollback has no retention.
         OperatorAlone = "operator-alone", covers: "one scenario";
-        /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator, `flush.policy = os`. Nor with a bound on outages.
+        /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator who does more than roll, retire or move nodes, `flush.policy = os`. Nor with a bound on outages.
         DamageAlone = "damage-alone", covers: "one scenario";
         /// The only voter keeps its metadata log, since the cluster could not recover without an operator. The exhaustive damage test covers it.
         OnlyVoterSpared = "only-voter-spared", covers: "one scenario";

@@ -4,6 +4,8 @@
 //! store never loses an object, and a listing is current. Beyond that it has the [troubles](StoreTrouble) that a
 //! scenario gives it. Faults of the network do not affect it, so a broker that is cut off from its cluster still uploads.
 
+mod mistakes;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::{Bound, Range};
@@ -15,6 +17,7 @@ use evidence::{Annotation, NodeName};
 use host::{ObjectStore, StoreRequest};
 use model::remote::RemoteEvent;
 
+use self::mistakes::{Mistakes, Objects};
 use crate::confined::Confined;
 use crate::digest::NodeIndex;
 use crate::streams::Stream;
@@ -40,11 +43,22 @@ pub enum StoreTrouble {
     CorruptReads,
     /// Every deletion fails.
     DeniesDeletions,
+    /// All nodes see an empty store. What they write there is lost at the end.
+    Unmounted,
+    /// The same with a store that has a copy of the segments, and another id.
+    Swapped,
+    /// The same for every second node, each with an empty store of its own.
+    Unshared,
+    /// The segments are moved away until the end.
+    Emptied,
+    /// A clone of the cluster runs, and has expired the first segment of each partition, which is restored at the end.
+    Cloned,
 }
 
 pub(crate) struct StoreState {
-    objects: BTreeMap<String, Bytes>,
-    pub(crate) troubles: Vec<StoreTrouble>,
+    objects: Objects,
+    mistakes: Mistakes,
+    troubles: Vec<StoreTrouble>,
     stream: Stream,
 }
 
@@ -58,7 +72,27 @@ struct Fate {
 
 impl StoreState {
     pub(crate) fn new(stream: Stream) -> Confined<StoreState> {
-        Confined::new(StoreState { objects: BTreeMap::new(), troubles: Vec::new(), stream })
+        Confined::new(StoreState {
+            objects: BTreeMap::new(),
+            mistakes: Mistakes::default(),
+            troubles: Vec::new(),
+            stream,
+        })
+    }
+
+    pub(crate) fn begin(&mut self, trouble: StoreTrouble) {
+        self.troubles.push(trouble);
+        self.mistakes.begin(trouble, &mut self.objects);
+    }
+
+    pub(crate) fn end(&mut self, trouble: StoreTrouble) {
+        self.troubles.iter().position(|one| *one == trouble).map(|place| self.troubles.remove(place));
+        self.mistakes.end(trouble, &mut self.objects);
+    }
+
+    /// What `node` takes for the store, and whether that is the real one.
+    fn seen_by(&mut self, node: NodeIndex) -> (&mut Objects, bool) {
+        self.mistakes.substitute(node).map_or((&mut self.objects, true), |other| (other, false))
     }
 
     fn fate(&mut self, is_change: bool) -> Fate {
@@ -75,17 +109,14 @@ impl StoreState {
                 StoreTrouble::LateWrites(by) if is_change => {
                     (fate.delay, fate.succeeds) = (fate.delay + by.mul_f64(stream.fraction()), None);
                 }
-                StoreTrouble::Flaky
-                | StoreTrouble::LateWrites(_)
-                | StoreTrouble::CorruptReads
-                | StoreTrouble::DeniesDeletions => {}
+                _ => {}
             }
         }
         fate
     }
 
-    fn read(&mut self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
-        let object = self.objects.get(name).ok_or(io::ErrorKind::NotFound)?;
+    fn read(&mut self, node: NodeIndex, name: &str, range: Range<u64>) -> io::Result<Bytes> {
+        let object = self.seen_by(node).0.get(name).ok_or(io::ErrorKind::NotFound)?;
         let bytes = object.get(range.start as usize..range.end as usize).ok_or(io::ErrorKind::InvalidInput)?;
         let mut bytes = bytes.to_vec();
         if self.troubles.contains(&StoreTrouble::CorruptReads) && self.stream.chance(0.5) {
@@ -114,7 +145,10 @@ impl SimStore {
             let (core, node, name, delay) = (self.core.clone(), self.node, self.name.clone(), fate.delay);
             self.core.spawn(async move {
                 core.clock.sleep(delay).await;
-                let events = change(&mut core.store.lock().objects);
+                let events = match core.store.lock().seen_by(node) {
+                    (objects, true) => change(objects),
+                    (objects, false) => return drop(change(objects)),
+                };
                 events.into_iter().for_each(|event| core.trace.write(node, &name, Annotation::Remote(event).into()));
             });
         }
@@ -128,7 +162,11 @@ impl SimStore {
         if succeeds { Ok(()) } else { Err(io::Error::other("503 Service Unavailable")) }
     }
 
-    fn query<T>(&self, query: impl FnOnce(&mut StoreState) -> io::Result<T> + Send + 'static) -> StoreRequest<'_, T> {
+    fn trace(&self, event: RemoteEvent) {
+        self.core.trace.write(self.node, &self.name, Annotation::Remote(event).into());
+    }
+
+    fn query<'a, T>(&'a self, query: impl FnOnce(&mut StoreState) -> io::Result<T> + Send + 'a) -> StoreRequest<'a, T> {
         let fate = self.core.store.lock().fate(false);
         Box::pin(async move {
             self.respond(fate).await?;
@@ -141,13 +179,14 @@ impl ObjectStore for SimStore {
     fn put(&self, name: String, parts: Vec<Bytes>) -> StoreRequest<'_, ()> {
         self.change(move |objects| {
             objects.insert(name.clone(), parts.concat().into());
-            vec![RemoteEvent::Stored { name }]
+            // Each broker rewrites its mark all the time.
+            if name.contains(mistakes::MARKS) { Vec::new() } else { vec![RemoteEvent::Stored { name }] }
         })
     }
 
     fn get(&self, name: String, start: u64, lengths: Vec<usize>) -> StoreRequest<'_, Vec<Bytes>> {
         self.query(move |store| {
-            let mut bytes = store.read(&name, start..start + lengths.iter().sum::<usize>() as u64)?;
+            let mut bytes = store.read(self.node, &name, start..start + lengths.iter().sum::<usize>() as u64)?;
             Ok(lengths.iter().map(|&length| bytes.split_to(length)).collect())
         })
     }
@@ -155,14 +194,26 @@ impl ObjectStore for SimStore {
     fn list(&self, directory: String, after: String, count_max: usize) -> StoreRequest<'_, Vec<(String, u64)>> {
         self.query(move |store| {
             let prefix = format!("{directory}/");
-            let later = store.objects.range((Bound::Excluded(format!("{prefix}{after}")), Bound::Unbounded));
+            let (objects, is_real) = store.seen_by(self.node);
+            let later = objects.range((Bound::Excluded(format!("{prefix}{after}")), Bound::Unbounded));
             let listed =
                 later.map_while(|(name, bytes)| Some((name.strip_prefix(&prefix)?.into(), bytes.len() as u64)));
-            Ok(listed.take(count_max).collect())
+            let mut listed: Vec<(String, u64)> = listed.take(count_max).collect();
+            if let Some((name, _)) = listed.iter().rfind(|(name, _)| is_real && mistakes::is_segment(name)) {
+                self.trace(RemoteEvent::Listed { name: format!("{prefix}{name}") });
+            }
+            if prefix.ends_with(mistakes::MARKS) {
+                listed.extend(store.mistakes.mark_of_clone(self.node));
+            }
+            Ok(listed)
         })
     }
 
     fn delete(&self, names: Vec<String>) -> StoreRequest<'_, ()> {
+        let knows_clone = self.core.store.lock().mistakes.has_seen_clone(self.node);
+        if let Some(name) = names.iter().find(|name| knows_clone && mistakes::is_segment(name)) {
+            self.trace(RemoteEvent::DeletesBesideClone { name: name.clone() });
+        }
         if self.core.store.lock().troubles.contains(&StoreTrouble::DeniesDeletions) {
             return self.query(|_| Err(io::Error::other("403 Forbidden")));
         }

@@ -102,12 +102,11 @@ impl World {
     }
 
     pub fn begin_store_trouble(&self, trouble: StoreTrouble) {
-        self.core.store.lock().troubles.push(trouble);
+        self.core.store.lock().begin(trouble);
     }
 
     pub fn end_store_trouble(&self, trouble: StoreTrouble) {
-        let troubles = &mut self.core.store.lock().troubles;
-        troubles.iter().position(|one| *one == trouble).map(|place| troubles.remove(place));
+        self.core.store.lock().end(trouble);
     }
 
     /// A random stream. The same label gives the same draws.

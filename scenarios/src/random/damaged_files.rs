@@ -10,12 +10,17 @@ use super::exclusions::excluded;
 use super::{Profile, sample};
 use crate::cluster::{ConfigValue, FlushPolicy};
 use crate::extended::ExtendedScenario;
-use crate::fault::{Atlas, DamagedFile, ExtendedFault, ExtendedKind, FaultKind, FileDamage, StopKind, When};
+use crate::fault::{
+    Atlas, DamagedFile, ExtendedFault, ExtendedKind, FaultKind, FileDamage, OperatorFault, StopKind, When,
+};
 use crate::words::{Range, Selector};
 
 /// Each gives the cluster and the workload.
-const SINGLE_NODES: &[&str] =
-    &[include_str!("../../storage/only-copy-is-damaged.toml"), include_str!("../../storage/idle-log-is-damaged.toml")];
+const SINGLE_NODES: &[&str] = &[
+    include_str!("../../storage/only-copy-is-damaged.toml"),
+    include_str!("../../storage/idle-log-is-damaged.toml"),
+    include_str!("../../storage/only-copy-of-a-marker-is-damaged.toml"),
+];
 
 const FILES: &[&str] = &[
     "orders-*.log",
@@ -37,7 +42,12 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     }
     // The limits of other disk faults do not know of this damage, and could take the last intact copy.
     let has_spare_copies = scenario.cluster.flush_policy == FlushPolicy::Commit
-        && scenario.faults.iter().all(|fault| !matches!(fault.kind, FaultKind::Disk(_) | FaultKind::Operator(_)));
+        && scenario.faults.iter().all(|fault| match &fault.kind {
+            FaultKind::Operator(operator) => {
+                matches!(operator, OperatorFault::Roll(_) | OperatorFault::Retire(_) | OperatorFault::ChangeAddress(_))
+            }
+            other => !matches!(other, FaultKind::Disk(_)),
+        });
     let has_time = scenario.expect.unavailable_at_most.is_none();
     match sample(seed, b"damaged?", 0..16) {
         // These take a twentieth of the time of the others.
@@ -50,15 +60,21 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     }
 }
 
-fn single_node(drawn: &ExtendedScenario, seed: u64) -> ExtendedScenario {
-    let parsed = ExtendedScenario::parse("a single node", sample(seed, b"one node", select(SINGLE_NODES)));
+/// A scenario file without its goals, under the name and the seed of `drawn`.
+pub(super) fn in_place_of(drawn: &ExtendedScenario, text: &str) -> ExtendedScenario {
+    let parsed = ExtendedScenario::parse("a scenario of the catalogue", text);
     let mut scenario = parsed.unwrap_or_else(|error| unreachable!("the catalogue is tested: {error}"));
     let base = &mut scenario.base;
     (base.title, base.teaches, base.seed) = (drawn.title.clone(), drawn.teaches.clone(), drawn.seed);
     base.expect.reach.clear();
+    scenario
+}
+
+fn single_node(drawn: &ExtendedScenario, seed: u64) -> ExtendedScenario {
+    let mut scenario = in_place_of(drawn, sample(seed, b"one node", select(SINGLE_NODES)));
     let fault = fault(Atlas::Off);
     let (fault, segment_bytes) = sample(seed, b"damaged ", (fault, select(&[4_096, 1 << 20][..])));
-    base.cluster.config.insert("log.segment.bytes".into(), ConfigValue::Number(segment_bytes));
+    scenario.base.cluster.config.insert("log.segment.bytes".into(), ConfigValue::Number(segment_bytes));
     scenario.set_faults([fault]);
     scenario
 }

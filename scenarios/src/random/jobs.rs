@@ -32,6 +32,15 @@ pub(super) fn job(profile: Profile) -> BoxedStrategy<Option<Job>> {
     weighted(0.4, job).boxed()
 }
 
+/// On the first topic, whether it is compacted or not.
+pub(super) fn add_beside_operator(scenario: &mut Scenario, job: Option<Job>) {
+    if let Some((job, topic)) = job.zip(scenario.topics.first())
+        && !excluded(Excuse::OldRelease, super::has_earlier_release(scenario))
+    {
+        scenario.jobs.push(Job { topic: topic.name.clone(), ..job });
+    }
+}
+
 pub(super) fn add_to(scenario: &mut Scenario, job: Option<Job>) {
     let changes = || scenario.changes.iter();
     let is_lost = |topic: &&str| changes().any(|change| change.loses_topic() && change.topic() == Some(topic));

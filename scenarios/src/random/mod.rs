@@ -33,6 +33,7 @@
 //!   coordinators      missed markers, early aborts, expiring offsets, lost share state, abandoned groups
 //!   streams           some groups become streams groups
 //!   log_dir_moves     replicas move between log directories
+//!   returns           instead of all that: after an outage, the node that lacks records is back first
 //!   traffic           fewer records between faults
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! users               the profile of that name: scenario files as people write them
@@ -77,6 +78,7 @@ mod rare_settings;
 mod reassignment;
 mod releases;
 mod retention;
+mod returns;
 mod saturation;
 mod security;
 mod short_timers;
@@ -131,6 +133,7 @@ impl ExtendedScenario {
     pub fn random(seed: u64, profile: Profile) -> ExtendedScenario {
         let mut scenario = random(seed, profile).into();
         damaged_files::add_to(&mut scenario, seed, profile);
+        returns::add_to(&mut scenario, seed, profile);
         coordinators::spare_quorum(&mut scenario);
         traffic::add_to(&mut scenario, seed, profile);
         streams::add_to(&mut scenario, seed, profile);
@@ -210,6 +213,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 };
                 if let Some(operator) = operator {
                     operator.add_to(&mut scenario);
+                    jobs::add_beside_operator(&mut scenario, job);
                 } else if let Some(slow_transaction) = slow_transaction {
                     slow_transaction.add_to(&mut scenario);
                 } else {

@@ -83,30 +83,33 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
 /// Mostly a topic is tiered from the start. Some are tiered later, or stop copying, or delete their remote records.
 fn changes(topic: &str, local: &'static [(&str, &str)], length: u64) -> impl Strategy<Value = Vec<Change>> {
     let first = prop_oneof![3 => Just(CONFIGURED_AT.as_millis() as u64), 1 => 0..length];
-    (first, select(local), 0..length, 0..20_u8, 100..5_000_u64).prop_map(move |(first, local, after, kind, pause)| {
-        let enable = |at| configure_topic(topic, millis(at), [(ENABLE, "true"), local]);
-        let at = (first + 1_000 + after / 2).min(length);
-        let disable =
-            || configure_topic(topic, millis(at), [(ENABLE, "false"), ("remote.log.delete.on.disable", "true")]);
-        let later = match kind {
-            0 => vec![disable()],
-            1 => vec![disable(), enable((at + pause).min(length))],
-            2 => vec![configure_topic(topic, millis(at), [("remote.log.copy.disable", "true"), (local.0, "-2")])],
-            3 | 4 => vec![Change { at: millis(at), kind: ChangeKind::DeleteRecords(topic.into()) }],
-            _ => Vec::new(),
-        };
-        std::iter::once(enable(first)).chain(later).collect()
-    })
+    (first, select(local), 0..length, 0..20_u8, prop_oneof![1..100_u64, 100..5_000_u64]).prop_map(
+        move |(first, local, after, kind, pause)| {
+            let enable = |at| configure_topic(topic, millis(at), [(ENABLE, "true"), local]);
+            let at = (first + 1_000 + after / 2).min(length);
+            let disable =
+                || configure_topic(topic, millis(at), [(ENABLE, "false"), ("remote.log.delete.on.disable", "true")]);
+            let later = match kind {
+                0 => vec![disable()],
+                1 => vec![disable(), enable((at + pause).min(length))],
+                2 => vec![configure_topic(topic, millis(at), [("remote.log.copy.disable", "true"), (local.0, "-2")])],
+                3 | 4 => vec![Change { at: millis(at), kind: ChangeKind::DeleteRecords(topic.into()) }],
+                _ => Vec::new(),
+            };
+            std::iter::once(enable(first)).chain(later).collect()
+        },
+    )
 }
 
 fn trouble(length: u64) -> impl Strategy<Value = ExtendedFault> {
     let span = |milliseconds| Span(Duration::from_millis(milliseconds));
     let kind = prop_oneof![
-        3 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads, StoreFault::DeniesDeletions][..]),
-        2 => Just(StoreFault::Flaky),
-        1 => (50..3_000_u64).prop_map(move |by| StoreFault::Slow(span(by))),
-        2 => (500..8_000_u64).prop_map(move |by| StoreFault::LateWrites(span(by))),
-    ];
+            3 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads, StoreFault::DeniesDeletions][..]),
+            2 => Just(StoreFault::Flaky),
+    8 => select(&[StoreFault::Unmounted, StoreFault::Swapped, StoreFault::Unshared, StoreFault::Emptied, StoreFault::Cloned][..]),
+            1 => (50..3_000_u64).prop_map(move |by| StoreFault::Slow(span(by))),
+            2 => (500..8_000_u64).prop_map(move |by| StoreFault::LateWrites(span(by))),
+        ];
     (kind, 0..length, 500..12_000_u64).prop_map(|(kind, at, lasts)| ExtendedFault {
         lasts: Some(millis(lasts)),
         ..ExtendedFault::new(When::At(millis(at)), ExtendedKind::ObjectStore(kind))

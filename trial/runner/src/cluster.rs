@@ -80,7 +80,7 @@ pub fn plans(cluster: &Cluster) -> Vec<Plan> {
         config.is_broker = id.0 <= brokers;
         if !config.is_broker {
             // It has no partitions, so operators leave the default.
-            config.flush_policy = config::FlushPolicy::Commit;
+            config.flush_policy = server::FlushPolicy::Commit;
         }
         config.voters = voters.clone();
         config.may_join_quorum = may_vote(id) && !config.is_controller();

@@ -142,6 +142,14 @@ fn files(directory: &Path) -> Vec<PathBuf> {
     all
 }
 
+fn copy_files(from: &Path, to: &Path) {
+    for file in files(from) {
+        let copy = to.join(file.strip_prefix(from).unwrap());
+        std::fs::create_dir_all(copy.parent().unwrap()).unwrap();
+        std::fs::copy(file, copy).unwrap();
+    }
+}
+
 #[track_caller]
 fn until(holds: impl Fn() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
@@ -264,6 +272,49 @@ async fn deletions_remove_the_objects_of_the_topic_and_no_others() {
 }
 
 #[tokio::test]
+async fn the_retention_of_a_clone_deletes_nothing_and_both_report_it() {
+    let Node { home, process, client, .. } = Node::tiered().await;
+    process.stop();
+    let (copy, store) = (tempfile::tempdir().unwrap(), home.path().join("store"));
+    copy_files(&home.path().join("data"), &copy.path().join("data"));
+    let slow = ["remote.log.manager.task.interval.ms=1000"];
+    let mut original = Node::start_with(home, "store", client.topic_id, &slow).await;
+    original.produce().await;
+    original.until_local_start_passes(2 * RECORDS - 100).await;
+    let mut clone = Node::start(copy, store.to_str().unwrap(), client.topic_id).await;
+    assert_eq!(clone.client.delete_records(RECORDS, 60_000).await.0, NO_ERROR);
+    clone.until_doctor_says("stop the clone");
+    clone.until_doctor_says("unexplained-objects");
+    original.until_doctor_says("stop the clone");
+    assert_eq!(original.read(0).await, all(0..2 * RECORDS));
+}
+
+/// Release 85fcbc68 has written 30 records, of which only the store has the first 20. The store has no id.
+#[tokio::test]
+async fn a_store_of_an_earlier_release_is_adopted_and_an_empty_one_is_not() {
+    let home = tempfile::tempdir().unwrap();
+    copy_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/tiered-7"), home.path());
+    let node = Node::start(home, "empty", Uuid::nil()).await;
+    node.until_doctor_says("check that it is mounted");
+    let node = node.restart("store").await;
+    let before = node.segments().len();
+    printed(node.alter("local.retention.ms=1"));
+    until(|| before < node.segments().len());
+    let expected: Vec<String> = (0..30).map(|number| number.to_string()).collect();
+    assert!(printed(node.run(&format!("consume {TOPIC} --from earliest"))).lines().eq(&expected));
+}
+
+#[tokio::test]
+async fn a_downgrade_is_refused_and_a_short_disabling_deletes_the_remote_records() {
+    let node = Node::tiered().await;
+    let first = node.segments().remove(0);
+    assert!(refused(node.run("features downgrade --to 4"), 1).contains("the tiered topic"));
+    printed(node.alter("remote.storage.enable=false remote.log.delete.on.disable=true"));
+    printed(node.alter("remote.storage.enable=true"));
+    until(|| !first.exists());
+}
+
+#[tokio::test]
 async fn restored_metadata_finds_the_uploads_that_it_has_forgotten() {
     let Node { home, process, client, .. } = Node::tiered().await;
     let names = ["__cluster_metadata-0", "quorum-checkpoint", "metadata-mark"];
@@ -282,7 +333,13 @@ async fn restored_metadata_finds_the_uploads_that_it_has_forgotten() {
     files(&data.join(names[0])).iter().for_each(|path| std::fs::remove_file(path).unwrap());
     backup.iter().for_each(|(bytes, path)| std::fs::write(path, bytes).unwrap());
     printed(run(&["restore", "--data", data.to_str().unwrap()]));
+    // The right store, but without the objects: their absence must not move the log start.
+    let hidden = files(&node.home.path().join("store")).into_iter().filter(|path| path.extension().is_some());
+    let hidden: Vec<_> = hidden.map(|path| (path.with_extension("hidden"), path)).collect();
+    hidden.iter().for_each(|(other, path)| std::fs::rename(path, other).unwrap());
     let mut node = Node::start(node.home, "store", client.topic_id).await;
+    node.until_doctor_says("uploaded after the restored backup");
+    hidden.iter().for_each(|(other, path)| std::fs::rename(other, path).unwrap());
     let deadline = Instant::now() + TIMEOUT;
     while node.client.list_offset(11, -5).await.1 < 2 * RECORDS - 100 {
         assert!(Instant::now() < deadline);

@@ -249,3 +249,31 @@ fn truncating_the_marker_of_an_expired_producer_reopens_its_transaction() {
         assert_eq!(transactions.all_aborted().count(), 0);
     }
 }
+
+#[test]
+fn a_repair_never_commits_the_transaction_of_a_lost_marker() {
+    use storage::repair::Survey;
+
+    type Damage = fn(&mut [u8]);
+    let (flip, zero): (Damage, Damage) = (|marker| marker[69] ^= 1, |marker| marker.fill(0));
+    for (damage, is_known, lost) in [(flip, false, 2..3), (zero, true, 2..3), (zero, false, 1..3)] {
+        let (disk, config) = (MemoryDisk::default(), LogConfig { segment_bytes: 1 << 20, ..small() });
+        let mut log = try_open(&disk, config).unwrap().0;
+        log.append(&everything(&three_transactions(&MemoryDisk::default()))).unwrap();
+        sync(&mut log);
+        let (state, path) = ((log.end(), log.producers().clone()), format!("{DIRECTORY}/{:020}.log", 0));
+        drop(log);
+        let mut bytes = disk.content(&path);
+        let sizes: Vec<usize> = batches(&bytes).map(|batch| batch.unwrap().0.size).collect();
+        damage(&mut bytes[sizes[0] + sizes[1]..][..sizes[2]]);
+        disk.overwrite(&path, bytes);
+
+        let survey = Survey::with_state(&disk, DIRECTORY, is_known.then_some(state), config.planted).unwrap();
+        assert!(survey.losses().iter().map(|loss| loss.offsets.start.0).eq(lost.clone()), "{:?}", survey.losses());
+        survey.repair().now_or_never().unwrap().unwrap();
+        let log = try_open(&disk, config).unwrap().0;
+        let aborted: Vec<i64> = log.producers().transactions().all_aborted().map(|ended| ended.first.0).collect();
+        let is_gone = BatchHeader::parse(&log.read(Offset(1), Offset(2), 1).unwrap()).unwrap().is_placeholder();
+        assert_eq!((aborted, is_gone), if lost.contains(&1) { (vec![5], true) } else { (vec![1, 5], false) });
+    }
+}

@@ -4,7 +4,8 @@
 //! Violated if (a) the remote log grows by offsets that are not committed, or that no object has; (b) an object is
 //! deleted that the remote log needs; (c) local retention deletes what is not in the remote log; (d) the remote log
 //! starts later than retention or DeleteRecords allow; (e) a leader's log lacks the end of the remote log, so that it
-//! would write other records at those offsets. Reported ages are trusted, but sizes are those of the objects.
+//! would write other records at those offsets; (f) a replica deletes records whose copy it has not listed in the store; (g) a
+//! broker deletes an object although it has seen a running clone. Reported ages are trusted, but sizes are those of the objects.
 
 use std::collections::BTreeMap;
 
@@ -20,6 +21,9 @@ pub(crate) struct TieredStorageKeepsItsRecords {
     objects: RemoteObjects,
     /// The highest start offset that retention or a client has called for.
     allowed: BTreeMap<PartitionId, Offset>,
+    /// How far each node has listed the segments of a partition.
+    listed: BTreeMap<(PartitionId, NodeId), Offset>,
+
     judged: u64,
 }
 
@@ -126,6 +130,18 @@ impl TieredStorageKeepsItsRecords {
             Some((replica, replica.remote.as_ref().filter(|log| log.is_enabled)?))
         };
         let name = world.name(node);
+        if let Event::LogStartAdvanced { partition, from, to, .. } = *event
+            && let Some((replica, _)) = own(partition)
+        {
+            let listed = self.listed.get(&(partition, node)).copied().unwrap_or_default();
+            let unseen = from.max(listed).max(world.furthest_start(partition));
+            if unseen < to.min(replica.end) {
+                let words = world.words(partition);
+                return Err(format!(
+                    "{words}: {name} deletes offset {unseen} without having seen it in the object store"
+                ));
+            }
+        }
         match *event {
             Event::DeletionAsked { partition, below } => self.allow(partition, below),
             Event::LogStartAdvanced {
@@ -185,6 +201,13 @@ impl Invariant for TieredStorageKeepsItsRecords {
                 (partition, self.expiring(partition, to, (reason, local_bytes), before))
             }
             RemoteEvent::Deleted { name } => return self.deleted(&name, before),
+            RemoteEvent::DeletesBesideClone { .. } => return Err(format!("{} {event}", before.name(node))),
+            RemoteEvent::Listed { name } => {
+                let Some((partition, segment)) = segment_of(&name) else { return Ok(()) };
+                let listed = self.listed.entry((partition, node)).or_default();
+                *listed = segment.end.max(*listed);
+                return Ok(());
+            }
             _ => return Ok(()),
         };
         result.map_err(|why| format!("{}: {why}", before.words(partition)))

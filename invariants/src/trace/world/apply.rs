@@ -561,7 +561,7 @@ impl World {
 }
 
 impl Known {
-    fn both_mut(&mut self, node: NodeId) -> (&mut Partition, &mut Replica) {
+    pub(super) fn both_mut(&mut self, node: NodeId) -> (&mut Partition, &mut Replica) {
         if self.replicas.len() <= node.0 {
             self.replicas.resize_with(node.0 + 1, || None);
         }

@@ -37,7 +37,12 @@ impl World {
         }
         let RemoteEvent::Applied { partition, log } = event else { return };
         // While tiering is off, whatever leaves a disk is deleted.
-        let local = if log.is_enabled { self.furthest_start(partition) } else { self.furthest_local_start(partition) };
+        let is_discarded = self.remote(partition).is_some_and(|known| known.log.first_upload < log.first_upload);
+        let local = if log.is_enabled && !is_discarded {
+            self.furthest_start(partition)
+        } else {
+            self.furthest_local_start(partition)
+        };
         self.replica_mut(partition, node).remote = Some(log.clone());
         let remote = &mut self.partition_mut(partition).remote;
         if remote.as_ref().is_none_or(|known| known.is_older_than(&log)) {

@@ -14,6 +14,11 @@ pub(super) fn begin(fault: StoreFault, world: &World) -> Injected {
         StoreFault::DeniesDeletions => StoreTrouble::DeniesDeletions,
         StoreFault::Slow(by) => StoreTrouble::Slow(by.0),
         StoreFault::LateWrites(by) => StoreTrouble::LateWrites(by.0),
+        StoreFault::Unmounted => StoreTrouble::Unmounted,
+        StoreFault::Swapped => StoreTrouble::Swapped,
+        StoreFault::Unshared => StoreTrouble::Unshared,
+        StoreFault::Emptied => StoreTrouble::Emptied,
+        StoreFault::Cloned => StoreTrouble::Cloned,
         other => unreachable!("the simulator cannot inject {other:?}"),
     };
     world.begin_store_trouble(trouble);

@@ -39,3 +39,13 @@ fn a_state_outlives_its_topic_and_is_forgotten_only_then() {
     assert_eq!(commit(&mut cluster, orders, None), Ok(()));
     assert!(cluster.controller.image().remote_logs().is_empty());
 }
+
+#[test]
+fn the_first_id_of_the_store_stays() {
+    let mut cluster = Cluster::of(1);
+    for id in ["one", "another"] {
+        cluster.ask(commit_remote_log(STORE_ID.into(), Some(id.into()))).unwrap();
+    }
+    let image = cluster.controller.image();
+    assert_eq!(Image::from_records(&image.records(Planted::NONE), image.end).store_id(), Some("one"));
+}

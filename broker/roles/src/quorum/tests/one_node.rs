@@ -119,6 +119,7 @@ fn leader() -> Quorum {
     let mut quorum = voter();
     let out = step(&mut quorum, 3000, Input::Tick);
     let (id, ..) = sends(&out)[0];
+    step(&mut quorum, 3001, Input::Refused { id: sends(&out)[1].0 });
     let mut out = step(&mut quorum, 3001, answer(id, TWO, 3, None, Body::Vote { granted: true }));
     let input = persisted(&out);
     out = step(&mut quorum, 3002, input);
@@ -240,7 +241,31 @@ fn a_follower_whose_leader_is_back_and_leads_nothing_stands_soon_whatever_others
     step(&mut quorum, 80, answer(three, THREE, 5, Some(TWO), Body::Vote { granted: false }));
     assert_eq!(quorum.leader(), None);
     step(&mut quorum, 90, answer(two, TWO, 5, None, Body::Vote { granted: true }));
+    step(&mut quorum, 340, Input::Tick);
     assert_eq!(quorum.epoch(), LeaderEpoch(6), "it stands");
+}
+
+#[test]
+fn a_restored_leader_that_has_won_its_epoch_again_is_followed() {
+    let (mut quorum, id) = follower();
+    let mut out = step(&mut quorum, 30, answer(id, TWO, 5, None, Body::Refused(Refusal::NotLeader)));
+    out.extend(step(&mut quorum, 200, Input::Tick));
+    step(&mut quorum, 210, answer(sends(&out)[0].0, TWO, 5, Some(TWO), Body::Vote { granted: false }));
+    assert_eq!(quorum.leader(), Some(TWO));
+}
+
+#[test]
+fn a_majority_yields_to_a_longer_log_but_not_for_ever() {
+    let mut quorum = voter();
+    let epochs = [3_000, 6_000, 9_000, 12_000].map(|at| {
+        let out = step(&mut quorum, at, Input::Tick);
+        step(&mut quorum, at + 1, answer(sends(&out)[0].0, TWO, 3, None, Body::Vote { granted: true }));
+        step(&mut quorum, at + 2, vote_for(THREE, 3, 3, 99, true));
+        step(&mut quorum, at + 300, Input::Tick);
+        quorum.epoch().0
+    });
+    assert_eq!(epochs, [3, 3, 3, 4]);
+    assert_eq!(sends(&step(&mut voter(), 1, vote(3, 1, 1, true))).len(), 2, "the longer log stands at once");
 }
 
 #[test]
@@ -281,6 +306,7 @@ fn a_candidate_does_not_count_its_own_vote_before_it_is_on_disk() {
     let mut quorum = voter();
     let out = step(&mut quorum, 3000, Input::Tick);
     let (id, ..) = sends(&out)[0];
+    step(&mut quorum, 3001, Input::Refused { id: sends(&out)[1].0 });
     let out = step(&mut quorum, 3001, answer(id, TWO, 3, None, Body::Vote { granted: true }));
     assert_eq!(sends(&out), [], "no request for votes leaves either");
 }
@@ -320,6 +346,7 @@ fn a_voter_that_comes_back_with_another_disk_counts_for_nothing() {
     let out = step(&mut quorum, 3000, Input::Tick);
     let (id, _, request) = sends(&out)[0];
     assert!(matches!(request, Request::Vote(vote) if vote.voter == DISK), "only that disk may vote");
+    step(&mut quorum, 3001, Input::Refused { id: sends(&out)[1].0 });
     let mut out = step(&mut quorum, 3001, answer(id, TWO, 3, None, Body::Vote { granted: true }));
     let input = persisted(&out);
     out = step(&mut quorum, 3002, input);

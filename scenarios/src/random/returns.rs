@@ -1,0 +1,37 @@
+//! Outages after which it matters which node returns first. Independent faults hardly ever line up like that, so these vary
+//! scenario files: in their times, their workload, and the features that are added later.
+
+use std::time::Duration;
+
+use proptest::option::weighted;
+use proptest::sample::select;
+
+use super::dice::Dice;
+use super::{Profile, damaged_files};
+use crate::extended::ExtendedScenario;
+use crate::fault::When;
+use crate::words::{Range, Rate};
+
+const FILES: &[&str] = &[
+    include_str!("../../storage/intact-copy-returns-last.toml"),
+    include_str!("../../storage/only-copy-of-a-marker-is-damaged.toml"),
+    include_str!("../../quorum/old-voter-returns-with-a-stale-one.toml"),
+    include_str!("../../replication/unsynced-replica-returns-first.toml"),
+];
+
+pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+    let mut dice = Dice::new(seed, b"returns ");
+    let Some(text) = dice.draw(weighted(0.08, select(FILES))).filter(|_| profile == Profile::Standard) else { return };
+    *scenario = damaged_files::in_place_of(scenario, text);
+    let (delay, mut faults) = (Duration::from_millis(dice.draw(0..1_000_u64)), scenario.all_faults());
+    for fault in &mut faults {
+        if let When::At(at) = &mut fault.when {
+            *at = Range::exactly(at.from + delay);
+        }
+    }
+    scenario.set_faults(faults);
+    for producer in &mut scenario.base.producers {
+        (producer.rate, producer.idempotent) =
+            (Rate::per_second(dice.draw(5..100_u32)), dice.draw(proptest::bool::ANY));
+    }
+}
