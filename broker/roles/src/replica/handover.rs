@@ -13,7 +13,7 @@
 use model::{BrokerId, Bug, Event, Offset, Time};
 
 use super::in_sync::Change;
-use super::{FollowerFetch, InSyncProposal, LogView, Output, Replica};
+use super::{FollowerFetch, InSyncProposal, LogView, Output, Replica, Role};
 use crate::limits::{HANDOVER_SILENCE_MAX, HANDOVER_TIME_MAX};
 
 /// The follower that is to lead.
@@ -36,6 +36,16 @@ impl Replica {
         self.may_lack_records
     }
 
+    /// True while `follower`, which may lack committed records too, must leave the first turn to those that have them all.
+    pub(super) fn awaits_complete_followers(&self, now: Time, follower: BrokerId) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        let is_silent = |id| leader.followers.get(&id).is_some_and(|progress| progress.end < Offset::ZERO);
+        self.may_lack_records
+            && !leader.in_sync_at_most.contains(follower)
+            && now.since(leader.eligible_since) < HANDOVER_SILENCE_MAX
+            && leader.in_sync_at_most.iter().any(is_silent)
+    }
+
     /// Takes a fetch that diverges from the leader's log. True if the follower must not truncate, because a handover is under way.
     pub(super) fn hand_over(
         &mut self,
@@ -45,11 +55,15 @@ impl Replica {
         out: &mut Vec<Output>,
     ) -> bool {
         let (partition, epoch, may_lack_records) = (self.partition, self.leader_epoch, self.may_lack_records);
+        let must_wait = self.awaits_complete_followers(now, fetch.replica);
         let Some(leader) = self.leader_state().filter(|_| may_lack_records) else { return false };
         let end = leader.epoch_start;
         let Some(progress) = leader.followers.get_mut(&fetch.replica) else { return false };
         if end < progress.end || !extends(fetch, log, end) {
             return false;
+        }
+        if must_wait {
+            return true;
         }
         let successor =
             leader.successor.get_or_insert(Successor { id: fetch.replica, chosen_at: now, fetched_at: now });

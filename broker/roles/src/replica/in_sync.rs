@@ -47,6 +47,7 @@ impl Replica {
         let (local, lag_max, high_watermark) = (self.local, self.lag_max, self.high_watermark);
         let too_early = self.planted.has(Bug::IsrJoinTooEarly);
         let never_grows = self.planted.has(Bug::InSyncNeverGrows);
+        let fetching = fetching.filter(|follower| !self.awaits_complete_followers(now, *follower));
         let is_optimistic = self.planted.has(Bug::OptimisticShrink);
         let (leader_epoch, partition_epoch) = (self.leader_epoch, self.partition_epoch);
         let Some(leader) = self.leader_state() else { return };
