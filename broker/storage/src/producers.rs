@@ -96,6 +96,15 @@ impl<D: Disk> Log<D> {
         self.producers_at(end).map(Some)
     }
 
+    /// Verifies the deleted batches that the first segment still has. A truncation may have to read them.
+    ///
+    /// # Errors
+    /// `Corrupt` or `Unreadable`.
+    pub fn verify_below_start(&self) -> Result<(), StorageError> {
+        let Log { disk, directory, segments, config, .. } = self;
+        producer_snapshot::rebuild(disk, directory, &[], &segments[..1], self.start(), config.planted).map(drop)
+    }
+
     pub(crate) fn producers_at(&self, end: Offset) -> Result<Producers, StorageError> {
         let Log { disk, directory, snapshots, segments, config, .. } = self;
         producer_snapshot::rebuild(disk, directory, snapshots, segments, end, config.planted)

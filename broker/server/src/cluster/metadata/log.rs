@@ -148,6 +148,9 @@ impl<H: Host> MetadataLog<H> {
     /// What the log says of who votes, from `from` on: each record's offset, and the voters. It reads, and so verifies, all batches from
     /// `read_from` on.
     pub(super) fn voters_from(&self, from: Offset, read_from: Offset) -> Result<Vec<(Offset, VoterSet)>, ReadError> {
+        if read_from < self.log.start() {
+            self.log.verify_below_start()?;
+        }
         let mut position = read_from.max(self.log.start());
         let mut changes = Vec::new();
         while position < self.log.end() {
