@@ -188,16 +188,25 @@ pub async fn restore_set_aside<H: Host>(
     let found = set_aside(config, host).await?.into_iter().find(|entry| entry.path == path.trim_end_matches('/'));
     let entry = found.ok_or_else(|| OfflineError::Refused(format!("{path} is not in `broker set-aside list`")))?;
     let directory = entry.data_directory();
-    let mut steps = Vec::new();
+    let (mut steps, mut displaced) = (Vec::new(), Vec::new());
+    let image = stored::read(disk, config.metadata_directory()).image;
+    let is_in_metadata = |parent: &str, name: &str| {
+        let owner = partition_directories::owner(disk, &format!("{parent}/{name}")).ok().flatten();
+        owner.map(|topic| image.topics.contains_key(&topic))
+    };
     for (name, _) in &entry.logs {
         let exists = |directory: &&String| disk.list(&format!("{directory}/{name}")).is_ok();
         if name != LOG_NAME
             && let Some(other) = config.log_directories.iter().find(exists)
         {
-            return Err(OfflineError::Refused(format!(
-                "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic \
+            if (is_in_metadata(&entry.path, name), is_in_metadata(other, name)) != (Some(true), Some(false)) {
+                return Err(OfflineError::Refused(format!(
+                    "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic \
                  with `broker set-aside replay`"
-            )));
+                )));
+            }
+            steps.push(format!("set {other}/{name} aside: it belongs to another topic of that name"));
+            displaced.push((other, name));
         }
         steps.push(format!("move {}/{name} back to {directory}", entry.path));
     }
@@ -216,8 +225,11 @@ pub async fn restore_set_aside<H: Host>(
         repair::forget_history(config, disk).await?;
         repair::mark_restored(config, disk).await?;
     }
+    let reason = "it was replaced with `broker set-aside restore`";
+    for (other, name) in displaced {
+        set_aside::move_in(disk, other, &[name], reason).await.map_err(failed)?;
+    }
     if replaces_metadata {
-        let reason = "it was replaced with `broker set-aside restore`";
         set_aside::move_in(disk, directory, &[LOG_NAME], reason).await.map_err(failed)?;
     }
     set_aside::move_back(disk, &entry).await.map_err(failed)?;
