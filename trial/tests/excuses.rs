@@ -102,6 +102,22 @@ fn spare_quorum_spares_only_a_voter_that_the_quorum_needs() {
     assert_eq!(outcome("", true), (true, false));
 }
 
+#[test]
+fn a_second_voter_loses_its_disk_only_after_the_first_has_caught_up() {
+    for (second, is_spared) in [("2500ms", true), ("25s", false)] {
+        let scenario = scenario(&format!(
+            r#"producers = [{{ topic = "orders", rate = "10/s", for = "28s" }}]
+            faults = [
+              {{ at = "2s", wiped_disk = {{ of = "broker 1" }}, for = "1s" }},
+              {{ at = "{second}", wiped_disk = {{ of = "broker 2" }}, for = "1s" }},
+            ]"#
+        ));
+        let finished = trial::run_extended(&scenario, 1, &Options::default());
+        assert!(finished.is_as_expected(), "{second}");
+        assert_eq!(finished.branch.excuses.iter().any(|one| one.excuse == Excuse::VoterDiskSpared), is_spared);
+    }
+}
+
 /// The follower is wiped while it is eligible, and is then elected. The old leader has the last copy.
 #[test]
 fn the_last_copy_is_spared_outside_the_in_sync_set_too() {

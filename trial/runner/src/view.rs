@@ -24,6 +24,8 @@ pub struct ClusterView {
     lost_directory: Arc<BTreeSet<String>>,
     /// Nodes that have had a disk replaced by an empty one, or have set a damaged metadata log aside.
     wiped: Arc<BTreeSet<NodeName>>,
+    /// When a node that was wiped had applied all metadata again. None until then.
+    refetched_at: Arc<BTreeMap<NodeName, Option<Time>>>,
     /// Logs that a process has opened and that still runs, by node.
     opened: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
     /// Logs that a node found damaged since it started, by node.
@@ -104,6 +106,7 @@ impl ClusterView {
                 return Vec::new();
             }
             What::DiskHurt { harm: Harm::Wiped, .. } => {
+                Arc::make_mut(&mut self.refetched_at).insert(entry.node.clone(), None);
                 Arc::make_mut(&mut self.wiped).insert(entry.node.clone());
                 return Vec::new();
             }
@@ -132,6 +135,12 @@ impl ClusterView {
             }
             Event::Synced { partition: PartitionId::METADATA, end } => {
                 Arc::make_mut(&mut self.metadata_synced).insert(entry.node.clone(), *end);
+                Vec::new()
+            }
+            Event::MetadataApplied { end, .. } => {
+                if *end == self.metadata_end && self.refetched_at.get(&entry.node) == Some(&None) {
+                    Arc::make_mut(&mut self.refetched_at).insert(entry.node.clone(), Some(entry.time));
+                }
                 Vec::new()
             }
             Event::Recovered { partition, log_end, .. } => {
@@ -240,6 +249,10 @@ impl ClusterView {
     /// Has this node synced everything that the controller has written?
     pub(crate) fn has_all_metadata(&self, node: &str) -> bool {
         self.metadata_synced.get(&NodeName(node.into())) == Some(&self.metadata_end)
+    }
+
+    pub(crate) fn refetched_metadata_at(&self, node: &str) -> Option<Time> {
+        self.refetched_at.get(&NodeName(node.into())).copied().flatten()
     }
 
     /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined. One that has been

@@ -29,6 +29,9 @@ use crate::view::ClusterView;
 /// Well above the time for which a leader takes a silent voter for a live one.
 const SILENT_VOTER_MAX: Duration = Duration::from_secs(5);
 
+/// A voter that has caught up needs this long to store that it votes again.
+const VOTER_SYNC_MAX: Duration = Duration::from_secs(1);
+
 /// The capacity of a disk that no fault has filled.
 const DISK_CAPACITY: u64 = 1 << 40;
 
@@ -43,8 +46,8 @@ pub struct Nodes {
     next_overlay: u32,
     /// When the disk of a log was last replaced.
     reset_logs: Arc<Mutex<BTreeMap<(usize, PartitionName), Time>>>,
-    /// The one voter that may lose its quorum state in this run.
-    voter_without_state: Option<usize>,
+    /// The one voter that may lose its quorum state, and when a fault was last allowed to take it.
+    voter_without_state: Option<(usize, Time)>,
     /// When an administrator first asks to remove a voter.
     pub(crate) first_voter_removal: Option<Time>,
     /// None if the servers are simulated.
@@ -249,15 +252,25 @@ impl Nodes {
     }
 
     /// Whether this node may lose its metadata log and its vote. A quorum of three or more can tolerate that for one
-    /// voter until it has caught up, so it is the same voter throughout a run. After the voters have changed, no voter
-    /// may, nor just before three voters become two: the two that remain cannot tolerate it.
+    /// voter at a time. Damage may go unnoticed, so another voter has its turn only after this one was wiped and has caught
+    /// up. After the voters have changed, no voter may, nor just before three voters become two.
     pub(crate) fn may_lose_quorum_state(&mut self, member: usize, view: &ClusterView) -> bool {
         let Some(config) = &self.members[member].config else { return true };
         let config = config.lock();
         if config.is_controller() {
             let is_removal_near = self.first_voter_removal.is_some_and(|at| at < self.world.now() + SILENT_VOTER_MAX);
             let are_enough = 3 + usize::from(is_removal_near) <= config.voters.len() && !view.have_voters_changed();
-            are_enough && *self.voter_without_state.get_or_insert(member) == member
+            let now = self.world.now();
+            let has_recovered = |voter: usize, since: Time| {
+                let refetched = view.refetched_metadata_at(self.node(voter).name());
+                self.node(voter).is_running() && refetched.is_some_and(|at| since < at && at + VOTER_SYNC_MAX < now)
+            };
+            let may = are_enough
+                && self.voter_without_state.is_none_or(|(voter, since)| voter == member || has_recovered(voter, since));
+            if may {
+                self.voter_without_state = Some((member, now));
+            }
+            may
         } else {
             !config.may_join_quorum
         }
