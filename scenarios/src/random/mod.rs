@@ -212,6 +212,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                     expect: Expect::default(),
                 };
                 if let Some(operator) = operator {
+                    let job = job.filter(|_| operator.allows_transactions());
                     operator.add_to(&mut scenario);
                     jobs::add_beside_operator(&mut scenario, job);
                 } else if let Some(slow_transaction) = slow_transaction {

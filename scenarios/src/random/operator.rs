@@ -110,6 +110,11 @@ impl Operator {
         matches!(self.kind, Kind::RestoreBackup | Kind::OldDisk | Kind::Unmounted)
     }
 
+    /// A scenario with both a restore and transactions is invalid.
+    pub(super) fn allows_transactions(&self) -> bool {
+        !excluded(Excuse::OperatorAlone, matches!(self.kind, Kind::RestoreBackup))
+    }
+
     /// A broker starts first, on a snapshot that was taken while it ran.
     fn is_live_snapshot(&self) -> bool {
         matches!(self.kind, Kind::OldDisk) && (self.variant == 3 || self.variant == 2 && self.after.as_secs() % 2 == 1)

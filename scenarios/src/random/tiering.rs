@@ -101,15 +101,18 @@ fn changes(topic: &str, local: &'static [(&str, &str)], length: u64) -> impl Str
     )
 }
 
+const MISTAKES: &[StoreFault] =
+    &[StoreFault::Unmounted, StoreFault::Swapped, StoreFault::Unshared, StoreFault::Emptied, StoreFault::Cloned];
+
 fn trouble(length: u64) -> impl Strategy<Value = ExtendedFault> {
     let span = |milliseconds| Span(Duration::from_millis(milliseconds));
     let kind = prop_oneof![
-            3 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads, StoreFault::DeniesDeletions][..]),
-            2 => Just(StoreFault::Flaky),
-    8 => select(&[StoreFault::Unmounted, StoreFault::Swapped, StoreFault::Unshared, StoreFault::Emptied, StoreFault::Cloned][..]),
-            1 => (50..3_000_u64).prop_map(move |by| StoreFault::Slow(span(by))),
-            2 => (500..8_000_u64).prop_map(move |by| StoreFault::LateWrites(span(by))),
-        ];
+        3 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads, StoreFault::DeniesDeletions][..]),
+        2 => Just(StoreFault::Flaky),
+        8 => select(MISTAKES),
+        1 => (50..3_000_u64).prop_map(move |by| StoreFault::Slow(span(by))),
+        2 => (500..8_000_u64).prop_map(move |by| StoreFault::LateWrites(span(by))),
+    ];
     (kind, 0..length, 500..12_000_u64).prop_map(|(kind, at, lasts)| ExtendedFault {
         lasts: Some(millis(lasts)),
         ..ExtendedFault::new(When::At(millis(at)), ExtendedKind::ObjectStore(kind))
