@@ -69,7 +69,7 @@ excuses! {
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or in sync again after the faults";
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
-        RolledBackDisk = "rolled-back-disk", covers: "one replica, for its first role after the restore; offsets and fatal errors of its clients";
+        RolledBackDisk = "rolled-back-disk", covers: "one replica, until it has led or caught up after the restore; offsets and fatal errors of its clients";
         /// A node stops to protect its data from a mistake of the operator.
         OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
         /// Segments roll and ids expire by the wall clock, which a fault has changed.
@@ -108,7 +108,7 @@ excuses! {
     Generator {
         /// A feature that needs a particular order of events drops most other faults.
         FewerFaults = "fewer-faults", covers: "one scenario";
-        /// An operator's procedure has no disk faults beside it, and of the optional features only groups, transactions and tiers, and a rollback has no retention.
+        /// An operator's procedure has no disk faults beside it, and of the optional features only groups, transactions and tiers. A rollback has no retention, and a restore no groups or transactions.
         OperatorAlone = "operator-alone", covers: "one scenario";
         /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator who does more than roll, retire or move nodes, `flush.policy = os`. Nor with a bound on outages.
         DamageAlone = "damage-alone", covers: "one scenario";

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{Excusable, Invariant, NodeId, World};
+use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ElectedLeaderIsComplete {
@@ -26,7 +26,7 @@ pub(crate) struct ElectedLeaderIsComplete {
     lost: i64,
     /// Nodes that have not started since their disks were saved.
     saved_in_this_run: BTreeSet<NodeId>,
-    /// Nodes that got such a snapshot back, and the partitions that they have led or followed since.
+    /// Nodes that got such a snapshot back, and the partitions that they have led or caught up with since.
     put_back: BTreeMap<NodeId, BTreeSet<PartitionId>>,
 }
 
@@ -105,6 +105,10 @@ impl Invariant for ElectedLeaderIsComplete {
         "an elected leader has every committed record"
     }
 
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::FollowerCounted]
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         if matches!(entry.what, What::NodeStarted) {
             self.stopping.remove(&node);
@@ -155,14 +159,18 @@ impl Invariant for ElectedLeaderIsComplete {
                 self.put_back.insert(node, BTreeSet::new());
                 Ok(())
             }
-            What::Witnessed(Event::BecameFollower { partition, .. }) => {
-                self.put_back.entry(node).and_modify(|assigned| _ = assigned.insert(partition));
+            What::Witnessed(Event::FollowerCounted { partition, follower, .. }) if !self.put_back.is_empty() => {
+                if let Some(restored) = before.node_of(follower).and_then(|node| self.put_back.get_mut(&node))
+                    && before.has_appended_all(partition, follower)
+                {
+                    restored.insert(partition);
+                }
                 Ok(())
             }
             What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
-                let is_first_role = self.put_back.get_mut(&node).is_some_and(|assigned| assigned.insert(partition));
+                let is_unnoticed = self.put_back.get_mut(&node).is_some_and(|assigned| assigned.insert(partition));
                 self.elected(partition, epoch, log_end, node, before)
-                    .unless(|| is_first_role && before.excuses(Excuse::RolledBackDisk, node, partition))
+                    .unless(|| is_unnoticed && before.excuses(Excuse::RolledBackDisk, node, partition))
             }
             What::Witnessed(Event::QuorumLeader { epoch, log_end }) => {
                 self.elected(PartitionId::METADATA, epoch, log_end, node, before)
