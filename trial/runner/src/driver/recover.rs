@@ -10,9 +10,12 @@ use std::time::Duration;
 
 use evidence::{Annotation, NodeName, What};
 use invariants::Clue;
+use model::QuotaKey;
 use model::remote::RemoteEvent;
 use parking_lot::Mutex;
-use scenarios::{Change, ChangeKind, ExtendedFault, ExtendedKind, ExtendedScenario, Scenario, StoreFault};
+use scenarios::{
+    Change, ChangeKind, ExtendedFault, ExtendedKind, ExtendedScenario, Scenario, SecurityAction, StoreFault,
+};
 
 use super::Simulation;
 use super::degraded::{self, Conditions};
@@ -40,7 +43,7 @@ const SETTLING_MAX: Duration = Duration::from_secs(600);
 
 /// The share of a run's time limit that is set aside for this step.
 pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
-    let readings = 2 + scenario.workers.len() as u32;
+    let readings = 1 + scenario.workers.len() as u32;
     let drain = crate::workload::application::drain_time(scenario);
     let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 2 * convergence_max(scenario) };
     operator::FINISHING_MAX
@@ -51,6 +54,16 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
         + 5 * IN_FLIGHT_MAX
         + 2 * convergence_max(scenario)
         + readings * READING_MAX
+        + final_read_max(scenario)
+}
+
+/// The final read shares the quota of the scenario's consumers.
+fn final_read_max(scenario: &ExtendedScenario) -> Duration {
+    let changes = scenario.security.iter().flat_map(|security| &security.changes);
+    let is_throttled = changes
+        .filter_map(|change| change.action().ok())
+        .any(|action| matches!(action, SecurityAction::Quota(_, QuotaKey::ConsumerByteRate, Some(_))));
+    if is_throttled { 5 * READING_MAX } else { READING_MAX }
 }
 
 /// Runs the whole step. A failed check is recorded and the next one follows, unless it depends on the first.
@@ -240,10 +253,10 @@ async fn finish_clients(simulation: &mut Simulation, workload: &mut Workload, st
 async fn read_everything(simulation: &mut Simulation, workload: &mut Workload) {
     let (context, keeps_records) = (workload.context.clone(), !simulation.code.invariants.is_empty());
     let read = move |host| read_all(host, context.clone(), keeps_records);
-    let Some(ReadAll { process, ends, records }) =
-        tasks::run(&simulation.world, tasks::AUDITOR, READING_MAX, read).await
+    let limit = final_read_max(&simulation.scenario);
+    let Some(ReadAll { process, ends, records }) = tasks::run(&simulation.world, tasks::AUDITOR, limit, read).await
     else {
-        let seconds = READING_MAX.as_secs();
+        let seconds = limit.as_secs();
         simulation.miss(format!("not everything could be read within {seconds} s after the faults ended"));
         // In a simulated cluster, an invariant reports them.
         if simulation.real.is_some() {
