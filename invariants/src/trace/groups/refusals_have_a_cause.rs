@@ -168,7 +168,11 @@ impl RefusalsHaveACause {
                 "{request} of {name} for {key} was refused {count} times between {first:.3} s and {last:.3} s, last with \
                  {error}, and nothing explains that"
             );
-            self.first = Some((why, Clue::Event(first_event)));
+            let clue = match kind {
+                Kind::Completing => Clue::OpenTransaction { producer: None, since: Time::ZERO },
+                _ => Clue::Event(first_event),
+            };
+            self.first = Some((why, clue));
         }
     }
 }
