@@ -184,7 +184,7 @@ cases! {
     loaded_to_high_watermark: case(Bug::LoadedToHighWatermark, "coordinator-loses-power", 20, &[GOES_ON]),
     zombie_commits: case(Bug::ZombieCommits, "sleeper-commits-what-it-had-read", 5, &[OWNER]),
     given_up_unasked: case(Bug::GivenUpUnasked, "busy-reader-gives-up-late", 10, &[OWNER]),
-    group_epoch_not_written: case(Bug::GroupEpochNotWritten, "nobody-stands-still", 8, &[SETTLES]),
+    group_epoch_not_written: case(Bug::GroupEpochNotWritten, "nobody-stands-still", 1, &["a coordinator's state equals its rebuild"]),
     grown_topic_unnoticed: case(Bug::GrownTopicUnnoticed, "topic-grows-under-its-readers", 3, &[UNREAD]),
     heartbeat_unheard: case(Bug::HeartbeatUnheard, "members-share-the-work", 3, &[SETTLES]),
     next_transaction_joins: case(Bug::NextTransactionJoins, "leaders-fall-while-transactions-end", 5, &[OWN_RECORDS]),
