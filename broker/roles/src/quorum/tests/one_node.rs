@@ -346,7 +346,6 @@ fn a_voter_that_comes_back_with_another_disk_counts_for_nothing() {
     let out = step(&mut quorum, 3000, Input::Tick);
     let (id, _, request) = sends(&out)[0];
     assert!(matches!(request, Request::Vote(vote) if vote.voter == DISK), "only that disk may vote");
-    step(&mut quorum, 3001, Input::Refused { id: sends(&out)[1].0 });
     let mut out = step(&mut quorum, 3001, answer(id, TWO, 3, None, Body::Vote { granted: true }));
     let input = persisted(&out);
     out = step(&mut quorum, 3002, input);

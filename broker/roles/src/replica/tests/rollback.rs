@@ -98,6 +98,9 @@ fn nothing_new_is_committed_during_a_handover_and_it_ends_when_the_successor_is_
     let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
     leader.assign(LEADER, 5, 1, &[LEADER, OTHER]);
     leader.produce(1, Acks::All).unwrap();
+    let early = leader.fetched_by(FOLLOWER, 4, 1);
+    assert!(proposals(&early).is_empty() && !makes_truncate(&early), "the in-sync follower may have more");
+    leader.fetched_by(OTHER, 2, 1);
     assert_eq!(proposals(&leader.fetched_by(FOLLOWER, 4, 1)), [[LEADER, FOLLOWER]]);
     leader.step(Input::InSyncRefused { partition_epoch: PartitionEpoch(1) });
     assert_eq!(replies(&leader.fetched_by(OTHER, 3, 5)), []);
