@@ -32,6 +32,7 @@ pub(crate) struct ATransactionHasOneDecision {
 #[derive(Clone, Copy)]
 struct Decided {
     is_commit: bool,
+    coordinator_epoch: i32,
     /// At least one log has the marker.
     has_marker: bool,
     at: Time,
@@ -54,10 +55,16 @@ impl Invariant for ATransactionHasOneDecision {
                 producer_epoch: epoch,
                 keeps_epoch,
                 is_commit,
-                ..
+                coordinator_epoch,
             }) => {
                 self.judged += 1;
-                let decided = Decided { is_commit, has_marker: false, at: entry.time };
+                // A deposed coordinator may still carry out the decision of an earlier transaction in this epoch.
+                let last = self.decided.get(&(producer, epoch, keeps_epoch));
+                let is_deposed = last.is_some_and(|last| coordinator_epoch < last.coordinator_epoch);
+                if keeps_epoch && is_deposed && self.outcomes.contains(&(producer, epoch, is_commit)) {
+                    return Ok(());
+                }
+                let decided = Decided { is_commit, coordinator_epoch, has_marker: false, at: entry.time };
                 let earlier = self.decided.insert((producer, epoch, keeps_epoch), decided);
                 self.outcomes.extend(keeps_epoch.then_some((producer, epoch, is_commit)));
                 let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
