@@ -197,6 +197,17 @@ fn a_damaged_start_is_named_and_a_missing_segment_too() {
     assert!(matches!(try_open(&disk, small()), Err(StorageError::Corrupt { .. })));
 }
 
+#[test]
+fn damage_below_the_start_is_found_in_the_first_segment() {
+    let (disk, mut log) = twenty(small());
+    advance(&mut log, 10);
+    log.verify_below_start().unwrap();
+    let segment = host::Disk::open(&disk, "orders-0/00000000000000000008.log").unwrap();
+    host::File::write_at(&segment, 30, b"damage").unwrap();
+    assert!(log.read(Offset(10), log.end(), 1).is_ok(), "a read from the start does not find it");
+    assert!(matches!(log.verify_below_start(), Err(StorageError::Corrupt { .. })));
+}
+
 fn give_up(log: &mut Log<MemoryDisk>, to: i64) {
     let kept = log.begin_anew_at(Offset(to)).run().now_or_never().unwrap().unwrap();
     let settling = log.finish_anew(kept).unwrap();
