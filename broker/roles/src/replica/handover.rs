@@ -36,7 +36,8 @@ impl Replica {
         self.may_lack_records
     }
 
-    /// True while `follower`, which may lack committed records too, must leave the first turn to those that have them all.
+    /// True while an out-of-sync `follower` may neither join the in-sync set nor take over: an in-sync or eligible
+    /// replica, which may have more committed records, has not fetched yet.
     pub(super) fn awaits_complete_followers(&self, now: Time, follower: BrokerId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let is_silent = |id| leader.followers.get(&id).is_some_and(|progress| progress.end < Offset::ZERO);
