@@ -14,7 +14,7 @@ const BLOCK: usize = 1024;
 pub(crate) struct Aborted {
     /// In the order of their markers.
     list: VecDeque<Ended>,
-    /// The lowest first offset in each block of the list. First offsets are in no order, because a transaction can be of any length.
+    /// The lowest first offset in each block. First offsets are unordered, because a transaction can have any length.
     lowest: VecDeque<Offset>,
     /// Transactions that were removed from the first block.
     removed: usize,
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_finds_what_a_scan_finds_however_much_was_removed() {
+    fn a_search_matches_a_scan_after_any_removals() {
         let (all, mut aborted) = (transactions(), Aborted::default());
         all.iter().for_each(|ended| aborted.push(*ended));
         for start in [0, 10_004, 13_072, 13_073, 20_000, 30_000] {

@@ -62,8 +62,8 @@ impl BatchHeader {
     /// Reads the header at the start of `bytes`. Checks lengths and magic, not the checksum.
     ///
     /// # Errors
-    /// `Truncated` if the header is not whole (the rest of the batch may be missing: compare `size`); `Undersized`, `Magic`,
-    /// `Count` if it can never become a batch.
+    /// `Truncated` if the header is not whole (the rest of the batch may be missing: compare `size`); `Undersized`,
+    /// `Magic`, `Count` if it can never become a batch.
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         if bytes.len() < BATCH_HEADER_LENGTH {
             return Err(BatchError::Truncated { have: bytes.len(), need: BATCH_HEADER_LENGTH });
@@ -163,7 +163,7 @@ impl BatchHeader {
         self.record_count == 0 && self.producer_id < 0 && !self.is_control()
     }
 
-    /// A batch of this header and these records. Its length and checksum follow from them, whatever `size` and `crc` say.
+    /// A batch of this header and these records. Length and checksum are computed, whatever `size` and `crc` say.
     pub fn encode(&self, records: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(BATCH_HEADER_LENGTH + records.len());
         let length = (BATCH_HEADER_LENGTH - LENGTH_OVERHEAD + records.len()) as i32;
@@ -186,7 +186,7 @@ impl BatchHeader {
         bytes
     }
 
-    /// This batch without its records: its offsets, its epoch, its latest time and its producer's sequence are what is left.
+    /// This batch without its records. It keeps its offsets, epoch, max timestamp and producer sequence.
     #[must_use]
     pub fn emptied(&self) -> BatchHeader {
         BatchHeader {
@@ -203,8 +203,8 @@ impl BatchHeader {
     }
 }
 
-/// Walks the batches that stand one after the other in `bytes`; each item is a header and its batch's bytes. A last one that
-/// is cut short is an `Err(Truncated)` and ends the walk, as any other error does.
+/// Walks the batches that stand one after the other in `bytes`; each item is a header and its batch's bytes. A last one
+/// that is cut short is an `Err(Truncated)` and ends the walk, as any other error does.
 pub fn batches(bytes: &[u8]) -> impl Iterator<Item = Result<(BatchHeader, &[u8]), BatchError>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -225,15 +225,15 @@ pub fn batches(bytes: &[u8]) -> impl Iterator<Item = Result<(BatchHeader, &[u8])
     })
 }
 
-/// Writes base offset and leader epoch into the first batch of `bytes`, as a leader does on append. The checksum still holds.
+/// Sets base offset and leader epoch in the first batch of `bytes`, as a leader does on append. The checksum holds.
 pub fn patch_batch(bytes: &mut [u8], base_offset: Offset, leader_epoch: LeaderEpoch) {
     assert!(BATCH_HEADER_LENGTH <= bytes.len(), "only a parsed batch can be patched");
     bytes[..8].copy_from_slice(&base_offset.0.to_be_bytes());
     bytes[12..16].copy_from_slice(&leader_epoch.0.to_be_bytes());
 }
 
-/// Writes the leader's time into the one whole batch in `bytes`, in the place of its producer's (`message.timestamp.type`), and the
-/// checksum that follows from it.
+/// Writes the leader's time into the one whole batch in `bytes`, in the place of its producer's
+/// (`message.timestamp.type`), and the checksum that follows from it.
 pub fn patch_append_time(bytes: &mut [u8], time: Timestamp) {
     assert!(BATCH_HEADER_LENGTH <= bytes.len(), "only a parsed batch can be patched");
     let attributes = i16_at(bytes, 21) | LOG_APPEND_TIME;
@@ -243,8 +243,8 @@ pub fn patch_append_time(bytes: &mut [u8], time: Timestamp) {
     bytes[17..21].copy_from_slice(&checksum.to_be_bytes());
 }
 
-/// Writes the latest time of its records into the one whole batch in `bytes`, for a producer that did not, and the checksum that follows
-/// from it.
+/// Writes the latest time of its records into the one whole batch in `bytes`, for a producer that did not, and the
+/// checksum that follows from it.
 pub fn patch_max_timestamp(bytes: &mut [u8], latest: Timestamp) {
     assert!(BATCH_HEADER_LENGTH <= bytes.len(), "only a parsed batch can be patched");
     bytes[35..43].copy_from_slice(&latest.0.to_be_bytes());
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stamped_batch_says_who_wrote_it() {
+    fn a_stamped_batch_identifies_its_producer() {
         let mut bytes = batch(5, 3);
         stamp_batch(&mut bytes, ProducerId(1 << 40), 7, i32::MAX);
         let stamp = BatchHeader::verify(&bytes).unwrap().stamp().unwrap();
@@ -335,14 +335,14 @@ mod tests {
     }
 
     #[test]
-    fn one_flipped_bit_is_seen() {
+    fn one_flipped_bit_is_detected() {
         let mut bytes = batch(0, 3);
         bytes[64] ^= 1;
         assert!(matches!(BatchHeader::verify(&bytes), Err(BatchError::Checksum { .. })));
     }
 
     #[test]
-    fn a_walk_ends_at_a_batch_that_is_cut_short() {
+    fn iteration_stops_at_a_truncated_batch() {
         let mut bytes = [batch(0, 1), batch(1, 1)].concat();
         bytes.pop();
         let seen: Vec<_> = batches(&bytes).map(|item| item.map(|(header, _)| header.base_offset)).collect();

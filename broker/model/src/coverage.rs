@@ -1,7 +1,7 @@
-//! Coverage: points that a run may reach, named where they are. A point that no run reaches shows what a trial has not tried.
+//! Coverage points: named places in the code that a run may reach. One that no run reaches shows what is untested.
 //!
-//! `reached!("a torn tail was cut")` registers a point when the program is linked, so that those which nobody reaches can be listed
-//! too. Nothing in a broker reads a point, so none can change a run; passing one costs an atomic addition.
+//! `reached!("a torn tail was cut")` registers a point at link time, so that unreached points can be listed too.
+//! Nothing in a broker reads a point, so none can change a run; passing one costs an atomic addition.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_counts_what_its_own_thread_passes() {
+    fn a_run_counts_only_the_points_that_its_own_thread_reaches() {
         generic::<u8>(true);
         begin();
         generic::<u8>(true);

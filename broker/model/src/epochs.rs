@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_epoch_answers_with_the_largest_below_it() {
+    fn an_unknown_epoch_resolves_to_the_largest_earlier_one() {
         let log = epochs(&[(1, 0), (3, 10), (7, 25)]);
         assert_eq!(log.end_of(LeaderEpoch(5), Offset(30)), Some((LeaderEpoch(3), Offset(25))));
         assert_eq!(log.end_of(LeaderEpoch(0), Offset(30)), None);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_that_wrote_nothing_leaves_no_trace() {
+    fn an_epoch_without_records_leaves_no_entry() {
         assert_eq!(epochs(&[(1, 0), (3, 10), (4, 10)]), epochs(&[(1, 0), (4, 10)]));
     }
 

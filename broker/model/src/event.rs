@@ -1,6 +1,6 @@
 //! What a broker witnesses: the facts that promises are judged by, that metrics count and that logs tell.
 //!
-//! Emitted through the Host at the moment a fact becomes true on one node. A new fact is a new variant; `Copy` keeps them free.
+//! A trace event, emitted through the Host as it happens on one node. Each kind is a variant; `Copy` keeps them cheap.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -103,8 +103,8 @@ impl ProducerSummary {
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
     // The metadata quorum.
-    /// This node takes part in the quorum of these voters. A leader that no majority fetches from for one and a half times
-    /// `fetch_timeout_ms` gives up.
+    /// This node takes part in the quorum of these voters. A leader that no majority fetches from for one and a half
+    /// times `fetch_timeout_ms` gives up.
     QuorumJoined {
         voters: Vec<BrokerId>,
         fetch_timeout_ms: u64,
@@ -146,8 +146,8 @@ pub enum Event {
         end: Offset,
         digest: u64,
     },
-    /// A snapshot of the metadata below `end`, the last record of which is of `epoch`, is on this node's disk for good. `digest` is that
-    /// of the image, `content` the checksum of the bytes: the same for the same image, on any node.
+    /// A snapshot of the metadata below `end`, the last record of which is of `epoch`, is on this node's disk for good.
+    /// `digest` is that of the image, `content` the checksum of the bytes: the same for the same image, on any node.
     SnapshotTaken {
         end: Offset,
         epoch: LeaderEpoch,
@@ -238,7 +238,7 @@ pub enum Event {
     ReplicaSetAside {
         partition: PartitionId,
     },
-    /// What a leader goes by: the in-sync set of its metadata, and everybody who may be in sync by what it asked for since.
+    /// A leader's view: the in-sync set of its metadata, and every replica that its later proposals may have added.
     InSyncKnown {
         partition: PartitionId,
         epoch: LeaderEpoch,
@@ -246,8 +246,8 @@ pub enum Event {
         in_sync: Vec<BrokerId>,
         at_most: Vec<BrokerId>,
     },
-    /// A leader asks for another in-sync set than that of state `partition_epoch`; each member with the registration under which
-    /// it fetched, where it is known (KIP-903).
+    /// A leader asks for another in-sync set than that of state `partition_epoch`; each member with the registration
+    /// under which it fetched, where it is known (KIP-903).
     InSyncProposed {
         partition: PartitionId,
         epoch: LeaderEpoch,
@@ -293,8 +293,8 @@ pub enum Event {
         log_end: Offset,
         cut_bytes: u64,
     },
-    /// A batch is in this node's log (not yet synced). `epoch` is the batch's own, of the leader that wrote it. `crc` is the batch's own checksum, which covers its records; 0 of a batch
-    /// that has none, because compaction took them.
+    /// A batch is in this node's log (not yet synced). `epoch` is the batch's own, of the leader that wrote it. `crc`
+    /// is the batch's own checksum, which covers its records; 0 of a batch that has none, because compaction took them.
     Appended {
         partition: PartitionId,
         epoch: LeaderEpoch,
@@ -319,8 +319,8 @@ pub enum Event {
         producer_epoch: i16,
         base: Offset,
     },
-    /// The batch at `offset` that was just appended ends a transaction of its producer in this log. `coordinator_epoch` is the leader epoch of
-    /// the coordinator that decided.
+    /// The batch at `offset` that was just appended ends a transaction of its producer in this log. `coordinator_epoch`
+    /// is the leader epoch of the coordinator that decided.
     TransactionMarked {
         partition: PartitionId,
         producer: ProducerId,
@@ -329,8 +329,8 @@ pub enum Event {
         is_commit: bool,
         offset: Offset,
     },
-    /// What this node knows of the transactions of its log, which has `start..end`: those that are open, with their first offsets, and those
-    /// that were aborted, with their first offsets and their markers.
+    /// What this node knows of the transactions of its log, which has `start..end`: those that are open, with their
+    /// first offsets, and those that were aborted, with their first offsets and their markers.
     TransactionsKnown {
         partition: PartitionId,
         start: Offset,
@@ -338,7 +338,7 @@ pub enum Event {
         open: Vec<(ProducerId, Offset)>,
         aborted: Vec<(ProducerId, Offset, Offset)>,
     },
-    /// A coordinator has decided, in the leader epoch `coordinator_epoch` of its partition, and sets about telling the logs.
+    /// A coordinator has decided, in leader epoch `coordinator_epoch` of its partition, and starts writing markers.
     TransactionDecided {
         producer: ProducerId,
         producer_epoch: i16,
@@ -367,8 +367,8 @@ pub enum Event {
         end: Offset,
         digest: u64,
     },
-    /// A producer's batch does not follow on what this leader's log has of it: `expected` would come next. Before the producer hears of
-    /// it, the leader makes sure that it leads; `question` tells this one from its others.
+    /// A producer's batch does not follow on what this leader's log has of it: `expected` would come next. Before the
+    /// producer hears of it, the leader makes sure that it leads; `question` tells this one from its others.
     SequenceQuestioned {
         partition: PartitionId,
         producer: ProducerId,
@@ -399,8 +399,8 @@ pub enum Event {
         to: Offset,
         reason: LogStartReason,
     },
-    /// A follower sets about giving up its log, which has `start..end`: nothing of it is in the log of its leader of `leader_epoch`, which
-    /// ends, or parts from it, before. It will begin at `to`, where the leader's does.
+    /// A follower sets about giving up its log, which has `start..end`: nothing of it is in the log of its leader of
+    /// `leader_epoch`, which ends, or parts from it, before. It will begin at `to`, where the leader's does.
     LogGivenUp {
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
@@ -408,7 +408,7 @@ pub enum Event {
         end: Offset,
         to: Offset,
     },
-    /// A follower sets about giving up its log, which is damaged, to fetch all of it from its leader of `leader_epoch`. It will begin at `to`.
+    /// A follower starts to reset its damaged log to `to`, to fetch all of it from the leader of `leader_epoch`.
     DamagedLogGivenUp {
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
@@ -436,7 +436,7 @@ pub enum Event {
         base: Offset,
         keys: Vec<KeySent>,
     },
-    /// Compaction wrote a batch into a new file: of the records at its offsets, those at `kept` are left. `crc` as in `Appended`.
+    /// Compaction wrote a batch into a new file: only the records at `kept` remain. `crc` as in `Appended`.
     BatchCompacted {
         partition: PartitionId,
         epoch: LeaderEpoch,
@@ -485,7 +485,7 @@ pub enum Event {
         answers: u32,
         fetches: u32,
     },
-    /// The most bytes of its memory budget that this process has used so far, and how often connections have waited for memory.
+    /// This process's peak use of its memory budget in bytes, and how often connections have waited for memory.
     MemoryUsed {
         peak: u64,
         budget: u64,
@@ -495,8 +495,8 @@ pub enum Event {
     StateMeasured {
         bytes: u64,
     },
-    /// A throttle has let pass all that it may for now, and this replica is left out: by its leader, or by itself. This node goes by this
-    /// state of the partition.
+    /// A throttle has let pass all that it may for now, and this replica is left out: by its leader, or by itself. This
+    /// node goes by this state of the partition.
     HeldBack {
         partition: PartitionId,
         partition_epoch: PartitionEpoch,
@@ -518,8 +518,8 @@ pub enum Event {
         partition: PartitionId,
         crc: u32,
     },
-    /// A client that asked for offset `from` was given batches from which compaction took records, and goes on at `to`. They hold so many
-    /// records; the broker that gave them says what is committed.
+    /// A client that asked for offset `from` was given batches from which compaction took records, and goes on at `to`.
+    /// They hold so many records; the broker that gave them says what is committed.
     CompactedRead {
         partition: PartitionId,
         from: Offset,
@@ -535,7 +535,7 @@ pub enum Event {
     StorageFailed {
         partition: PartitionId,
     },
-    /// There was no room for what a replica was to write: it leaves the in-sync set if that does not change soon, and another one leads.
+    /// A replica had no free space for a write. Unless that changes soon, it leaves the in-sync set and another leads.
     NoRoom {
         partition: PartitionId,
     },
@@ -548,8 +548,8 @@ pub enum Event {
         directory: String,
         replicas: Vec<PartitionId>,
     },
-    /// A leader packs the batch that a client sent with the checksum `sent` by the codec of its topic, or writes its own time on it; it has
-    /// `crc` from now on.
+    /// A leader packs the batch that a client sent with the checksum `sent` by the codec of its topic, or writes its
+    /// own time on it; it has `crc` from now on.
     BatchRecompressed {
         partition: PartitionId,
         sent: u32,
@@ -560,14 +560,14 @@ pub enum Event {
         offset: Offset,
         change: Box<SecurityChange>,
     },
-    /// A consumer has read up to `position`, where its last batch was of `last_epoch`, and gets a batch of a later `epoch`.
+    /// A consumer has read up to `position`, ending with a batch of `last_epoch`, and gets a batch of a later `epoch`.
     ConsumerCrossedEpochs {
         partition: PartitionId,
         position: Offset,
         last_epoch: LeaderEpoch,
         epoch: LeaderEpoch,
     },
-    /// A consumer has compared this many records with what their producers sent. `difference` describes the first altered one.
+    /// A consumer has compared this many records with what was sent. `difference` describes the first altered one.
     RecordsCompared {
         count: u32,
         difference: Option<String>,

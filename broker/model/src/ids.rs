@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
+        #[derive(
+            Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode
+        )]
         #[serde(transparent)]
         #[cbor(transparent)]
         pub struct $name(#[n(0)] pub $inner);
@@ -31,7 +33,7 @@ number! {
     BrokerId(i32)
 }
 number! {
-    /// One registration of a broker: the metadata offset of its registration record (KIP-631). A later one fences the earlier.
+    /// A broker registration: the metadata offset of its registration record (KIP-631). A later one fences it.
     BrokerEpoch(i64)
 }
 number! {
@@ -48,14 +50,14 @@ number! {
     ProducerId(i64)
 }
 
-/// Identity of a topic: 128 random bits (KIP-516), so that a topic created again is another topic. In text it is hexadecimal, since
-/// few readers of JSON know so large a number.
+/// Identity of a topic: 128 random bits (KIP-516), so that a topic created again is another topic. In text it is
+/// hexadecimal, since few readers of JSON know so large a number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
 #[serde(into = "String", try_from = "String")]
 #[cbor(transparent)]
 pub struct TopicId(#[n(0)] pub u128);
 
-/// Identity of a node's data directory: 128 random bits (KIP-853), so that a node with another disk is another replica of the metadata.
+/// A data directory's id: 128 random bits (KIP-853), so that a node with another disk is another metadata replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(transparent)]
 pub struct DirectoryId(#[n(0)] pub u128);
@@ -63,7 +65,7 @@ pub struct DirectoryId(#[n(0)] pub u128);
 impl Offset {
     pub const ZERO: Offset = Offset(0);
 
-    /// The offset `count` records on. Bytes that are damaged may claim any offset, and the largest one is where it ends.
+    /// The offset `count` records later. It saturates, because damaged bytes may claim any offset.
     pub fn plus(self, count: i64) -> Offset {
         Offset(self.0.saturating_add(count))
     }

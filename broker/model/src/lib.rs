@@ -25,6 +25,8 @@ mod state;
 pub mod streams;
 mod time;
 mod transactions;
+#[doc(hidden)]
+pub mod varint;
 
 pub use acl::{Acl, AclFilter, AclOperation, PatternFilter, PatternType, Permission, ResourceType};
 pub use batch::{

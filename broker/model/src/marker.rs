@@ -2,7 +2,7 @@
 
 use crate::{BATCH_HEADER_LENGTH, BatchHeader, LeaderEpoch, Offset, ProducerId, Timestamp};
 
-/// The one record of such a batch, in the form that Kafka writes: every number but the coordinator's epoch and the kind is the same in all.
+/// The only record of such a batch, as Kafka writes it. Only the coordinator epoch and the kind vary.
 const RECORD: [u8; 17] = [32, 0, 0, 0, 8, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0];
 const KIND: usize = 8;
 const COORDINATOR_EPOCH: std::ops::Range<usize> = 12..16;
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_marker_reads_back_and_other_batches_are_none() {
+    fn a_marker_round_trips_and_other_batches_are_not_markers() {
         for is_commit in [false, true] {
             let marker = Marker { producer: ProducerId(70_000), epoch: 3, is_commit, coordinator_epoch: 0x0102_0304 };
             let batch = marker.encode(Timestamp(5));

@@ -9,9 +9,9 @@
 //! 5  a replica that leaves the in-sync set may still be elected until the leader releases it;
 //!    `__share_group_state` may have updates, which earlier releases would skip
 //! ```
-//! A cluster is at one level: the finalized one, a record of its own. Nothing newer is written, or asked of a node, before an operator has
-//! raised it; and it is raised only when every node knows the next one. So nodes may be replaced one at a time by those of the next
-//! release, and be replaced back until the level is raised. A log that says nothing of a level is of the first one.
+//! A cluster has one finalized level, stored in a record. Nothing newer is written or requested until an operator
+//! raises it, which needs every node to support the next one. So nodes can be upgraded one at a time, and rolled back
+//! until the level is raised. A log without a level record is at the first level.
 
 use std::fmt;
 

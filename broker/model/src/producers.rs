@@ -1,8 +1,8 @@
-//! What a log tells of the producers that wrote it: enough to know a batch that comes again from a new one, and one that fits
-//! from one that leaves a gap (KIP-98, KIP-360).
+//! What a log tells of the producers that wrote it: enough to know a batch that comes again from a new one, and one
+//! that fits from one that leaves a gap (KIP-98, KIP-360).
 //!
 //! ```text
-//!   sequences of one producer in one partition:   0..4  5..5  6..19 │ 20.. fits │ 6..19 comes again │ 25.. leaves a gap
+//!   sequences of one producer in one partition:   0..4  5..5  6..19 │ 20.. fits │ 6..19 is a retry │ 25.. is a gap
 //!                                                 └──── in the log ─┘
 //! ```
 //! The state depends only on the log's batches and their order, so every replica and every replay computes the same.
@@ -143,8 +143,8 @@ pub fn sequence_after(sequence: i32, count: i32) -> i32 {
 }
 
 impl Producers {
-    /// What a batch with this stamp is to the log. Of a producer that the log does not know, any sequence may come: what it
-    /// wrote before may have been deleted.
+    /// What a batch with this stamp is to the log. Of a producer that the log does not know, any sequence may come:
+    /// what it wrote before may have been deleted.
     ///
     /// # Errors
     /// See [`SequenceError`].
@@ -234,7 +234,7 @@ impl Producers {
             || self.transactions.reach_beyond(end)
     }
 
-    /// Forgets one producer: whatever it writes next counts as new to this, and may be refused by a log that lets records go.
+    /// Forgets one producer: its next write counts as new, and may be refused by a log that deletes records.
     pub fn forget(&mut self, id: ProducerId) {
         self.known.remove(&id);
         self.transactions.forget(id);
@@ -279,7 +279,7 @@ impl Producers {
         self.known.is_empty() && self.transactions.is_empty()
     }
 
-    /// An estimate of the memory that this takes, without the list of aborted transactions. The nodes of a B-tree are about half full.
+    /// Estimated memory use, without the list of aborted transactions. The nodes of a B-tree are about half full.
     pub fn memory_bytes(&self) -> usize {
         let each = 2 * size_of::<(ProducerId, Producer)>() + PRODUCER_BATCHES_KEPT * size_of::<ProducerBatch>();
         self.known.len() * each + self.transactions.memory_bytes()
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_sequence_fits_and_a_gap_does_not() {
+    fn the_next_sequence_is_accepted_and_a_gap_is_not() {
         let producers = after(&[(stamp(0, 0, 3), 10, 13)]);
         assert_eq!(producers.admit(&stamp(0, 3, 1)), Ok(Admission::New));
         assert_eq!(producers.admit(&stamp(0, 4, 1)), expects(0, 3, 4));
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_comes_again_is_known_as_long_as_it_may_be_under_way() {
+    fn a_retried_batch_is_recognized_while_it_may_be_in_flight() {
         let batches: Vec<_> = (0..6).map(|n| (stamp(0, n, 1), i64::from(n), i64::from(n) + 1)).collect();
         let producers = after(&batches);
         for (again, base, end) in &batches[1..] {
@@ -348,13 +348,13 @@ mod tests {
     }
 
     #[test]
-    fn another_cut_of_the_same_sequences_is_no_repetition() {
+    fn a_batch_with_different_sequence_bounds_is_not_a_duplicate() {
         let producers = after(&[(stamp(0, 0, 3), 0, 3)]);
         assert_eq!(producers.admit(&stamp(0, 0, 2)), expects(0, 3, 0));
     }
 
     #[test]
-    fn a_new_epoch_begins_at_zero_and_ends_the_one_before() {
+    fn a_new_epoch_starts_at_sequence_zero_and_fences_the_old_one() {
         let mut producers = after(&[(stamp(3, 0, 3), 0, 3)]);
         assert_eq!(producers.admit(&stamp(4, 3, 1)), expects(4, 0, 3));
         assert_eq!(producers.admit(&stamp(4, 0, 1)), Ok(Admission::New));
@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn after_the_largest_sequence_comes_zero() {
+    fn sequences_wrap_around_to_zero() {
         let producers = after(&[(stamp(0, i32::MAX - 1, 4), 0, 4)]);
         assert_eq!(producers.admit(&stamp(0, 2, 1)), Ok(Admission::New));
         assert_eq!(sequence_after(i32::MAX, 1), 0);
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_of_a_later_epoch_ends_the_one_before_and_its_producer_begins_at_zero() {
+    fn a_marker_with_a_newer_epoch_fences_the_old_one_and_resets_the_sequence() {
         let mut producers = after(&[(stamp(3, 0, 3), 0, 3)]);
         let mut end = |epoch, offset| {
             let marker = Marker { producer: ProducerId(7), epoch, is_commit: false, coordinator_epoch: 0 };
@@ -398,16 +398,16 @@ mod tests {
     }
 
     #[test]
-    fn any_sequence_of_an_unknown_producer_fits() {
+    fn an_unknown_producer_may_start_at_any_sequence() {
         let mut producers = after(&[(stamp(0, 0, 1), 0, 1)]);
         producers.forget(ProducerId(7));
         assert_eq!(producers.admit(&stamp(0, 41, 1)), Ok(Admission::New));
     }
 
     proptest! {
-        /// The log is the judge: a batch is there already if the same sequences of the epoch stand among its producer's last five.
+        /// The log is the oracle: a batch is a duplicate if its epoch and sequences are among its producer's last five.
         #[test]
-        fn admission_agrees_with_a_look_at_the_whole_log(
+        fn admission_matches_a_scan_of_the_whole_log(
             attempts in proptest::collection::vec((0_i16..3, 0_i32..12, 1_i32..4), 0..80),
         ) {
             let mut log: Vec<ProducerStamp> = Vec::new();
@@ -436,10 +436,12 @@ mod tests {
         }
 
         #[test]
-        fn what_is_kept_reads_back(batches in proptest::collection::vec((0_i64..4, 0_i16..3, 0_i32..9), 0..40)) {
+        fn producer_state_round_trips(batches in proptest::collection::vec((0_i64..4, 0_i16..3, 0_i32..9), 0..40)) {
             let mut producers = Producers::default();
             for (at, (id, epoch, first)) in (0..).zip(batches) {
-                producers.note(&ProducerStamp { id: ProducerId(id), ..stamp(epoch, first, 1) }, Offset(at), Offset(at + 1));
+                producers.note(
+                    &ProducerStamp { id: ProducerId(id), ..stamp(epoch, first, 1) }, Offset(at), Offset(at + 1),
+                );
             }
             let bytes = minicbor::to_vec(&producers).unwrap();
             prop_assert_eq!(minicbor::decode::<Producers>(&bytes).unwrap(), producers);

@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn other_names_are_not_ours() {
+    fn foreign_object_names_are_not_recognized() {
         for name in ["7.start", "notes.txt", &NAME[1..], &NAME.replace("_100_", "_120_"), &format!("{NAME}#1")] {
             assert_eq!(RemoteObject::parse(name), None, "{name}");
         }

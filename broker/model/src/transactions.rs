@@ -1,4 +1,4 @@
-//! What a log tells of the transactions in it: which are open, which were aborted, and up to where all is decided (KIP-98).
+//! The transactions of a log: which are open, which were aborted, and up to where all is decided (KIP-98).
 //!
 //! ```text
 //!   offset   0     1     2     3     4       5     6        a: committed at 6, b: aborted at 4, c: open
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_stable_ends_where_the_first_open_transaction_begins() {
+    fn the_last_stable_offset_is_the_start_of_the_first_open_transaction() {
         let mut all = three();
         assert_eq!(all.stable_end(Offset(7)), Offset(2));
         all.end(&marker(C, true), Offset(7));

@@ -7,7 +7,8 @@ use bytes::{Bytes, BytesMut};
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use protocol::messages::*;
 use protocol::records::{Compression, ProducerFields, Record, decode_batches, encode_batch};
-use protocol::{Header, Response, decode_request, encode_request, encode_response, next_frame};
+use protocol::wire::{Response, decode_request, encode_response};
+use protocol::{Header, encode_request, next_frame};
 
 fn batch(records: usize, value_size: usize) -> Bytes {
     let record = Record { value: Some(vec![b'x'; value_size].into()), ..Record::default() };

@@ -2,11 +2,11 @@
 
 use model::MetadataVersion;
 
-use crate::apis::{APIS, ExtendedKey, Listeners};
+use crate::apis::{APIS, Key, Listeners};
 use crate::errors::{ErrorCode, NO_ERROR};
 use crate::messages::{ApiKey, ApiVersionsResponse, api_versions_response::ApiVersion};
-use crate::released::Response;
 use crate::request::Header;
+use crate::response::Response;
 
 /// The versions of a release with `metadata.version` up to `newest`. The response lists no features.
 pub fn api_versions_response(newest: MetadataVersion) -> ApiVersionsResponse {
@@ -25,7 +25,7 @@ pub fn refuse_api_versions(newest: MetadataVersion, header: &Header) -> (Header,
 fn response(newest: MetadataVersion, error_code: i16) -> ApiVersionsResponse {
     let advertised = APIS.iter().filter(|api| api.listeners != Listeners::Controller).filter_map(|api| {
         // librdkafka disables compression unless Produce is advertised from version 0 (KAFKA-18659).
-        let min = if api.key == ExtendedKey::Produce { 0 } else { api.min };
+        let min = if api.key == Key::Produce { 0 } else { api.min };
         let max = api.newest(newest)?;
         Some(ApiVersion::default().with_api_key(api.key as i16).with_min_version(min).with_max_version(max))
     });
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn produce_is_advertised_from_zero_and_nothing_between_nodes_is() {
+    fn produce_is_advertised_from_version_0_and_internal_apis_are_hidden() {
         let response = api_versions_response(MetadataVersion::NEWEST);
         let find = |key: ApiKey| response.api_keys.iter().find(|entry| entry.api_key == key as i16);
         assert_eq!(find(ApiKey::Produce).map(|entry| (entry.min_version, entry.max_version)), Some((0, 13)));
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_of_an_older_level_does_not_have_what_came_later() {
+    fn an_older_level_does_not_advertise_newer_apis() {
         let response = api_versions_response(MetadataVersion(1));
         let newest = |key: ApiKey| {
             response.api_keys.iter().find(|entry| entry.api_key == key as i16).map(|entry| entry.max_version)

@@ -1,10 +1,10 @@
-//! The table of APIs, from which the enums of requests and responses, ApiVersions, the server's dispatcher and the table
-//! in docs/clients.md are generated. To add an API, add its row to `for_each_extended_api!`, and implement the server's
-//! `Handler` and `Guarded` for its request.
+//! The table of APIs, from which the enums of requests and responses, ApiVersions, the server's dispatcher and the
+//! table in docs/clients.md are generated. To add an API, add its row to `for_each_served_api!`, and implement the
+//! server's `Handler` and `Guarded` for its request.
 
 use model::MetadataVersion;
 pub use model::{AclOperation as Operation, ResourceType as Resource};
-use proto_kafka::protocol::Request;
+use proto_kafka::protocol::Request as _;
 
 use crate::messages::*;
 
@@ -13,7 +13,7 @@ use crate::messages::*;
 ///
 /// Versions are those of Kafka 4.2, except where a comment says otherwise.
 #[macro_export]
-macro_rules! for_each_extended_api {
+macro_rules! for_each_served_api {
     ($callback:ident) => {
         $crate::for_each_api! { $callback,
             StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) 0..=0, Broker, Exclusive,
@@ -32,7 +32,8 @@ macro_rules! for_each_api {
             Produce(ProduceRequest) 3..=13, Broker, Overlapping, [Write Topic, Write TransactionalId];
             Fetch(FetchRequest) 4..=18, All, Exclusive, [Read Topic, ClusterAction Cluster];
             ListOffsets(ListOffsetsRequest) 1..=11, Broker, Exclusive, [Describe Topic];
-            Metadata(MetadataRequest) 0..=13, Broker, Query, [Describe Topic, Create Topic, Create Cluster, Describe Cluster];
+            Metadata(MetadataRequest) 0..=13, Broker, Query,
+                [Describe Topic, Create Topic, Create Cluster, Describe Cluster];
             OffsetCommit(OffsetCommitRequest) 2..=10, Broker, Overlapping, [Read Group, Read Topic];
             OffsetFetch(OffsetFetchRequest) 1..=10, Broker, Query, [Describe Group, Describe Topic];
             FindCoordinator(FindCoordinatorRequest) 0..=6, Broker, Exclusive,
@@ -45,7 +46,8 @@ macro_rules! for_each_api {
             ListGroups(ListGroupsRequest) 0..=5, Broker, Query, [Describe Group, Describe Cluster];
             SaslHandshake(SaslHandshakeRequest) 0..=1, All, Exclusive, [];
             ApiVersions(ApiVersionsRequest) 0..=4, All, Exclusive, [];
-            CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive, [Create Topic, Create Cluster, DescribeConfigs Topic];
+            CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive,
+                [Create Topic, Create Cluster, DescribeConfigs Topic];
             DeleteTopics(DeleteTopicsRequest) 1..=6, All, Exclusive, [Delete Topic, Delete Cluster, Describe Topic];
             DeleteRecords(DeleteRecordsRequest) 0..=2, Broker, Exclusive, [Delete Topic];
             // 6 is not stable in Kafka (KIP-939).
@@ -111,8 +113,9 @@ macro_rules! for_each_api {
             AddRaftVoter(AddRaftVoterRequest) 0..=1, All, Exclusive, [Alter Cluster];
             RemoveRaftVoter(RemoveRaftVoterRequest) 0..=0, All, Exclusive, [Alter Cluster];
             UpdateRaftVoter(UpdateRaftVoterRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
-            // Only brokers send the next five. Version 1 of two of them has a count that our coordinator computes itself.
-            InitializeShareGroupState(InitializeShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
+            // Only brokers send the next five. Version 1 of two of them has a count that our coordinator computes.
+            InitializeShareGroupState(InitializeShareGroupStateRequest) 0..=0, Broker, Exclusive,
+                [ClusterAction Cluster];
             ReadShareGroupState(ReadShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
             WriteShareGroupState(WriteShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
             DeleteShareGroupState(DeleteShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
@@ -120,7 +123,8 @@ macro_rules! for_each_api {
             DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest) 0..=1, Broker, Query,
                 [Describe Group, Describe Topic];
             AlterShareGroupOffsets(AlterShareGroupOffsetsRequest) 0..=0, Broker, Exclusive, [Read Group, Read Topic];
-            DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
+            DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) 0..=0, Broker, Exclusive,
+                [Delete Group, Read Topic];
             $($($added)*)?
         }
     };
@@ -129,16 +133,16 @@ macro_rules! for_each_api {
 /// One row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct ExtendedApi {
-    pub key: ExtendedKey,
+pub struct Api {
+    pub key: Key,
     /// The oldest version that is served.
     pub min: i16,
     /// The newest version that is served.
     pub max: i16,
     pub listeners: Listeners,
     pub processing: Processing,
-    /// What the authorizer checks. The first operation of a resource type is required for each resource that the request
-    /// names; further ones are alternatives, or apply to some requests only.
+    /// What the authorizer checks. The first operation of a resource type is required for each resource that the
+    /// request names; further ones are alternatives, or apply to some requests only.
     pub permissions: &'static [(Operation, Resource)],
 }
 
@@ -171,13 +175,13 @@ macro_rules! supported {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(i16)]
         #[non_exhaustive]
-        pub enum ExtendedKey {
+        pub enum Key {
             $($name = $request::KEY,)+
         }
 
         /// Every API that is served.
-        pub const APIS: &[ExtendedApi] = &[$(ExtendedApi {
-            key: ExtendedKey::$name,
+        pub const APIS: &[Api] = &[$(Api {
+            key: Key::$name,
             min: $min,
             max: $max,
             listeners: Listeners::$listeners,
@@ -187,31 +191,25 @@ macro_rules! supported {
     };
 }
 
-for_each_extended_api!(supported);
+for_each_served_api!(supported);
 
 /// The row of `key`, if that API is served.
-pub fn extended_api(key: i16) -> Option<&'static ExtendedApi> {
+pub fn api(key: i16) -> Option<&'static Api> {
     APIS.iter().find(|api| api.key as i16 == key)
 }
 
-impl ExtendedApi {
+impl Api {
     /// The newest version that a release with `metadata.version` up to `newest` serves; none if it lacks the API.
     pub fn newest(&self, newest: MetadataVersion) -> Option<i16> {
         match self.key {
-            ExtendedKey::AddRaftVoter | ExtendedKey::RemoveRaftVoter | ExtendedKey::UpdateRaftVoter => {
-                newest.has_voters().then_some(self.max)
-            }
-            ExtendedKey::Envelope => newest.has_security().then_some(self.max),
+            Key::AddRaftVoter | Key::RemoveRaftVoter | Key::UpdateRaftVoter => newest.has_voters().then_some(self.max),
+            Key::Envelope => newest.has_security().then_some(self.max),
             // Later versions carry the directory ids of voters and the endpoints of leaders (KIP-853).
-            ExtendedKey::Fetch if !newest.has_voters() => Some(16),
-            ExtendedKey::FetchSnapshot | ExtendedKey::BeginQuorumEpoch | ExtendedKey::EndQuorumEpoch
-                if !newest.has_voters() =>
-            {
-                Some(0)
-            }
-            ExtendedKey::Produce if !newest.has_voters() => Some(12),
-            ExtendedKey::ListOffsets if !newest.has_voters() => Some(9),
-            ExtendedKey::DescribeQuorum | ExtendedKey::WriteTxnMarkers if !newest.has_voters() => Some(1),
+            Key::Fetch if !newest.has_voters() => Some(16),
+            Key::FetchSnapshot | Key::BeginQuorumEpoch | Key::EndQuorumEpoch if !newest.has_voters() => Some(0),
+            Key::Produce if !newest.has_voters() => Some(12),
+            Key::ListOffsets if !newest.has_voters() => Some(9),
+            Key::DescribeQuorum | Key::WriteTxnMarkers if !newest.has_voters() => Some(1),
             _ => Some(self.max),
         }
     }
@@ -222,8 +220,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_rise_and_ranges_lie_within_what_can_be_decoded() {
-        assert!(crate::SUPPORTED.windows(2).all(|pair| (pair[0].key as i16) < pair[1].key as i16));
+    fn keys_are_unique_and_every_served_version_can_be_decoded() {
+        assert!(APIS.iter().all(|row| api(row.key as i16) == Some(row)));
         for api in APIS {
             // The library does not know the APIs whose messages are our own.
             let Ok(valid) = ApiKey::try_from(api.key as i16).map(|key| key.valid_versions()) else { continue };

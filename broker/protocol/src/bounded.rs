@@ -1,7 +1,7 @@
 //! Bytes of one message with a budget: what keeps a small frame from asking for much memory.
 //!
-//! The message decoder trusts `remaining` to bound its arrays. This buffer answers with the smallest of what is left, what
-//! an array may have, and what is left of the budget for structure; strings and records are handed out uncopied and cost one.
+//! The message decoder trusts `remaining` to bound its arrays. This buffer returns the minimum of the remaining bytes,
+//! the array limit, and the remaining budget for structure; strings and records are handed out uncopied and cost one.
 
 use bytes::{Buf, Bytes, TryGetError};
 use proto_kafka::protocol::buf::{ByteBuf, NotEnoughBytesError};

@@ -16,7 +16,7 @@ use crate::request_message::cast;
 use crate::response::{EncodeError, begin_frame, end_frame};
 use crate::{fetch_plain, newer_versions};
 
-/// How the answer to an ApiVersions request begins that was too new for its server: it is written as version 0 (KIP-511).
+/// The start of the response to an ApiVersions request that is too new for its server, in version 0 (KIP-511).
 const UNSUPPORTED_VERSION: [u8; 2] = ErrorCode::UnsupportedVersion.code().to_be_bytes();
 
 /// Why a frame is not the answer that was waited for: close the connection.

@@ -1,4 +1,4 @@
-//! What consumers of a classic group say to each other, and coordinators pass on unread: what each wants, and what each gets.
+//! The subscriptions and assignments that consumers of a classic group exchange, and coordinators pass on unread.
 
 use std::collections::BTreeMap;
 
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_said_reads_back() {
+    fn subscriptions_and_assignments_round_trip() {
         let owned = Partitions::from([("orders".into(), vec![0, 2])]);
         let said = Subscription {
             topics: vec!["orders".into(), "payments".into()],

@@ -49,7 +49,7 @@ pub fn sender(envelope: &EnvelopeRequest) -> Option<Sender> {
 mod tests {
     use super::*;
     use crate::messages::DeleteTopicsRequest;
-    use crate::{Request, decode_request};
+    use crate::wire::{Request, decode_request};
 
     #[test]
     fn an_envelope_keeps_the_request_and_its_sender() {

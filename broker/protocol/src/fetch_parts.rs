@@ -3,8 +3,8 @@
 //! ```text
 //! | structure … length | records | structure … length | records | structure |
 //! ```
-//! The structure is written by the message encoder with the large records left empty; then it is cut where they belong. Records that
-//! are *apart* were never in the message: of these only the length is known here.
+//! The structure is written by the message encoder with the large records left empty; then it is cut where they belong.
+//! Records that are *apart* were never in the message: of these only the length is known here.
 
 use bytes::{BufMut, Bytes};
 use proto_kafka::ProtoError;
@@ -34,7 +34,7 @@ pub(crate) fn has_shared(response: &FetchResponse) -> bool {
     response.responses.iter().flat_map(|topic| &topic.partitions).any(|partition| shared_records(partition).is_some())
 }
 
-/// By how much the records apart make the response longer than it says. Their lengths by partition; 0: it has none apart.
+/// The bytes that separately sent records add to the response. `apart` has their lengths by partition, or 0 for none.
 pub(crate) fn length_apart(apart: &[usize], version: i16) -> usize {
     let of_each = |length: &usize| length + length_size(*length, version) - length_size(0, version);
     apart.iter().filter(|length| 0 < **length).map(of_each).sum()
@@ -121,10 +121,5 @@ fn put_length(out: &mut Vec<u8>, length: usize, version: i16) {
         out.put_u32(length as u32);
         return;
     }
-    let mut rest = length + 1;
-    while rest >= 0x80 {
-        out.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    out.push(rest as u8);
+    crate::fetch_plain::put_length(out, length);
 }

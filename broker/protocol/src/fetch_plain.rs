@@ -1,7 +1,7 @@
-//! Fetch as nearly all fetches are: by topic id, without tagged fields but the follower's own, without aborted transactions.
+//! The common form of Fetch: by topic id, without tagged fields but the follower's own, without aborted transactions.
 //!
-//! The same bytes and messages as the message encoder's, in a fifth of its steps: of four messages that a produce request makes brokers
-//! exchange, all are fetches. What is not plain is left to that one, errors too: nothing is refused here.
+//! The same bytes and messages as the message encoder's, in a fifth of its steps: all four messages between brokers for
+//! a produce request are fetches. Other forms and errors are left to that encoder: nothing is refused here.
 
 use bytes::Bytes;
 use proto_kafka::messages::BrokerId;
@@ -224,12 +224,7 @@ pub(crate) fn decode_response(body: &Bytes, version: i16) -> Option<FetchRespons
 
 /// Compact lengths are one more than they say, seven bits a byte (KIP-482).
 pub(crate) fn put_length(out: &mut Vec<u8>, length: usize) {
-    let mut rest = length + 1;
-    while 0x80 <= rest {
-        out.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    out.push(rest as u8);
+    model::varint::put_unsigned(out, length as u64 + 1);
 }
 
 /// What is left of a message, field by field; none where it ends too soon, or is not plain.

@@ -176,15 +176,8 @@ fn check_entries(from: &impl ByteBuf, len: usize) -> Decoded<()> {
 }
 
 fn varint(from: &mut impl ByteBuf) -> Decoded<usize> {
-    let mut number = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = u8::get(from)?;
-        number |= u32::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok(number as usize);
-        }
-    }
-    Err(ProtoError::VarintTooLong)
+    let number = model::varint::take_unsigned(from).map(|number| number as usize);
+    number.ok_or(if from.has_remaining() { ProtoError::VarintTooLong } else { ProtoError::NotEnoughBytes })
 }
 
 pub(crate) fn skip_tags(from: &mut impl ByteBuf) -> Decoded<()> {

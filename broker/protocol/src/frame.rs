@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_claim_of_two_gigabytes_is_refused_and_reserves_nothing() {
+    fn a_length_of_two_gigabytes_is_refused_without_allocating() {
         let mut buffer = BytesMut::from(&[0x7f, 0xff, 0xff, 0xff][..]);
         assert_eq!(
             next_frame(&mut buffer, 1 << 20),
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_frame_is_a_frame() {
+    fn an_empty_frame_is_valid() {
         let mut buffer = BytesMut::from(&[0, 0, 0, 0][..]);
         assert_eq!(next_frame(&mut buffer, 10), Ok(Some(Bytes::new())));
         assert!(buffer.is_empty());

@@ -1,8 +1,8 @@
 //! Kafka's wire protocol: bytes to requests and back, the versions we speak, error codes, and record batches.
 //!
 //! ```text
-//! socket ── next_frame ── decode_extended_request ──> (Header, ExtendedRequest)     a server
-//! socket <───────────── encode_extended_response ──── (Header, ExtendedResponse)
+//! socket ── next_frame ── wire::decode_request ──> (Header, wire::Request)           a server
+//! socket <───────────── wire::encode_response ──── (Header, wire::Response)
 //!
 //! socket <───────────── encode_request ────── R                                     a client or a peer
 //! socket ── next_frame ── decode_response ──> R::Response
@@ -37,14 +37,20 @@ pub mod streams;
 mod throttle_time;
 pub mod txn_markers;
 
-pub use api_versions::{api_versions_response, refuse_api_versions};
-pub use apis::{APIS, ExtendedApi, ExtendedKey, Listeners, Operation, Processing, Resource, extended_api};
+pub use api_versions::api_versions_response;
+pub use apis::{APIS, Listeners, Operation, Processing, Resource};
 pub use call::{CallFormatError, correlation_id, decode_response, encode_request};
 pub use errors::{ErrorCode, NO_ERROR};
 pub use fetch_parts::Piece;
 pub use frame::{FrameError, frame_size, next_frame};
-pub use released::{
-    Api, Request, Response, SUPPORTED, api, decode_request, decode_request_as, encode_response, encode_response_around,
-};
-pub use request::{ExtendedRequest, Header, RequestError, decode_extended_request};
-pub use response::{EncodeError, ExtendedResponse, encode_extended_response, encode_extended_response_around};
+pub use released::*;
+pub use request::{Header, RequestError};
+pub use response::EncodeError;
+
+/// The requests and responses of every API that is served.
+pub mod wire {
+    pub use crate::api_versions::refuse_api_versions;
+    pub use crate::apis::{Api, Key, api};
+    pub use crate::request::{Request, decode_request, decode_request_as};
+    pub use crate::response::{Response, encode_response, encode_response_around};
+}

@@ -1,8 +1,8 @@
 //! The limits of what is taken from the wire, each with its reason.
 
 /// Bytes of structure (numbers, lengths; not the content of strings and records) that one message may have. A decoded
-/// structure is up to forty times larger than its bytes, so this bounds what one frame can make us hold. Kafka's largest
-/// honest request, a fetch of 60,000 partitions by a follower, stays below it.
+/// structure is up to forty times larger than its bytes, so this bounds what one frame can make us hold. Kafka's
+/// largest honest request, a fetch of 60,000 partitions by a follower, stays below it.
 pub const STRUCTURE_BYTES_MAX: usize = 2 << 20;
 
 /// The same for an answer that a client has asked for: the metadata of a million partitions.

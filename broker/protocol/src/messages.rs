@@ -1,7 +1,7 @@
 //! The message structures that server and client speak in, and how the model's nouns look on the wire.
 //!
-//! A structure is made with `default()` and its `with_…` methods. A field that the version at hand does not have must keep
-//! its default where Kafka's schema does not call it ignorable, or encoding refuses.
+//! A structure is made with `default()` and its `with_…` methods. A field that the version at hand does not have must
+//! keep its default where Kafka's schema does not call it ignorable, or encoding refuses.
 
 use model::{DirectoryId, TopicId};
 // Hides the wire's type of this name, which would clash with `model::ProducerId`.

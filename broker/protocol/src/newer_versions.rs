@@ -14,14 +14,14 @@ use bytes::Buf;
 use proto_kafka::ProtoError;
 use proto_kafka::protocol::{Decodable, Encodable};
 
-use crate::apis::ExtendedKey;
+use crate::apis::Key;
 use crate::bounded::Bounded;
 use crate::messages::add_raft_voter_request::Listener;
 use crate::messages::{AddRaftVoterRequest, AnyRequest, ApiKey, DescribeShareGroupOffsetsRequest, ListOffsetsRequest};
 use crate::offsets_by_id::{self, id, list, short, skip_tags, text_or_null};
-use crate::request::ExtendedRequest;
+use crate::request::Request;
 use crate::request_message::cast;
-use crate::response::ExtendedResponse;
+use crate::response::Response;
 use crate::{share, txn_markers};
 
 /// The version in which `proto-kafka` reads and writes the response to `version`.
@@ -35,23 +35,19 @@ pub(crate) fn response_layout(key: i16, version: i16) -> i16 {
 }
 
 /// Reads a request's body; `None` if `proto-kafka` has this version.
-pub(crate) fn decode_request(
-    key: ExtendedKey,
-    version: i16,
-    body: &mut Bounded,
-) -> Option<Result<ExtendedRequest, String>> {
+pub(crate) fn decode_request(key: Key, version: i16, body: &mut Bounded) -> Option<Result<Request, String>> {
     Some(match (key, version) {
-        (ExtendedKey::ListOffsets, 11) => {
-            ListOffsetsRequest::decode(body, 10).map(ExtendedRequest::ListOffsets).map_err(|error| error.to_string())
+        (Key::ListOffsets, 11) => {
+            ListOffsetsRequest::decode(body, 10).map(Request::ListOffsets).map_err(|error| error.to_string())
         }
-        (ExtendedKey::AddRaftVoter, 1) => add_voter(body).map(ExtendedRequest::AddRaftVoter),
-        (ExtendedKey::OffsetCommit, 10) => offsets_by_id::commit(body).map(ExtendedRequest::OffsetCommit),
-        (ExtendedKey::OffsetFetch, 10) => offsets_by_id::fetch(body).map(ExtendedRequest::OffsetFetch),
-        (ExtendedKey::WriteTxnMarkers, 2) => txn_markers::decode(body).map(ExtendedRequest::WriteTxnMarkers),
-        (ExtendedKey::ShareFetch, 2) => share::fetch(body).map(ExtendedRequest::ShareFetch),
-        (ExtendedKey::ShareAcknowledge, 2) => share::acknowledge(body).map(ExtendedRequest::ShareAcknowledge),
-        (ExtendedKey::DescribeShareGroupOffsets, 1) => DescribeShareGroupOffsetsRequest::decode(body, 0)
-            .map(ExtendedRequest::DescribeShareGroupOffsets)
+        (Key::AddRaftVoter, 1) => add_voter(body).map(Request::AddRaftVoter),
+        (Key::OffsetCommit, 10) => offsets_by_id::commit(body).map(Request::OffsetCommit),
+        (Key::OffsetFetch, 10) => offsets_by_id::fetch(body).map(Request::OffsetFetch),
+        (Key::WriteTxnMarkers, 2) => txn_markers::decode(body).map(Request::WriteTxnMarkers),
+        (Key::ShareFetch, 2) => share::fetch(body).map(Request::ShareFetch),
+        (Key::ShareAcknowledge, 2) => share::acknowledge(body).map(Request::ShareAcknowledge),
+        (Key::DescribeShareGroupOffsets, 1) => DescribeShareGroupOffsetsRequest::decode(body, 0)
+            .map(Request::DescribeShareGroupOffsets)
             .map_err(|error| error.to_string()),
         _ => return None,
     })
@@ -86,14 +82,10 @@ pub(crate) fn decode_response<R: AnyRequest>(version: i16, body: &mut Bounded) -
 }
 
 /// Writes a response's body. False if that is left to `proto-kafka`.
-pub(crate) fn encode_response(
-    response: &ExtendedResponse,
-    version: i16,
-    out: &mut Vec<u8>,
-) -> Result<bool, ProtoError> {
+pub(crate) fn encode_response(response: &Response, version: i16, out: &mut Vec<u8>) -> Result<bool, ProtoError> {
     match response {
-        ExtendedResponse::ShareAcknowledge(response) => share::put_acknowledge_response(response, version, out)?,
-        ExtendedResponse::DescribeShareGroupOffsets(response) => share::put_offsets_response(response, version, out),
+        Response::ShareAcknowledge(response) => share::put_acknowledge_response(response, version, out)?,
+        Response::DescribeShareGroupOffsets(response) => share::put_offsets_response(response, version, out),
         _ => return Ok(false),
     }
     Ok(true)

@@ -111,15 +111,7 @@ pub(crate) fn id(body: &mut Bounded) -> Result<Uuid, String> {
 
 /// A number of variable size.
 fn number(body: &mut Bounded) -> Result<u32, String> {
-    let mut number = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = body.try_get_u8().map_err(short)?;
-        number |= u32::from(byte & 0x7f).wrapping_shl(shift);
-        if byte & 0x80 == 0 {
-            return Ok(number);
-        }
-    }
-    Err("a number has no end".into())
+    model::varint::take_unsigned(body).ok_or_else(|| "a varint is truncated or too long".into())
 }
 
 pub(crate) fn text(body: &mut Bounded) -> Result<StrBytes, String> {

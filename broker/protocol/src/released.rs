@@ -1,16 +1,27 @@
-//! The exhaustive types of release a516b818, which cannot gain an API, as wrappers around their `Extended` companions.
+//! Names and signatures of earlier releases. No other code uses them; see `docs/compatibility.md`.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "they are defined here")]
 
 use bytes::Bytes;
 use model::MetadataVersion;
 
 use crate::messages::*;
 use crate::response::ResponseTo;
-use crate::{
-    EncodeError, ExtendedRequest, ExtendedResponse, Header, Listeners, Operation, Piece, Processing, RequestError,
-    Resource, decode_extended_request, encode_extended_response, encode_extended_response_around, extended_api,
+pub use crate::wire::{
+    Api as ExtendedApi, Key as ExtendedKey, Request as ExtendedRequest, Response as ExtendedResponse,
+    api as extended_api, decode_request_as as decode_extended_request, encode_response as encode_extended_response,
+    encode_response_around as encode_extended_response_around,
 };
+use crate::{EncodeError, Header, Listeners, Operation, Piece, Processing, RequestError, Resource, wire};
 
-/// An [`ExtendedApi`](crate::ExtendedApi) that [`Request`] has a variant for.
+/// The earlier name of [`for_each_served_api!`](crate::for_each_served_api).
+#[macro_export]
+macro_rules! for_each_extended_api {
+    ($callback:ident) => {
+        $crate::for_each_served_api! { $callback }
+    };
+}
+
+/// A [`wire::Api`] that [`Request`] has a variant for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Api {
     pub key: ApiKey,
@@ -46,31 +57,31 @@ macro_rules! released {
             permissions: &[$((Operation::$operation, Resource::$resource)),*],
         }),+];
 
-        /// An [`ExtendedRequest`] without the newer APIs.
+        /// A [`wire::Request`] without the newer APIs.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "released")]
         pub enum Request {
             $($name($request),)+
         }
 
-        /// An [`ExtendedResponse`] without the newer APIs.
+        /// A [`wire::Response`] without the newer APIs.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "released")]
         pub enum Response {
             $($name(ResponseTo<$request>),)+
         }
 
-        fn narrow(request: ExtendedRequest) -> Option<Request> {
+        fn narrow(request: wire::Request) -> Option<Request> {
             match request {
-                $(ExtendedRequest::$name(request) => Some(Request::$name(request)),)+
+                $(wire::Request::$name(request) => Some(Request::$name(request)),)+
                 _ => None,
             }
         }
 
-        impl From<Response> for ExtendedResponse {
-            fn from(response: Response) -> ExtendedResponse {
+        impl From<Response> for wire::Response {
+            fn from(response: Response) -> wire::Response {
                 match response {
-                    $(Response::$name(response) => ExtendedResponse::$name(response),)+
+                    $(Response::$name(response) => wire::Response::$name(response),)+
                 }
             }
         }
@@ -99,9 +110,9 @@ pub fn api(key: i16) -> Option<&'static Api> {
 }
 
 impl Api {
-    /// See [`ExtendedApi::newest`](crate::ExtendedApi::newest).
+    /// See [`wire::Api::newest`].
     pub fn newest(&self, newest: MetadataVersion) -> Option<i16> {
-        extended_api(self.key as i16)?.newest(newest)
+        wire::api(self.key as i16)?.newest(newest)
     }
 }
 
@@ -113,12 +124,12 @@ pub fn decode_request(frame: Bytes) -> Result<(Header, Request), RequestError> {
     decode_request_as(MetadataVersion::NEWEST, frame)
 }
 
-/// As [`decode_extended_request`].
+/// As [`wire::decode_request_as`].
 ///
 /// # Errors
 /// See [`RequestError`]. An API that [`Request`] lacks is unknown.
 pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Header, Request), RequestError> {
-    let (header, request) = decode_extended_request(newest, frame)?;
+    let (header, request) = wire::decode_request_as(newest, frame)?;
     match narrow(request) {
         Some(request) => Ok((header, request)),
         None => Err(RequestError::UnknownApi { header }),
@@ -126,17 +137,25 @@ pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Heade
 }
 
 /// # Errors
-/// As [`encode_extended_response`].
+/// As [`wire::encode_response`].
 pub fn encode_response(header: &Header, response: &Response) -> Result<Vec<Bytes>, EncodeError> {
-    encode_extended_response(header, &response.clone().into())
+    wire::encode_response(header, &response.clone().into())
 }
 
 /// # Errors
-/// As [`encode_extended_response_around`].
+/// As [`wire::encode_response_around`].
 pub fn encode_response_around(
     header: &Header,
     response: &Response,
     apart: &[usize],
 ) -> Result<Vec<Piece>, EncodeError> {
-    encode_extended_response_around(header, &response.clone().into(), apart)
+    wire::encode_response_around(header, &response.clone().into(), apart)
+}
+
+/// As [`wire::refuse_api_versions`].
+pub fn refuse_api_versions(newest: MetadataVersion, header: &Header) -> (Header, Response) {
+    match wire::refuse_api_versions(newest, header) {
+        (header, wire::Response::ApiVersions(refusal)) => (header, Response::ApiVersions(refusal)),
+        _ => unreachable!("ApiVersions has its own response"),
+    }
 }

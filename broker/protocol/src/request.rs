@@ -6,7 +6,7 @@ use proto_kafka::protocol::buf::ByteBuf;
 use proto_kafka::protocol::{Decodable, HeaderVersion};
 use thiserror::Error;
 
-use crate::apis::{ExtendedKey, extended_api};
+use crate::apis::{Key, api};
 use crate::bounded::Bounded;
 use crate::fetch_plain;
 use crate::limits::STRUCTURE_BYTES_MAX;
@@ -32,7 +32,7 @@ pub enum RequestError {
     /// Close the connection.
     #[error("API key {} is unknown", header.api_key)]
     UnknownApi { header: Header },
-    /// Close the connection, unless it is ApiVersions: see [`crate::refuse_api_versions`].
+    /// Close the connection, unless it is ApiVersions: see [`crate::wire::refuse_api_versions`].
     #[error("version {} of API key {} is not served", header.version, header.api_key)]
     UnsupportedVersion { header: Header },
 }
@@ -43,38 +43,43 @@ macro_rules! requests {
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "moved a few times at most; a box would cost each request more")]
         #[non_exhaustive]
-        pub enum ExtendedRequest {
+        pub enum Request {
             $($name($request),)*
         }
 
         /// Version of the request header (KIP-482): 2 has tagged fields.
-        fn header_version(key: ExtendedKey, version: i16) -> i16 {
+        fn header_version(key: Key, version: i16) -> i16 {
             match key {
-                $(ExtendedKey::$name => $request::header_version(version),)*
+                $(Key::$name => $request::header_version(version),)*
             }
         }
 
-        fn decode_body(key: ExtendedKey, version: i16, body: &mut Bounded) -> Result<ExtendedRequest, RequestError> {
+        fn decode_body(key: Key, version: i16, body: &mut Bounded) -> Result<Request, RequestError> {
             match key {
-                $(ExtendedKey::$name => $request::decode(body, version).map(ExtendedRequest::$name).map_err(malformed),)*
+                $(Key::$name => $request::decode(body, version).map(Request::$name).map_err(malformed),)*
             }
         }
     };
 }
 
-crate::for_each_extended_api!(requests);
+crate::for_each_served_api!(requests);
 
-/// Reads one frame, as a release that supports `metadata.version` up to `newest`. Most strings and all records are slices
-/// of the frame.
+/// Reads one frame.
+///
+/// # Errors
+/// See [`RequestError`].
+pub fn decode_request(frame: Bytes) -> Result<(Header, Request), RequestError> {
+    decode_request_as(MetadataVersion::NEWEST, frame)
+}
+
+/// Reads one frame, as a release that supports `metadata.version` up to `newest`. Most strings and all records are
+/// slices of the frame.
 ///
 /// # Errors
 /// See [`RequestError`]; each says what to do with the connection.
-pub fn decode_extended_request(
-    newest: MetadataVersion,
-    frame: Bytes,
-) -> Result<(Header, ExtendedRequest), RequestError> {
+pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Header, Request), RequestError> {
     let mut header = prefix(&frame)?;
-    let Some((api, max)) = extended_api(header.api_key).and_then(|api| Some((api, api.newest(newest)?))) else {
+    let Some((api, max)) = api(header.api_key).and_then(|api| Some((api, api.newest(newest)?))) else {
         return Err(RequestError::UnknownApi { header });
     };
     if !(api.min..=max).contains(&header.version) {
@@ -87,11 +92,11 @@ pub fn decode_extended_request(
     }
     // Bytes that follow are nobody's, as with Kafka: librdkafka 2.16 sends three too many when it asks for all topics.
     let plain = match api.key {
-        ExtendedKey::Fetch => fetch_plain::decode_request(body.bytes(), header.version),
+        Key::Fetch => fetch_plain::decode_request(body.bytes(), header.version),
         _ => None,
     };
     let request = match plain {
-        Some(fetch) => ExtendedRequest::Fetch(fetch),
+        Some(fetch) => Request::Fetch(fetch),
         None => match newer_versions::decode_request(api.key, header.version, &mut body) {
             Some(request) => request.map_err(malformed)?,
             None => decode_body(api.key, header.version, &mut body)?,

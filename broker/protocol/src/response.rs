@@ -2,10 +2,10 @@
 
 use bytes::{BufMut, Bytes};
 use proto_kafka::ProtoError;
-use proto_kafka::protocol::{Encodable, HeaderVersion, Request};
+use proto_kafka::protocol::{Encodable, HeaderVersion};
 use thiserror::Error;
 
-use crate::apis::ExtendedKey;
+use crate::apis::Key;
 use crate::fetch_parts::{self, Piece};
 use crate::fetch_plain;
 use crate::messages::*;
@@ -23,7 +23,7 @@ pub enum EncodeError {
     TooLarge(usize),
 }
 
-pub(crate) type ResponseTo<R> = <R as Request>::Response;
+pub(crate) type ResponseTo<R> = <R as proto_kafka::protocol::Request>::Response;
 
 macro_rules! responses {
     ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
@@ -31,54 +31,54 @@ macro_rules! responses {
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "moved a few times at most; a box would cost each response more")]
         #[non_exhaustive]
-        pub enum ExtendedResponse {
+        pub enum Response {
             $($name(ResponseTo<$request>),)*
         }
 
-        fn key(response: &ExtendedResponse) -> ExtendedKey {
+        fn key(response: &Response) -> Key {
             match response {
-                $(ExtendedResponse::$name(_) => ExtendedKey::$name,)*
+                $(Response::$name(_) => Key::$name,)*
             }
         }
 
         /// Version of the response header (KIP-482): 1 has tagged fields. That of ApiVersions is always 0 (KIP-511).
-        fn header_version(response: &ExtendedResponse, version: i16) -> i16 {
+        fn header_version(response: &Response, version: i16) -> i16 {
             match response {
-                $(ExtendedResponse::$name(_) => ResponseTo::<$request>::header_version(version),)*
+                $(Response::$name(_) => ResponseTo::<$request>::header_version(version),)*
             }
         }
 
-        fn encode_body(response: &ExtendedResponse, version: i16, out: &mut Vec<u8>) -> Result<(), ProtoError> {
+        fn encode_body(response: &Response, version: i16, out: &mut Vec<u8>) -> Result<(), ProtoError> {
             match response {
-                $(ExtendedResponse::$name(message) => message.encode(out, version),)*
+                $(Response::$name(message) => message.encode(out, version),)*
             }
         }
     };
 }
 
-crate::for_each_extended_api!(responses);
+crate::for_each_served_api!(responses);
 
-/// Writes the answer to the request of `header`, length included, as parts to send one after the other. Large records of a
-/// Fetch response are parts of their own and are not copied; any other response is one part.
+/// Writes the answer to the request of `header`, length included, as parts to send one after the other. Large records
+/// of a Fetch response are parts of their own and are not copied; any other response is one part.
 ///
 /// # Errors
 /// If a field is set that the version does not have, or the answer belongs to another API.
-pub fn encode_extended_response(header: &Header, response: &ExtendedResponse) -> Result<Vec<Bytes>, EncodeError> {
-    let pieces = encode_extended_response_around(header, response, &[])?;
+pub fn encode_response(header: &Header, response: &Response) -> Result<Vec<Bytes>, EncodeError> {
+    let pieces = encode_response_around(header, response, &[])?;
     Ok(pieces
         .into_iter()
         .filter_map(|piece| if let Piece::Bytes(bytes) = piece { Some(bytes) } else { None })
         .collect())
 }
 
-/// As [`encode_extended_response`], of a Fetch response some of whose records somebody else sends, from where they lie: `apart` has their lengths
-/// in bytes by partition, in the response's order; 0, or none: the partition's are in the response.
+/// As [`encode_response`], for a Fetch response with records that the caller sends from files. `apart` has their
+/// lengths in bytes by partition, in the response's order. With 0 or no entry, the records are in the response.
 ///
 /// # Errors
-/// As for [`encode_extended_response`].
-pub fn encode_extended_response_around(
+/// As for [`encode_response`].
+pub fn encode_response_around(
     header: &Header,
-    response: &ExtendedResponse,
+    response: &Response,
     apart: &[usize],
 ) -> Result<Vec<Piece>, EncodeError> {
     let key = key(response);
@@ -92,14 +92,14 @@ pub fn encode_extended_response_around(
     out.put_i32(header.correlation_id);
     out.put_bytes(0, tagged_fields);
     match response {
-        ExtendedResponse::Fetch(fetch) if !apart.is_empty() || fetch_parts::has_shared(fetch) => {
+        Response::Fetch(fetch) if !apart.is_empty() || fetch_parts::has_shared(fetch) => {
             let size = fetch.compute_size(version).map_err(failed)? + fetch_parts::length_apart(apart, version);
             put_length(&mut out, 4 + tagged_fields + size)?;
             fetch_parts::encode(fetch, apart, version, out).map_err(failed)
         }
         _ => {
             let is_written = match response {
-                ExtendedResponse::Fetch(fetch) => fetch_plain::encode_response(fetch, version, &mut out),
+                Response::Fetch(fetch) => fetch_plain::encode_response(fetch, version, &mut out),
                 _ => newer_versions::encode_response(response, header.version, &mut out).map_err(failed)?,
             };
             if !is_written {

@@ -1,19 +1,18 @@
 //! The field `throttle_time_ms` of any response (KIP-219).
-
-use crate::{ExtendedResponse, Response};
+#![allow(clippy::disallowed_types, reason = "the released type has the method too")]
 
 macro_rules! throttle_time {
     (with: $($with:ident)+; without: $($without:ident)+; added: $($added:ident)+;) => {
-        throttle_time!(Response; $($with)+; $($without)+);
-        throttle_time!(ExtendedResponse; $($with)+ $($added)+; $($without)+);
+        throttle_time!(crate::Response; $($with)+; $($without)+);
+        throttle_time!(crate::wire::Response; $($with)+ $($added)+; $($without)+);
     };
-    ($type:ident; $($with:ident)+; $($without:ident)+) => {
+    ($type:ty; $($with:ident)+; $($without:ident)+) => {
         impl $type {
             /// How long the client should wait before its next request. A version without the field ignores it.
             pub fn throttle_time_ms(&mut self) -> Option<&mut i32> {
                 match self {
-                    $($type::$with(response) => Some(&mut response.throttle_time_ms),)+
-                    $($type::$without(_))|+ => None,
+                    $(Self::$with(response) => Some(&mut response.throttle_time_ms),)+
+                    $(Self::$without(_))|+ => None,
                 }
             }
         }

@@ -1,12 +1,13 @@
 //! The table of APIs in docs/clients.md.
 #![allow(clippy::disallowed_methods, reason = "the test reads the page, and rewrites it on request")]
 
-use protocol::{APIS, ExtendedApi, Listeners};
+use protocol::wire::Api;
+use protocol::{APIS, Listeners};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/clients.md");
 const HEADER: &str = "| key | API | versions | listeners | permissions in Kafka |\n|--:|---|---|---|---|\n";
 
-fn row(ExtendedApi { key, min, max, listeners, permissions, .. }: &ExtendedApi) -> String {
+fn row(Api { key, min, max, listeners, permissions, .. }: &Api) -> String {
     let versions = if min == max { min.to_string() } else { format!("{min}–{max}") };
     let listeners = match listeners {
         Listeners::All => "all",

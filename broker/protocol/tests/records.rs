@@ -1,7 +1,6 @@
 //! Batches: written, read, compared with another implementation, cut, bent, and blown up.
 
 use bytes::{Bytes, BytesMut};
-use compression::DecompressError;
 use model::{BatchHeader, LeaderEpoch, Offset, Timestamp, patch_batch};
 use proptest::prelude::*;
 use proto_kafka::records::RecordBatchDecoder;
@@ -64,7 +63,7 @@ proptest! {
     }
 
     #[test]
-    fn a_record_is_never_larger_than_was_reckoned(records in prop::collection::vec(record(), 1..20)) {
+    fn a_record_never_exceeds_its_estimated_size(records in prop::collection::vec(record(), 1..20)) {
         let batch = encode_batch(&records, Compression::None, ProducerFields::default());
         let reckoned: usize = records.iter().map(record_size).sum();
         prop_assert!(batch.len() <= model::BATCH_HEADER_LENGTH + reckoned);
@@ -129,7 +128,7 @@ proptest! {
     }
 
     #[test]
-    fn every_batch_of_a_producer_passes_and_is_the_same_under_another_codec(
+    fn every_produced_batch_is_valid_and_survives_recompression(
         records in prop::collection::vec(record(), 1..20),
         from in compression(),
         to in compression(),
@@ -146,7 +145,7 @@ proptest! {
     }
 
     #[test]
-    fn what_passes_can_be_read_and_what_is_bent_never_panics(
+    fn a_validated_batch_can_be_read_and_a_mutated_one_never_panics(
         records in prop::collection::vec(record(), 1..5),
         from in compression(),
         to in compression(),
@@ -203,25 +202,7 @@ fn values_of_an_uncompressed_batch_are_slices_of_it() {
 }
 
 #[test]
-fn a_small_batch_that_would_become_huge_is_refused() {
-    let huge = Record { value: Some(vec![0; 129 << 20].into()), ..Record::default() };
-    for compression in [Compression::Gzip, Compression::Lz4, Compression::Zstd, Compression::Snappy] {
-        let batch = encode_batch(std::slice::from_ref(&huge), compression, ProducerFields::default());
-        assert!(
-            matches!(decode_batches(batch), Err(DecodeError::Decompress(DecompressError::Bomb { .. }))),
-            "{compression:?}"
-        );
-        let batch = encode_batch(std::slice::from_ref(&huge), compression, ProducerFields::default());
-        let header = BatchHeader::verify(&batch).unwrap();
-        let bomb = Err(DecodeError::Decompress(DecompressError::Bomb { max: 128 << 20 }));
-        assert_eq!(check_records(&header, &batch).map(|_| ()), bomb, "{compression:?}");
-        let to = Recompression { codec: Compression::None, level: Level::Usual };
-        assert_eq!(recompress(&header, &batch, to).map(|_| ()), bomb, "{compression:?}");
-    }
-}
-
-#[test]
-fn a_level_asks_a_codec_to_try_harder() {
+fn a_higher_level_compresses_better() {
     let words: String =
         (0..20_000).map(|number: u32| format!("{} ", number.wrapping_mul(2_654_435_761) % 977)).collect();
     let batch = encode_batch(

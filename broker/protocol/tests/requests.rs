@@ -4,14 +4,13 @@ use bytes::{BufMut, Bytes, BytesMut};
 use model::MetadataVersion;
 use proptest::prelude::*;
 use protocol::messages::*;
-use protocol::{
-    Header, Request, RequestError, Response, decode_request, encode_request, encode_response, refuse_api_versions,
-};
+use protocol::wire::{Request, Response, decode_request, encode_response, refuse_api_versions};
+use protocol::{Header, RequestError, encode_request};
 
 use crate::samples;
 
 #[test]
-fn every_request_of_every_version_comes_through() {
+fn every_request_round_trips_in_every_version() {
     for (key, version, frame) in samples::every_request() {
         let (header, request) =
             decode_request(frame.clone()).unwrap_or_else(|error| panic!("{key} {version}: {error}"));
@@ -24,7 +23,7 @@ fn every_request_of_every_version_comes_through() {
 }
 
 #[test]
-fn offsets_by_the_ids_of_topics_are_read_as_kafkas_client_writes_them() {
+fn offsets_by_topic_id_are_decoded_as_kafkas_client_encodes_them() {
     let of_version_10 = samples::every_request().into_iter().filter(|(_, version, _)| *version == 10);
     let mut seen = 0;
     for (_, _, frame) in of_version_10 {
@@ -50,7 +49,7 @@ fn offsets_by_the_ids_of_topics_are_read_as_kafkas_client_writes_them() {
 }
 
 #[test]
-fn offsets_by_the_ids_of_topics_are_written_as_kafkas_client_writes_them() {
+fn offsets_by_topic_id_are_encoded_as_kafkas_client_encodes_them() {
     for (_, _, frame) in samples::every_request().into_iter().filter(|(_, version, _)| *version == 10) {
         let written = match decode_request(frame.clone()).unwrap().1 {
             Request::OffsetCommit(commit) => encode_request(10, 77, &string("sample"), &commit),
@@ -89,7 +88,7 @@ fn a_request_cut_anywhere_is_malformed() {
 }
 
 #[test]
-fn bytes_after_the_body_are_nobodys() {
+fn bytes_after_the_body_are_ignored() {
     for (key, version, frame) in samples::every_request() {
         let (_, alone) = decode_request(frame.clone()).unwrap();
         let (_, followed) = decode_request([&frame[..], &[0, 1, 0]].concat().into()).unwrap();
@@ -98,7 +97,7 @@ fn bytes_after_the_body_are_nobodys() {
 }
 
 #[test]
-fn the_metadata_of_all_topics_as_librdkafka_2_16_asks_for_it_is_understood() {
+fn the_all_topics_metadata_request_of_librdkafka_2_16_is_decoded() {
     let frame = b"\0\x03\0\x0d\0\0\0\x03\0\x07rdkafka\0\0\0\0\0\x01\0\0";
     let (_, request) = decode_request(Bytes::from_static(frame)).unwrap();
     assert!(matches!(request, Request::Metadata(metadata) if metadata.topics.is_none()));
@@ -129,7 +128,7 @@ fn unknown_apis_and_versions_are_distinguished_and_keep_their_correlation_id() {
 }
 
 #[test]
-fn requests_look_as_kafka_writes_them() {
+fn requests_are_encoded_as_in_kafka() {
     let client = string("kcat");
     let oldest = encode_request(0, 1, &client, &ApiVersionsRequest::default()).unwrap();
     assert_eq!(oldest[..], *b"\0\0\0\x0e\0\x12\0\0\0\0\0\x01\0\x04kcat");
@@ -143,7 +142,7 @@ fn requests_look_as_kafka_writes_them() {
 }
 
 #[test]
-fn a_null_client_id_and_tagged_fields_of_the_header_are_taken() {
+fn a_null_client_id_and_tagged_header_fields_are_accepted() {
     // Metadata 9, all topics, with one unknown tagged field of two bytes in its header.
     let frame = b"\0\x03\0\x09\0\0\0\x01\xff\xff\x01\x05\x02zz\0\x01\0\0\0";
     let (header, request) = decode_request(Bytes::from_static(frame)).unwrap();
@@ -152,7 +151,7 @@ fn a_null_client_id_and_tagged_fields_of_the_header_are_taken() {
 }
 
 #[test]
-fn an_api_versions_request_that_is_too_new_is_answered_in_version_zero() {
+fn a_too_new_api_versions_request_gets_a_version_0_response() {
     let header = Header { api_key: 18, version: 99, correlation_id: 8, client_id: None };
     let (header, response) = refuse_api_versions(MetadataVersion::NEWEST, &header);
     let parts = encode_response(&header, &response).unwrap();

@@ -6,12 +6,10 @@ use proptest::prelude::*;
 use proto_kafka::protocol::Encodable;
 use protocol::messages::fetch_response::{AbortedTransaction, FetchableTopicResponse, LeaderIdAndEpoch, PartitionData};
 use protocol::messages::*;
-use protocol::{
-    EncodeError, Header, Piece, Response, SUPPORTED, api_versions_response, correlation_id, decode_response,
-    encode_response, encode_response_around, next_frame, refuse_api_versions,
-};
+use protocol::wire::{Key, Response, encode_response, encode_response_around, refuse_api_versions};
+use protocol::{APIS, EncodeError, Header, Piece, api_versions_response, correlation_id, decode_response, next_frame};
 
-fn header(key: ApiKey, version: i16) -> Header {
+fn header(key: Key, version: i16) -> Header {
     Header { api_key: key as i16, version, correlation_id: 41, client_id: None }
 }
 
@@ -22,11 +20,11 @@ fn frame(header: &Header, response: &Response) -> Bytes {
     frame
 }
 
-fn comes_through<R: RequestMessage>(response: Response, message: R::Response)
+fn round_trip<R: AnyRequest>(response: Response, message: R::Response)
 where
     R::Response: PartialEq + std::fmt::Debug,
 {
-    for api in SUPPORTED.iter().filter(|api| api.key as i16 == R::KEY) {
+    for api in APIS.iter().filter(|api| api.key as i16 == R::KEY) {
         for version in api.min..=api.max {
             let frame = frame(&header(api.key, version), &response);
             assert_eq!(correlation_id(&frame).unwrap(), 41);
@@ -40,79 +38,22 @@ where
     }
 }
 
-macro_rules! every_response_comes_through {
-    ($($name:ident($request:ident, $response:ident)),* $(,)?) => {
+macro_rules! round_trips {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
         #[test]
-        fn every_response_of_every_version_comes_through() {
-            $(comes_through::<$request>(Response::$name($response::default()), $response::default());)*
+        fn every_response_round_trips_in_every_version() {
+            $(round_trip::<$request>(Response::$name(Default::default()), Default::default());)*
         }
     };
 }
 
-every_response_comes_through! {
-    Produce(ProduceRequest, ProduceResponse),
-    Fetch(FetchRequest, FetchResponse),
-    ListOffsets(ListOffsetsRequest, ListOffsetsResponse),
-    Metadata(MetadataRequest, MetadataResponse),
-    ApiVersions(ApiVersionsRequest, ApiVersionsResponse),
-    CreateTopics(CreateTopicsRequest, CreateTopicsResponse),
-    DeleteRecords(DeleteRecordsRequest, DeleteRecordsResponse),
-    DeleteTopics(DeleteTopicsRequest, DeleteTopicsResponse),
-    InitProducerId(InitProducerIdRequest, InitProducerIdResponse),
-    AddPartitionsToTxn(AddPartitionsToTxnRequest, AddPartitionsToTxnResponse),
-    AddOffsetsToTxn(AddOffsetsToTxnRequest, AddOffsetsToTxnResponse),
-    EndTxn(EndTxnRequest, EndTxnResponse),
-    WriteTxnMarkers(WriteTxnMarkersRequest, WriteTxnMarkersResponse),
-    TxnOffsetCommit(TxnOffsetCommitRequest, TxnOffsetCommitResponse),
-    DescribeTransactions(DescribeTransactionsRequest, DescribeTransactionsResponse),
-    ListTransactions(ListTransactionsRequest, ListTransactionsResponse),
-    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse),
-    DescribeProducers(DescribeProducersRequest, DescribeProducersResponse),
-    AllocateProducerIds(AllocateProducerIdsRequest, AllocateProducerIdsResponse),
-    AssignReplicasToDirs(AssignReplicasToDirsRequest, AssignReplicasToDirsResponse),
-    CreatePartitions(CreatePartitionsRequest, CreatePartitionsResponse),
-    DescribeTopicPartitions(DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse),
-    DescribeLogDirs(DescribeLogDirsRequest, DescribeLogDirsResponse),
-    DescribeConfigs(DescribeConfigsRequest, DescribeConfigsResponse),
-    AlterConfigs(AlterConfigsRequest, AlterConfigsResponse),
-    ElectLeaders(ElectLeadersRequest, ElectLeadersResponse),
-    AlterPartitionReassignments(AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse),
-    ListPartitionReassignments(ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse),
-    UpdateFeatures(UpdateFeaturesRequest, UpdateFeaturesResponse),
-    UnregisterBroker(UnregisterBrokerRequest, UnregisterBrokerResponse),
-    AddRaftVoter(AddRaftVoterRequest, AddRaftVoterResponse),
-    RemoveRaftVoter(RemoveRaftVoterRequest, RemoveRaftVoterResponse),
-    UpdateRaftVoter(UpdateRaftVoterRequest, UpdateRaftVoterResponse),
-    ShareGroupHeartbeat(ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse),
-    ShareGroupDescribe(ShareGroupDescribeRequest, ShareGroupDescribeResponse),
-    ShareFetch(ShareFetchRequest, ShareFetchResponse),
-    ShareAcknowledge(ShareAcknowledgeRequest, ShareAcknowledgeResponse),
-    InitializeShareGroupState(InitializeShareGroupStateRequest, InitializeShareGroupStateResponse),
-    ReadShareGroupState(ReadShareGroupStateRequest, ReadShareGroupStateResponse),
-    WriteShareGroupState(WriteShareGroupStateRequest, WriteShareGroupStateResponse),
-    DeleteShareGroupState(DeleteShareGroupStateRequest, DeleteShareGroupStateResponse),
-    ReadShareGroupStateSummary(ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse),
-    DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse),
-    AlterShareGroupOffsets(AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse),
-    DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse),
-    IncrementalAlterConfigs(IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse),
-    ListConfigResources(ListConfigResourcesRequest, ListConfigResourcesResponse),
-    Vote(VoteRequest, VoteResponse),
-    BeginQuorumEpoch(BeginQuorumEpochRequest, BeginQuorumEpochResponse),
-    EndQuorumEpoch(EndQuorumEpochRequest, EndQuorumEpochResponse),
-    DescribeQuorum(DescribeQuorumRequest, DescribeQuorumResponse),
-    FetchSnapshot(FetchSnapshotRequest, FetchSnapshotResponse),
-    AlterPartition(AlterPartitionRequest, AlterPartitionResponse),
-    DescribeCluster(DescribeClusterRequest, DescribeClusterResponse),
-    BrokerRegistration(BrokerRegistrationRequest, BrokerRegistrationResponse),
-    BrokerHeartbeat(BrokerHeartbeatRequest, BrokerHeartbeatResponse),
-}
+protocol::for_each_served_api!(round_trips);
 
 #[test]
-fn the_answer_to_api_versions_never_has_tagged_fields_in_its_header() {
+fn the_api_versions_response_header_never_has_tagged_fields() {
     for version in 0..=4 {
         let frame = frame(
-            &header(ApiKey::ApiVersions, version),
+            &header(Key::ApiVersions, version),
             &Response::ApiVersions(api_versions_response(MetadataVersion::NEWEST)),
         );
         // Right behind the correlation id stands the error, and behind it the length of the list.
@@ -126,8 +67,8 @@ fn the_answer_to_api_versions_never_has_tagged_fields_in_its_header() {
 }
 
 #[test]
-fn a_client_that_asked_too_new_a_version_reads_the_refusal() {
-    let asked = header(ApiKey::ApiVersions, 4);
+fn a_client_can_decode_the_unsupported_version_response() {
+    let asked = header(Key::ApiVersions, 4);
     let (answered, response) = refuse_api_versions(MetadataVersion::NEWEST, &asked);
     let read = decode_response::<ApiVersionsRequest>(4, frame(&answered, &response)).unwrap();
     assert_eq!(read.error_code, 35);
@@ -135,9 +76,9 @@ fn a_client_that_asked_too_new_a_version_reads_the_refusal() {
 }
 
 #[test]
-fn an_answer_for_another_api_is_refused() {
+fn a_response_of_another_api_is_refused() {
     let response = Response::Fetch(FetchResponse::default());
-    let result = encode_response(&header(ApiKey::Produce, 9), &response);
+    let result = encode_response(&header(Key::Produce, 9), &response);
     assert!(matches!(result, Err(EncodeError::OtherApi { api_key: 0 })));
 }
 
@@ -147,7 +88,7 @@ fn large_records_of_a_fetch_are_not_copied() {
     let partition = PartitionData::default().with_records(Some(large.clone()));
     let topic = FetchableTopicResponse::default().with_topic(topic_name("orders")).with_partitions(vec![partition]);
     let response = Response::Fetch(FetchResponse::default().with_responses(vec![topic]));
-    let parts = encode_response(&header(ApiKey::Fetch, 12), &response).unwrap();
+    let parts = encode_response(&header(Key::Fetch, 12), &response).unwrap();
     assert!(parts.iter().any(|part| part.as_ptr() == large.as_ptr() && part.len() == large.len()));
 }
 
@@ -179,12 +120,12 @@ fn topic() -> impl Strategy<Value = FetchableTopicResponse> {
 
 proptest! {
     #[test]
-    fn a_fetch_response_in_parts_says_the_same_as_in_one_piece(
+    fn a_fetch_response_in_parts_equals_the_contiguous_encoding(
         topics in prop::collection::vec(topic(), 0..4),
         version in 4_i16..=16,
     ) {
         let fetch = FetchResponse::default().with_responses(topics);
-        let parts = encode_response(&header(ApiKey::Fetch, version), &Response::Fetch(fetch.clone())).unwrap().concat();
+        let parts = encode_response(&header(Key::Fetch, version), &Response::Fetch(fetch.clone())).unwrap().concat();
         let mut body = BytesMut::new();
         fetch.encode(&mut body, version).unwrap();
         let header_size = if version >= 12 { 9 } else { 8 };
@@ -198,7 +139,7 @@ proptest! {
             apart.push(taken.unwrap_or_default());
         }
         let lengths: Vec<usize> = apart.iter().map(Bytes::len).collect();
-        let pieces = encode_response_around(&header(ApiKey::Fetch, version), &Response::Fetch(left), &lengths).unwrap();
+        let pieces = encode_response_around(&header(Key::Fetch, version), &Response::Fetch(left), &lengths).unwrap();
         let bytes_of = |piece| match piece {
             Piece::Bytes(bytes) => bytes,
             Piece::Apart(number) => apart[number].clone(),

@@ -57,6 +57,10 @@ fn url_mistake(url: &str) -> Option<&'static str> {
         (!is_plain).then_some("write the path without `..` and control characters")
     };
     match url.split_once("://") {
+        // As a relative path, a mistyped scheme would give each broker a store of its own.
+        None if [":", "//"].iter().any(|end| matches!(url.split_once(end), Some(("s3" | "gs" | "az", _)))) => {
+            Some("write `://` after the scheme, or `./` before a directory of this name")
+        }
         None if !url.is_empty() => of_path(url),
         Some(("file", path)) if path.starts_with('/') => of_path(path),
         Some(("s3" | "gs" | "az", _)) if without_credentials(url) != url => {
@@ -104,8 +108,17 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_makes_no_address_is_refused_by_its_key() {
-        for url in ["s3://my bucket", "s3://key:se/cret@bucket", "az://box?sig=1", "s3://b/a//c", "/a/../b", "s3://"] {
+    fn an_invalid_address_is_refused_with_its_key() {
+        for url in [
+            "s3://my bucket",
+            "s3://key:se/cret@bucket",
+            "az://box?sig=1",
+            "s3://b/a//c",
+            "/a/../b",
+            "s3://",
+            "s3:/b",
+            "gs//b",
+        ] {
             assert_eq!(wrong_key(url, ""), Some("remote.log.storage.url"), "{url}");
         }
         for endpoint in ["minio:9000", "http://", "http://a b", "http://a:99999", "http://1.2.3.400", "http://a/b c"] {

@@ -125,7 +125,8 @@ fn reads_the_same<M: Decodable + PartialEq + std::fmt::Debug>(
 proptest! {
     #[test]
     fn requests_are_read_and_written_as_the_message_crate_does(
-        request in request(), version in 13_i16..=18, spoilt in any::<(prop::sample::Index, u8)>(), cut in any::<prop::sample::Index>(),
+        request in request(), version in 13_i16..=18,
+        spoilt in any::<(prop::sample::Index, u8)>(), cut in any::<prop::sample::Index>(),
     ) {
         let bytes = if version < 15 {
             encoded(&request.clone().with_replica_state(ReplicaState::default()), version)
@@ -145,7 +146,8 @@ proptest! {
 
     #[test]
     fn responses_are_read_and_written_as_the_message_crate_does(
-        response in response(), version in 13_i16..=18, spoilt in any::<(prop::sample::Index, u8)>(), cut in any::<prop::sample::Index>(),
+        response in response(), version in 13_i16..=18,
+        spoilt in any::<(prop::sample::Index, u8)>(), cut in any::<prop::sample::Index>(),
     ) {
         let bytes = encoded(&response, version);
         let mut out = b"before".to_vec();
@@ -160,7 +162,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_usual_is_plain() {
+fn common_fetches_use_the_plain_codec() {
     let partition = FetchPartition::default().with_fetch_offset(7);
     let topic = FetchTopic::default().with_topic_id(Uuid::from_u128(5)).with_partitions(vec![partition; 3]);
     let replica = ReplicaState::default().with_replica_id(BrokerId(2)).with_replica_epoch(9);
@@ -178,7 +180,7 @@ fn what_is_usual_is_plain() {
 }
 
 #[test]
-fn an_array_that_claims_much_is_given_no_room() {
+fn a_huge_array_length_allocates_nothing() {
     let request = FetchRequest::default().with_topics(vec![FetchTopic::default(); ENTRIES_MAX + 1]);
     assert_eq!(decode_request(&encoded(&request, 17), 17), None);
 }

@@ -20,8 +20,8 @@ pub enum DecodeError {
     Record(&'static str),
 }
 
-/// The records of every whole batch in `bytes`, in order; control batches are left out. A last batch that is cut short ends
-/// the walk without an error, since a fetch may cut it.
+/// The records of every whole batch in `bytes`, in order; control batches are left out. A last batch that is cut short
+/// ends the walk without an error, since a fetch may cut it.
 ///
 /// # Errors
 /// If a checksum is wrong, or a whole batch is malformed.
@@ -40,8 +40,8 @@ pub fn decode_batches(mut bytes: Bytes) -> Result<Vec<StoredRecord>, DecodeError
     Ok(records)
 }
 
-/// Appends the records of one whole batch, control records too, to `records`. Keys and values are slices of `batch` where
-/// it is not compressed. The checksum is the caller's business: see [`BatchHeader::verify`].
+/// Appends the records of one whole batch, control records too, to `records`. Keys and values are slices of `batch`
+/// where it is not compressed. The checksum is the caller's business: see [`BatchHeader::verify`].
 ///
 /// # Errors
 /// If the batch cannot be decompressed within its limit, or a record is malformed.

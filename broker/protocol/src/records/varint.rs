@@ -1,17 +1,9 @@
 //! Zigzag varints, as records use them.
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
+pub(super) use model::varint::put;
 
 use super::decode::DecodeError;
-
-pub(super) fn put(out: &mut Vec<u8>, value: i64) {
-    let mut rest = ((value << 1) ^ (value >> 63)) as u64;
-    while rest >= 0x80 {
-        out.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    out.push(rest as u8);
-}
 
 pub(super) fn size(value: i64) -> usize {
     let zigzag = ((value << 1) ^ (value >> 63)) as u64;
@@ -21,15 +13,7 @@ pub(super) fn size(value: i64) -> usize {
 
 /// Takes a number off the front.
 pub(super) fn take(bytes: &mut Bytes) -> Result<i64, DecodeError> {
-    let mut zigzag = 0_u64;
-    for (index, &byte) in bytes.iter().take(10).enumerate() {
-        zigzag |= u64::from(byte & 0x7f) << (7 * index);
-        if byte & 0x80 == 0 {
-            bytes.advance(index + 1);
-            return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
-        }
-    }
-    Err(DecodeError::Record("unterminated varint"))
+    model::varint::take(bytes).ok_or(DecodeError::Record("unterminated varint"))
 }
 
 /// Takes bytes with their length in front; a length of -1 is none.
@@ -65,7 +49,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_number_reads_back_and_has_the_size_it_was_said_to_have(value in any::<i64>(), shift in 0_u32..64) {
+        fn a_varint_round_trips_and_has_the_predicted_size(value in any::<i64>(), shift in 0_u32..64) {
             let value = value >> shift;
             let mut out = Vec::new();
             put(&mut out, value);
@@ -75,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_bytes_without_an_end_are_no_number() {
+    fn an_unterminated_varint_of_ten_bytes_is_refused() {
         assert!(take(&mut Bytes::from_static(&[0xff; 11])).is_err());
         assert!(take(&mut Bytes::from_static(&[0x80])).is_err());
     }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use protocol::messages::*;
+use protocol::wire::Key;
 
 use super::frame;
 
@@ -16,31 +17,29 @@ macro_rules! filled {
     }};
 }
 
-pub(super) fn sample(key: ApiKey, version: i16) -> Option<Bytes> {
+pub(super) fn sample(key: Key, version: i16) -> Option<Bytes> {
     Some(match key {
-        ApiKey::ShareGroupHeartbeat => frame(
+        Key::ShareGroupHeartbeat => frame(
             version,
             &ShareGroupHeartbeatRequest::default().with_subscribed_topic_names(Some(vec![topic_name("jobs")])),
         ),
-        ApiKey::ShareGroupDescribe => frame(version, &filled!(ShareGroupDescribeRequest: group_ids)),
-        ApiKey::ShareFetch => frame(version, &filled!(ShareFetchRequest: topics.partitions.acknowledgement_batches)),
-        ApiKey::ShareAcknowledge => {
+        Key::ShareGroupDescribe => frame(version, &filled!(ShareGroupDescribeRequest: group_ids)),
+        Key::ShareFetch => frame(version, &filled!(ShareFetchRequest: topics.partitions.acknowledgement_batches)),
+        Key::ShareAcknowledge => {
             frame(version, &filled!(ShareAcknowledgeRequest: topics.partitions.acknowledgement_batches))
         }
-        ApiKey::InitializeShareGroupState => {
-            frame(version, &filled!(InitializeShareGroupStateRequest: topics.partitions))
-        }
-        ApiKey::ReadShareGroupState => frame(version, &filled!(ReadShareGroupStateRequest: topics.partitions)),
-        ApiKey::WriteShareGroupState => {
+        Key::InitializeShareGroupState => frame(version, &filled!(InitializeShareGroupStateRequest: topics.partitions)),
+        Key::ReadShareGroupState => frame(version, &filled!(ReadShareGroupStateRequest: topics.partitions)),
+        Key::WriteShareGroupState => {
             frame(version, &filled!(WriteShareGroupStateRequest: topics.partitions.state_batches))
         }
-        ApiKey::DeleteShareGroupState => frame(version, &filled!(DeleteShareGroupStateRequest: topics.partitions)),
-        ApiKey::ReadShareGroupStateSummary => {
+        Key::DeleteShareGroupState => frame(version, &filled!(DeleteShareGroupStateRequest: topics.partitions)),
+        Key::ReadShareGroupStateSummary => {
             frame(version, &filled!(ReadShareGroupStateSummaryRequest: topics.partitions))
         }
-        ApiKey::DescribeShareGroupOffsets => frame(version, &filled!(DescribeShareGroupOffsetsRequest: groups)),
-        ApiKey::AlterShareGroupOffsets => frame(version, &filled!(AlterShareGroupOffsetsRequest: topics.partitions)),
-        ApiKey::DeleteShareGroupOffsets => frame(version, &filled!(DeleteShareGroupOffsetsRequest: topics)),
+        Key::DescribeShareGroupOffsets => frame(version, &filled!(DescribeShareGroupOffsetsRequest: groups)),
+        Key::AlterShareGroupOffsets => frame(version, &filled!(AlterShareGroupOffsetsRequest: topics.partitions)),
+        Key::DeleteShareGroupOffsets => frame(version, &filled!(DeleteShareGroupOffsetsRequest: topics)),
         _ => return None,
     })
 }

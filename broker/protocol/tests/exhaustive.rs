@@ -1,4 +1,5 @@
 //! The most that one hostile frame can make us hold, measured by an allocator that counts.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 #![allow(unsafe_code, reason = "an allocator that counts is the only way to see what was asked for")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -6,11 +7,13 @@ use std::cell::Cell;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use model::BatchHeader;
+use protocol::APIS;
 use protocol::limits::DECOMPRESSED_BYTES_MAX;
 use protocol::records::{
-    Compression, DecodeError, DecompressError, ProducerFields, Record, check_records, encode_batch,
+    Compression, DecodeError, DecompressError, Level, ProducerFields, Recompression, Record, check_records,
+    decode_batches, encode_batch, recompress,
 };
-use protocol::{APIS, decode_extended_request};
+use protocol::wire::decode_request;
 
 struct Counting;
 
@@ -41,7 +44,7 @@ static ALLOCATOR: Counting = Counting;
 
 /// Bytes beyond the frame itself that reading it took at its peak.
 fn cost(frame: Bytes) -> usize {
-    peak_of(|| drop(decode_extended_request(model::MetadataVersion::NEWEST, frame))).0
+    peak_of(|| drop(decode_request(frame))).0
 }
 
 /// Bytes that were held at the peak beyond those before, and what came of it.
@@ -91,4 +94,22 @@ fn no_frame_and_no_batch_costs_more_than_the_limits_allow() {
 fn bomb(codec: Compression) -> Bytes {
     let huge = Record { value: Some(vec![0; DECOMPRESSED_BYTES_MAX + 1].into()), ..Record::default() };
     encode_batch(&[huge], codec, ProducerFields::default())
+}
+
+#[test]
+fn a_decompression_bomb_is_refused() {
+    let huge = Record { value: Some(vec![0; 129 << 20].into()), ..Record::default() };
+    for compression in [Compression::Gzip, Compression::Lz4, Compression::Zstd, Compression::Snappy] {
+        let batch = encode_batch(std::slice::from_ref(&huge), compression, ProducerFields::default());
+        assert!(
+            matches!(decode_batches(batch), Err(DecodeError::Decompress(DecompressError::Bomb { .. }))),
+            "{compression:?}"
+        );
+        let batch = encode_batch(std::slice::from_ref(&huge), compression, ProducerFields::default());
+        let header = BatchHeader::verify(&batch).unwrap();
+        let bomb = Err(DecodeError::Decompress(DecompressError::Bomb { max: 128 << 20 }));
+        assert_eq!(check_records(&header, &batch).map(|_| ()), bomb, "{compression:?}");
+        let to = Recompression { codec: Compression::None, level: Level::Usual };
+        assert_eq!(recompress(&header, &batch, to).map(|_| ()), bomb, "{compression:?}");
+    }
 }
