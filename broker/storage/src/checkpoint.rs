@@ -1,4 +1,4 @@
-//! Small state files, replaced whole: after a crash or a loss of power there is the old content or the new, never a mixture.
+//! Small state files, replaced whole: after a crash or power loss there is the old content or the new, never a mixture.
 
 use std::io;
 
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_reads_back_and_no_changed_or_missing_byte_goes_unseen() {
+    fn a_sealed_file_round_trips_and_any_changed_or_missing_byte_is_detected() {
         let sealed = seal(b"epoch 5, voted for 2");
         assert_eq!(unseal(&sealed), Some(&b"epoch 5, voted for 2"[..]));
         for at in 0..sealed.len() {

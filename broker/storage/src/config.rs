@@ -56,7 +56,7 @@ pub struct LogConfig {
     pub min_cleanable_dirty_ratio: f64,
     /// `min.compaction.lag.ms`: a record younger than this stays as it is.
     pub min_compaction_lag: Duration,
-    /// `max.compaction.lag.ms`: a record older than this is compacted whatever the ratio; none (Kafka's largest number) is never.
+    /// `max.compaction.lag.ms`: older records are compacted whatever the ratio; none (Kafka's maximum) is never.
     pub max_compaction_lag: Option<Duration>,
     /// `cleanup.policy`
     pub cleanup_policy: CleanupPolicy,

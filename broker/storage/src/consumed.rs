@@ -47,8 +47,8 @@ impl<D: Disk> Log<D> {
     /// read of `from..below` returns. It leaves errors to that read.
     pub fn first_gap(&self, from: Offset, below: Offset, bytes_max: usize) -> Option<Range<Offset>> {
         let is_gap = |header: &BatchHeader| {
-            let is_restored = header.is_control() && header.max_timestamp == crate::repair::RESTORED_MARKER_TIME;
-            is_restored || header.is_emptied() && self.compacted < Some(header.end_offset())
+            crate::repair::is_restored_marker(header)
+                || header.is_emptied() && self.compacted < Some(header.end_offset())
         };
         let bytes = Cell::new(0);
         let is_last = |header: &BatchHeader| {

@@ -258,7 +258,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn in_memory_are_less_places_than_a_block_has_and_none_of_a_segment_that_is_full() {
+    async fn memory_holds_less_than_a_block_of_entries_and_none_for_a_full_segment() {
         let directory = tempfile::tempdir().unwrap();
         let host = RealHost::new(directory.path()).unwrap();
         let mut index = Index::new(&LogConfig::default());

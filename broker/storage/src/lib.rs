@@ -4,7 +4,7 @@
 //! <directory>/00000000000000000000.log     batches, one after the other, exactly as they travel (Kafka's format)
 //!             00000000000000184213.log     the next segment, named by the offset of its first record
 //!             00000000000000184213.index   where its batches stand, and how late they are
-//!             00000000000000184213.snapshot which producers wrote what lies before: where a segment begins, and the recovery point is
+//!             00000000000000184213.snapshot producer state, at each segment start and at the recovery point
 //!             ….log.<id>.journal.tmp       the [journal] of the parent directory may have bytes of this segment
 //!             ….log.<…>.synced.tmp         how far this segment is synced beyond the recovery point
 //!             leader-epoch-checkpoint      which epoch wrote which stretch
@@ -28,10 +28,10 @@
 //! short, and must not count as in sync.
 //!
 //! Three rules make that hold:
-//! 1. *A position of a file is written once*, or again with the same bytes. A truncation, or an append that failed half way, begins a new segment file;
-//!    bytes of two histories never mix in one file, in whatever order its sectors reach the device.
-//! 2. *A segment ends where the next one begins.* A file that is longer has a truncated tail, which the next file hides; so a
-//!    file is never removed while one that it bounds may still be longer on the device.
+//! 1. *A position of a file is written once*, or again with the same bytes. A truncation, or a partial append, begins a
+//!    new segment file; bytes of two histories never mix in one file, in whatever order its sectors reach the device.
+//! 2. *A segment ends where the next one begins.* A file that is longer has a truncated tail, which the next file
+//!    hides; so a file is never removed while one that it bounds may still be longer on the device.
 //! 3. *Nothing is overwritten in place* but the last block of an index, which has its own checksum. Small state files
 //!    are replaced whole: temporary file, sync, rename, directory sync.
 //!
@@ -60,6 +60,7 @@ mod log_start;
 mod old_index_files;
 mod producer_snapshot;
 mod producers;
+mod range_checks;
 mod recent;
 mod records;
 mod recovery;
@@ -67,7 +68,6 @@ mod recovery_point;
 pub mod remote;
 mod removal;
 pub mod repair;
-mod resent;
 mod reset;
 mod retention;
 mod salvage;

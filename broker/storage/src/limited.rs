@@ -1,4 +1,4 @@
-//! Reads for responses that may hold only so much memory. What does not fit stays in its file, so a read never waits for memory.
+//! Reads for responses with a memory limit. What does not fit stays in its file, so a read never waits for memory.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use crate::walk::{HEADER_CHUNK, Walk};
 use crate::{Log, ReadLimits, Records, StorageError};
 
 impl<D: Disk> Log<D> {
-    /// As [`Log::read_to_send`], within `limits`. Only a disk that has no [`File::range`] can make it exceed them, by one batch.
+    /// As [`Log::read_to_send`], within `limits`. Only a disk without [`File::range`] can exceed them, by one batch.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -24,10 +24,13 @@ impl<D: Disk> Log<D> {
             Some(segment) => segment.range(from, below, (1, limits.bytes_max)),
             None => Ok(None),
         };
-        within(limits, |bytes_max| self.read_to_send(from, below, bytes_max), in_file)
+        match within(limits, |bytes_max| self.read_to_send(from, below, bytes_max), in_file)? {
+            Records::InFile(range) => self.checked(range, from).map(Records::InFile),
+            records @ Records::InMemory(_) => Ok(records),
+        }
     }
 
-    /// As [`Log::read_records`], within `limits`. A part of a file ends before the next batch that compaction has emptied.
+    /// As [`Log::read_records`], within `limits`. A file range ends before the next batch that compaction has emptied.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -40,10 +43,9 @@ impl<D: Disk> Log<D> {
         let below = self.readable_below(from, below)?;
         let in_file = || self.records_in_file(from, below, limits.bytes_max);
         let records = within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)?;
-        if let Records::InFile(range) = &records {
-            self.verify_if_resent(range, from, below)?;
-        }
-        Ok(records)
+        let Records::InFile(range) = records else { return Ok(records) };
+        let first = self.first_with_records(from, below)?.map_or(from, |first| first.max(from));
+        self.checked(range, first).map(Records::InFile)
     }
 
     /// The offsets of the batches that [`Log::read_records`] returned for `from..below`; the log has not changed since.
@@ -74,8 +76,8 @@ impl<D: Disk> Log<D> {
 
     /// The aborted transactions that overlap the batches which [`Log::read_records`] returned for `from..below`.
     ///
-    /// A producer snapshot can bring back one whose marker compaction has removed since. It is left out: without the marker, a consumer
-    /// would skip the producer's later transactions too.
+    /// A producer snapshot can bring back one whose marker compaction has removed since. It is left out: without the
+    /// marker, a consumer would skip the producer's later transactions too.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -90,7 +92,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// The first abort marker that `records` lack, although they have a batch of its transaction and go on after it.
-    /// Repairs of release 85fcbc68 have left such logs. A `read_committed` response must end there.
+    /// Repairs of release 0.1.3 have left such logs. A `read_committed` response must end there.
     pub fn first_lost_marker(&self, records: &Records) -> Option<Offset> {
         let Records::InMemory(bytes) = records else { return None };
         self.compacted?;

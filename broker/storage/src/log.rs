@@ -19,8 +19,8 @@ use crate::sent::Records;
 use crate::sync_marker::SyncMarker;
 use crate::{LogConfig, Recovery, StorageError, index_file, timestamps};
 
-/// The log of one replica. Its owner keeps it under a lock: nothing but [`Log::open`] and a [`PendingSync`](crate::PendingSync)
-/// waits. After a write or a sync that failed, every call gives [`StorageError::Failed`].
+/// A replica's log. Its owner locks it: only [`Log::open`] and a [`PendingSync`](crate::PendingSync) wait. After a
+/// failed write or sync, every call gives [`StorageError::Failed`].
 pub struct Log<D: Disk> {
     pub(crate) disk: D,
     pub(crate) directory: String,
@@ -66,8 +66,8 @@ pub struct Log<D: Disk> {
     pub(crate) expiring_markers: ExpiringMarkers,
     pub(crate) syncs_begun: u64,
     pub(crate) recent: Option<Arc<RecentBatches>>,
-    /// The offset of the last read that a consumer got from a file, and how often it was repeated.
-    pub(crate) last_sent: parking_lot::Mutex<(Offset, u32)>,
+    pub(crate) sent_offsets: parking_lot::Mutex<crate::range_checks::SentOffsets>,
+    pub(crate) end_at_open: Offset,
     /// False during a reset, when appends are forbidden.
     pub(crate) is_settled: bool,
     /// The log is read-only.
@@ -133,12 +133,13 @@ impl<D: Disk> Log<D> {
             expiring_markers: ExpiringMarkers::default(),
             syncs_begun: 0,
             recent: None,
-            last_sent: parking_lot::Mutex::default(),
+            sent_offsets: parking_lot::Mutex::default(),
+            end_at_open: Offset::ZERO,
             is_settled: recovery.begun_anew.is_none(),
             is_closed: false,
             failure: Failure::default(),
         };
-        log.synced = log.end();
+        (log.synced, log.end_at_open) = (log.end(), log.end());
         log.assert_invariants();
         Ok((log, recovery))
     }
@@ -245,8 +246,8 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Whole batches from the one that holds `from`, none that begins at or after `below`; at least one, even if larger than
-    /// `bytes_max`; none if `from` is the log's end or not below `below`. May stop short at the end of a segment.
+    /// Whole batches from the one that holds `from`, none that begins at or after `below`; at least one, even if larger
+    /// than `bytes_max`; none if `from` is the log's end or not below `below`. May stop short at the end of a segment.
     ///
     /// # Errors
     /// `OutOfRange` if `from` is not in the log; `Corrupt` or `Unreadable` if the first batch is damaged. Batches
@@ -384,7 +385,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// The first record whose timestamp is at or after `at`, with its timestamp and its epoch. None if every record is earlier.
+    /// The first record at or after `at`, with its timestamp and its epoch. None if every record is earlier.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -403,7 +404,7 @@ impl<D: Disk> Log<D> {
         Ok(None)
     }
 
-    /// The first record that has the latest timestamp of all, as [`Log::offset_for_time`] finds it. None if the log is empty.
+    /// The first record with the highest timestamp, as [`Log::offset_for_time`] finds it. None if the log is empty.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -458,14 +459,21 @@ impl<D: Disk> Log<D> {
             if let Err(error) = BatchHeader::verify(batch) {
                 return bad(error.to_string());
             }
-            if base != offset {
-                return bad(format!("the batch has offset {base}, expected {offset}"));
-            }
-            if self.epochs.epoch_at(base.max(self.start)) != Some(header.leader_epoch) {
-                return bad(format!("the batch at offset {base} has unexpected leader epoch {}", header.leader_epoch));
-            }
+            self.check_header(offset, &header).or_else(bad)?;
             expected = Some(header.end_offset());
             whole_before += header.size;
+        }
+        Ok(())
+    }
+
+    /// Checks the fields that the checksum does not cover.
+    pub(crate) fn check_header(&self, expected: Offset, header: &BatchHeader) -> Result<(), String> {
+        let base = header.base_offset;
+        if base != expected {
+            return Err(format!("the batch has offset {base}, expected {expected}"));
+        }
+        if self.epochs.epoch_at(base.max(self.start)) != Some(header.leader_epoch) {
+            return Err(format!("the batch at offset {base} has unexpected leader epoch {}", header.leader_epoch));
         }
         Ok(())
     }

@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_read_back_and_no_other_file_is_taken_for_a_snapshot() {
+    fn a_snapshot_name_round_trips_and_other_names_are_ignored() {
         let snapshot = SnapshotId { end: Offset(184_213), epoch: LeaderEpoch(7) };
         let path = path("data", snapshot);
         assert_eq!(path, "data/00000000000000184213-0000000007.checkpoint");

@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_came_first_goes_first_when_there_is_no_more_room() {
+    fn the_oldest_entry_is_evicted_first() {
         let recent = RecentBatches::new(10);
         let [first, second, third] =
             [&b"aaaa"[..], b"bbbb", b"cccc"].map(|bytes| recent.put(&Bytes::from_static(bytes)));

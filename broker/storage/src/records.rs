@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use compression::{Compression, STORED_BYTES_MAX};
-use model::{BATCH_HEADER_LENGTH, BatchHeader};
+use model::{BATCH_HEADER_LENGTH, BatchHeader, varint};
 
 /// One record. Numbers are relative to the batch's base.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,14 +47,14 @@ pub(crate) fn records(plain: &[u8]) -> impl Iterator<Item = Option<RawRecord<'_>
 
 fn take_record<'a>(rest: &mut &'a [u8]) -> Option<RawRecord<'a>> {
     let from = *rest;
-    let length = usize::try_from(varint(rest)?).ok()?;
+    let length = usize::try_from(varint::take(rest)?).ok()?;
     let (mut body, after) = rest.split_at_checked(length)?;
     *rest = after;
     let (&attributes, after_attributes) = body.split_first()?;
     body = after_attributes;
-    let timestamp_delta = varint(&mut body)?;
+    let timestamp_delta = varint::take(&mut body)?;
     let after_timestamp = body;
-    let offset_delta = varint(&mut body)?;
+    let offset_delta = varint::take(&mut body)?;
     let key = sized(&mut body)?;
     let has_value = sized(&mut body)?.is_some();
     let bytes = &from[..from.len() - after.len()];
@@ -65,8 +65,8 @@ impl RawRecord<'_> {
     /// Appends the same record with another timestamp to `out`.
     pub(crate) fn put_at(&self, timestamp_delta: i64, out: &mut Vec<u8>) {
         let mut delta = Vec::with_capacity(10);
-        put_varint(&mut delta, timestamp_delta);
-        put_varint(out, (1 + delta.len() + self.after_timestamp.len()) as i64);
+        varint::put(&mut delta, timestamp_delta);
+        varint::put(out, (1 + delta.len() + self.after_timestamp.len()) as i64);
         out.push(self.attributes);
         out.extend(&delta);
         out.extend(self.after_timestamp);
@@ -75,32 +75,9 @@ impl RawRecord<'_> {
 
 /// Length-prefixed bytes; `Some(None)` if they are null.
 fn sized<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
-    let length = varint(bytes)?;
+    let length = varint::take(bytes)?;
     let Ok(length) = usize::try_from(length) else { return (length == -1).then_some(None) };
     let (sized, after) = bytes.split_at_checked(length)?;
     *bytes = after;
     Some(Some(sized))
-}
-
-/// Reads a zigzag varint.
-pub(crate) fn varint(bytes: &mut &[u8]) -> Option<i64> {
-    let mut value = 0u64;
-    for shift in (0..64).step_by(7) {
-        let (&byte, after) = bytes.split_first()?;
-        *bytes = after;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some((value >> 1) as i64 ^ -((value & 1) as i64));
-        }
-    }
-    None
-}
-
-fn put_varint(bytes: &mut Vec<u8>, value: i64) {
-    let mut rest = ((value << 1) ^ (value >> 63)) as u64;
-    while 0x80 <= rest {
-        bytes.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    bytes.push(rest as u8);
 }

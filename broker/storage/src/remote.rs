@@ -8,6 +8,7 @@
 //! covers offsets and leader epochs. It names the partition and the offsets too, so an object in the wrong place counts
 //! as damaged.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::{BufMut, Bytes};
@@ -26,7 +27,7 @@ const ABORTED_BYTES: usize = 24;
 const NO_TIMESTAMP: Timestamp = Timestamp(-1);
 
 pub const CHUNKS_MAX: usize = 64;
-/// So many bytes at the start of an object contain its index: that of `CHUNKS_MAX` chunks and `REMOTE_EPOCHS_MAX` epochs.
+/// This many leading bytes of an object hold its index, of up to `CHUNKS_MAX` chunks and `REMOTE_EPOCHS_MAX` epochs.
 pub const INDEX_BYTES_MAX: u64 = 8 << 10;
 
 /// Consecutive batches, and the aborted transactions that overlap them.
@@ -138,6 +139,21 @@ impl Chunk {
         placed.skip_while(move |(one, _)| one.end_offset() <= start).take_while(move |(one, _)| one.base_offset < end)
     }
 
+    /// Its batches, each with whether its transaction was aborted.
+    pub fn batches(&self) -> impl Iterator<Item = (BatchHeader, Bytes, bool)> {
+        let aborted: BTreeMap<_, _> =
+            self.aborted.iter().map(|one| ((one.producer.0, one.marker), one.first)).collect();
+        self.batches_in(self.offsets.clone()).map(move |(header, bytes)| {
+            let (producer, base) = (header.producer_id, header.base_offset);
+            let next = aborted.range((producer, base)..=(producer, Offset(i64::MAX))).next();
+            (
+                header,
+                self.records.slice(bytes),
+                header.is_transactional() && next.is_some_and(|(_, first)| *first <= base),
+            )
+        })
+    }
+
     /// For a consumer: the first batches of `offsets` that have records, at least one, and where they end.
     pub fn read(&self, offsets: Range<Offset>, bytes_max: usize) -> Option<(Bytes, Offset)> {
         let mut batches = self.batches_in(offsets).skip_while(|(header, _)| header.is_emptied());
@@ -243,6 +259,11 @@ impl SegmentWriter {
 impl SegmentIndex {
     /// Reads the start of an object. None unless it is the intact index of `segment`.
     pub fn decode(bytes: &[u8], partition: PartitionId, segment: &RemoteSegment) -> Option<SegmentIndex> {
+        SegmentIndex::with_partition(bytes, segment).and_then(|(index, own)| (own == partition).then_some(index))
+    }
+
+    /// The same for an object whose partition is not known.
+    pub fn with_partition(bytes: &[u8], segment: &RemoteSegment) -> Option<(SegmentIndex, PartitionId)> {
         let (length, rest) = bytes.split_first_chunk()?;
         let length = u32::from_be_bytes(*length);
         let stored: StoredIndex = minicbor::decode(unseal(rest.get(..length as usize)?)?).ok()?;
@@ -259,10 +280,11 @@ impl SegmentIndex {
             });
             (offset, position) = (end, next);
         }
-        let is_expected = (stored.version, stored.partition) == (VERSION, (partition.topic, partition.index))
+        let partition = PartitionId { topic: stored.partition.0, index: stored.partition.1 };
+        let is_expected = stored.version == VERSION
             && (stored.base, offset, position) == (segment.base, segment.end, segment.object_bytes)
             && chunks.iter().all(|chunk| !chunk.offsets.is_empty() && !chunk.bytes.is_empty());
         let epochs = Epochs::from_entries(stored.epochs.iter().map(|&(epoch, start)| EpochStart { epoch, start }));
-        (is_expected && !chunks.is_empty()).then_some(SegmentIndex { epochs, chunks })
+        (is_expected && !chunks.is_empty()).then_some((SegmentIndex { epochs, chunks }, partition))
     }
 }

@@ -86,7 +86,7 @@ impl<D: Disk> Log<D> {
         retention.due(oldest.map(|segment| self.retention_extent(segment, now)), self.bytes(), now)
     }
 
-    /// The segments that have records from `from` on. The first does not count its bytes below that, if they can be told.
+    /// The segments that have records from `from` on. The first does not count its bytes below that, if they are known.
     pub fn extents_from(&self, from: Offset, now: Timestamp) -> Vec<Extent> {
         let later = self.segments[self.segment_of(from)..].iter().filter(|one| 0 < one.length && from < one.end);
         let extent = |segment: &Segment<D::File>| {

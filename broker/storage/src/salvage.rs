@@ -1,6 +1,6 @@
 //! Reads past damage, for a reader that has no other copy.
 //!
-//! A damaged header hides where the next batch begins, so the file is searched for one whose checksum, offsets and leader epoch fit.
+//! A damaged header hides the next batch, so the file is searched for one whose checksum, offsets and leader epoch fit.
 
 use bytes::{Bytes, BytesMut};
 use host::{Disk, File};
@@ -16,8 +16,8 @@ const MAGIC_POSITION: u64 = 16;
 const MAGIC: u8 = 2;
 
 impl<D: Disk> Log<D> {
-    /// The first intact batch that holds `from` or follows it in the same segment, and the offset at which it begins. If there is none:
-    /// no bytes, and the end of the segment. The records from `from` up to that offset cannot be read.
+    /// The first intact batch that holds `from` or follows it in the same segment, and its base offset. If there is
+    /// none: no bytes, and the end of the segment. The records from `from` up to that offset cannot be read.
     ///
     /// # Errors
     /// `OutOfRange` if `from` is not in the log; the log's failure if it has failed.

@@ -140,7 +140,7 @@ impl<D: Disk> Scan<'_, D> {
         if bounds.synced_bytes != u64::MAX {
             model::reached!("a start walked on from what an index of the last segment told");
             segment.first_time = match segment.read_first_time(bounds.file_length) {
-                // It only says when to roll. A reader of that batch reports the damage, and the rest of the log is served.
+                // It only says when to roll. A reader of that batch reports the damage, and the rest is served.
                 Err(StorageError::Corrupt { .. }) => None,
                 time => time?,
             };
@@ -209,7 +209,7 @@ impl<D: Disk> Scan<'_, D> {
             let batch = walk.batch(&header).map_err(|error| segment.refused(position, error))?;
             if !has_known_epochs && recovered.epochs.last().is_some_and(|last| header.leader_epoch < last) {
                 let reason = format!("the batch at offset {expected} has a lower leader epoch than the previous batch");
-                // No torn write does this to a whole batch. The wrong epoch may be the previous one, which a cut would keep.
+                // No torn write does this to a whole batch. A cut would keep the previous epoch, which may be wrong.
                 if BatchHeader::verify(batch).is_ok() {
                     return Err(StorageError::Corrupt { file: segment.path.clone(), position, reason }.into());
                 }

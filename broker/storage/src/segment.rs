@@ -287,8 +287,8 @@ impl<F: File> Segment<F> {
         Err(StorageError::Corrupt { file: self.path.clone(), position, reason })
     }
 
-    /// Whole batches from the one that holds `from`, none that begins at or after `below`; at least one, even if larger than
-    /// `bytes_max`.
+    /// Whole batches from the one that holds `from`, none that begins at or after `below`; at least one, even if larger
+    /// than `bytes_max`.
     pub(crate) fn read(&self, from: Offset, below: Offset, bytes_max: usize) -> Result<Bytes, StorageError> {
         let Some((position, first)) = self.locate(from)? else { return Ok(Bytes::new()) };
         if below <= first.base_offset {

@@ -75,8 +75,8 @@ impl<D: Disk> Log<D> {
     /// not be reset to a lower offset, which could reuse the file names.
     ///
     /// # Errors
-    /// `Full` if the start is beyond the log's end and its segment cannot be created. The log is then as it was, but a restart would find
-    /// the new start: call this again. Others are final.
+    /// `Full` if the start is beyond the log's end and its segment cannot be created. The log is then as it was, but a
+    /// restart would find the new start: call this again. Others are final.
     pub fn let_go(&mut self, kept: StartKept) -> Result<PendingRemoval<D>, StorageError> {
         self.may_change()?;
         if kept.to == self.start && kept.has_snapshot {

@@ -1,7 +1,7 @@
 //! Syncs a log. A sync begins and finishes under the owner's lock, with the I/O outside it.
 //!
-//! A *flush* only makes the records durable, through the journal if it can. A *checkpoint* syncs the log's own files and
-//! advances the recovery point, which takes several syncs. The two may overlap, and finish in either order.
+//! A *flush* only makes the records durable, through the journal if it can. A *checkpoint* syncs the log's own files
+//! and advances the recovery point, which takes several syncs. The two may overlap, and finish in either order.
 
 use std::borrow::Cow;
 
@@ -102,7 +102,7 @@ impl Checkpoint {
         epochs.chain(snapshots).chain([Cow::from(self.point.to_text().into_bytes())])
     }
 
-    /// Writes and syncs all of them, together, under temporary names. An error comes with the file that could not be written.
+    /// Writes and syncs all of them, together, under temporary names. An error comes with the file that failed.
     async fn write<D: Disk>(&self, disk: &D, directory: &str) -> Result<(), (String, std::io::Error)> {
         let files = self.paths(directory).into_iter().zip(self.contents());
         let written = files.map(|(path, bytes)| async move {
@@ -300,7 +300,7 @@ impl<D: Disk> Log<D> {
         };
         let placed = paths.iter().take_while(rename).count();
         checkpoint.remove_temporary(&self.disk, paths[placed..].iter().cloned());
-        // The log must know each file that is in place, even if the rest is not: a truncation has to remove or replace it.
+        // The log must know each file in place, even if the rest is not: a truncation must remove or replace it.
         let placed_snapshots = placed.saturating_sub(usize::from(checkpoint.epochs.is_some()));
         for (offset, _) in checkpoint.snapshots.iter().take(placed_snapshots) {
             if let Ok(index) = self.snapshots.binary_search_by_key(offset, |snapshot| snapshot.offset) {

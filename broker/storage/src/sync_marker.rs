@@ -69,7 +69,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// The log is durable up to `point`, where it has the offset `end`. A failure only leaves the earlier marker in place.
+    /// The log is durable up to `point`, at offset `end`. A failure only leaves the earlier marker in place.
     pub(crate) fn advance_sync_marker(&mut self, point: RecoveryPoint, end: Offset) {
         let marker = SyncMarker { point, end, epoch: self.epochs.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE) };
         let is_known = Some(marker.point) <= self.recovery_point || Some(marker) <= self.sync_marker;

@@ -17,8 +17,8 @@ fn config_of_a_log() -> LogConfig {
     LogConfig { index_interval_bytes: 128, segment_bytes: 1 << 20, ..LogConfig::default() }
 }
 
-/// A log as it is opened after anything: the first byte says how many of those that follow are its recovery point; the rest is its
-/// segment, as it is, and once more as one batch that passes every check.
+/// A log as it is opened after anything: the first byte says how many of those that follow are its recovery point; the
+/// rest is its segment, as it is, and once more as one batch that passes every check.
 pub(crate) fn logs(data: &[u8]) {
     let [length, rest @ ..] = data else { return };
     let (point, segment) = rest.split_at(usize::from(*length).min(rest.len()));
@@ -28,11 +28,16 @@ pub(crate) fn logs(data: &[u8]) {
     }
 }
 
+fn put(disk: &MemoryDisk, path: &str, bytes: &[u8]) {
+    assert!(host::Disk::create(disk, path).is_ok());
+    disk.overwrite(path, bytes.to_vec());
+}
+
 fn log(point: &[u8], segment: &[u8]) {
     let disk = MemoryDisk::default();
-    disk.put(&format!("{DIRECTORY}/{:020}.log", 0), segment);
+    put(&disk, &format!("{DIRECTORY}/{:020}.log", 0), segment);
     if !point.is_empty() {
-        disk.put(&format!("{DIRECTORY}/recovery-point-checkpoint"), point);
+        put(&disk, &format!("{DIRECTORY}/recovery-point-checkpoint"), point);
     }
     let Some(opened) = Log::open(&disk, DIRECTORY, config_of_a_log()).now_or_never() else {
         panic!("a disk in memory never waits")
@@ -53,7 +58,7 @@ pub(crate) fn journals(data: &[u8]) {
     let frame = seal(&[&LAP[..], &(data.len() as u32).to_be_bytes(), data].concat());
     for bytes in [data, &[&file[..], data].concat(), &[&file[..], &frame].concat()] {
         let disk = MemoryDisk::default();
-        disk.put("data/journal/0.frames", bytes);
+        put(&disk, "data/journal/0.frames", bytes);
         let _replayed = journal::replay(&disk, "data", Planted::NONE).now_or_never();
     }
 }
@@ -66,7 +71,7 @@ pub(crate) fn metadata(data: &[u8]) {
     }
 }
 
-/// An object of tiered storage after a line with its name: as it is, and once more with the checksum of its index made right.
+/// A tiered storage object after a line with its name: once unchanged, and once with its index checksum corrected.
 pub(crate) fn objects(data: &[u8]) {
     use model::remote::{RemoteLog, RemoteObject};
     use storage::remote::{Chunk, SegmentIndex};

@@ -1,14 +1,16 @@
-//! Every parser that reads what others wrote, each as one function over bytes: it may refuse them, and must neither panic nor
-//! ask for more memory than its limits say.
+//! Every parser that reads what others wrote, each as one function over bytes: it may refuse them, and must neither
+//! panic nor ask for more memory than its limits say.
 //!
 //! ```text
-//!  seeds ──▶ tests/mutations.rs        the seeds, and thousands of changes to them, on any compiler
+//!  seeds ──▶ tests/mutations           the seeds, and thousands of changes to them, on any compiler
 //!        ──▶ libfuzzer/fuzz_targets/   the same functions under cargo-fuzz, guided by coverage
 //! ```
-//! What people write on command lines (seeds, shards, spans, names of bugs) is read by the binary `trial`, and tried there.
+//! Command-line values (seeds, shards, spans, bug names) are parsed by the binary `trial`, and tested there.
 
 mod broker;
 mod conform;
+#[allow(dead_code, clippy::unwrap_used, clippy::expect_used, reason = "the storage tests own it, and inject faults")]
+#[path = "../../../broker/storage/tests/log/disk.rs"]
 mod disk;
 mod security;
 mod trial;

@@ -1,4 +1,4 @@
-//! What a node reads to authenticate: SASL messages, tokens, JAAS entries, mapping rules, key stores and HTTP responses.
+//! What a node reads to authenticate: SASL messages, tokens, JAAS entries, mapping rules, key stores, HTTP responses.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use model::{Planted, ScramMechanism, Secret, Timestamp};
 use security::jwt::{self, Keys, TokenRules};
 use security::{Accounts, Exchange, Mechanism, PrincipalRules, Step, jaas, scram};
 
-/// The input is the client's messages, one on each line. None of them may log in as the SCRAM user, whose keys belong to no
-/// password.
+/// The input is the client's messages, one on each line. None of them may log in as the SCRAM user, whose keys belong
+/// to no password.
 pub(crate) fn logins(data: &[u8]) {
     let rules =
         TokenRules { issuer: None, audiences: Vec::new(), subject_claim: "sub".into(), clock_skew: Duration::ZERO };

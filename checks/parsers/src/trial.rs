@@ -4,21 +4,21 @@ use std::fmt::{Debug, Display};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use ::trial::application::{ExtendedFeed, Options};
-use ::trial::audit::{Comparison, Expectation, ExtendedExpectation, json_lines};
+use ::trial::application::{FeedSpec, Options};
+use ::trial::audit::{Comparison, Expectation, Pipeline, json_lines};
 use ::trial::serve::{Contents, Feed, Recorded, ScheduledFault, Stored};
 use evidence::{History, Table};
 use model::Endpoint;
 use scenarios::{
-    Chance, ClockDrift, ClockOffset, ExtendedScenario, PartitionName, Range, Rate, Selector, Setting, Span, Throughput,
+    Chance, ClockDrift, ClockOffset, PartitionName, Range, Rate, Selector, Setting, Span, Spec, Throughput,
 };
 
 /// A scenario file: what is read is written, and read again as the same.
 pub(crate) fn scenario_files(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
-    if let Ok(scenario) = ExtendedScenario::parse("fuzz.toml", text) {
+    if let Ok(scenario) = Spec::parse("fuzz.toml", text) {
         let written = scenario.to_toml();
-        assert_eq!(ExtendedScenario::parse("fuzz.toml", &written).as_ref().ok(), Some(&scenario), "{written}");
+        assert_eq!(Spec::parse("fuzz.toml", &written).as_ref().ok(), Some(&scenario), "{written}");
     }
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn settings(data: &[u8]) {
     let (line, file) = text.split_once('\n').unwrap_or((text, ""));
     let Ok(setting) = line.parse::<Setting>() else { return };
     if let Ok(changed) = setting.apply("fuzz.toml", file) {
-        let _read = ExtendedScenario::parse("fuzz.toml", &changed);
+        let _read = Spec::parse("fuzz.toml", &changed);
     }
 }
 
@@ -46,10 +46,10 @@ pub(crate) fn words(data: &[u8]) {
     word::<PartitionName>(text);
     word::<Endpoint>(text);
     word::<Expectation>(text);
-    word::<ExtendedExpectation>(text);
+    word::<Pipeline>(text);
     word::<Comparison>(text);
     word::<Feed>(text);
-    word::<ExtendedFeed>(text);
+    word::<FeedSpec>(text);
     let _parsed = text.parse::<ScheduledFault>();
 }
 
@@ -70,7 +70,7 @@ fn word<W: FromStr + Display + PartialEq + Debug>(text: &str) {
 
 const HEADER: &[u8] = b"{\"history\":1}\n";
 
-/// A history as `trial check` reads and judges it, and as a report reads it: the bytes as they are, and once more behind a header.
+/// A history as `trial check` reads and judges it, and as a report reads it: once unchanged, once after a header.
 pub(crate) fn histories(data: &[u8]) {
     for bytes in [data, &[HEADER, data].concat()] {
         if let Ok(table) = Table::read(bytes) {
@@ -84,15 +84,19 @@ pub(crate) fn histories(data: &[u8]) {
 
 /// The file of a run, as `trial report` reads and shows it.
 pub(crate) fn runs(data: &[u8]) {
-    if let Ok((run, _)) = reports::read(data) {
-        let _shown = (reports::terminal(&run, reports::View::Everything), reports::page(&run), reports::json(&run));
+    if let Ok((scenario, run, history)) = reports::load(data) {
+        let _shown = (
+            reports::terminal(&run, reports::View::Everything),
+            reports::run_page(&scenario, &run, &history),
+            reports::json(&run),
+        );
     }
 }
 
 /// What `trial serve` recorded, as `trial replay` and the migration read it.
 pub(crate) fn recordings(data: &[u8]) {
     let Ok(recorded) = Recorded::parse(data.to_vec().into(), PathBuf::new()) else { return };
-    if let Ok(scenario) = ExtendedScenario::parse_ground("fuzz.toml", &recorded.header.scenario) {
+    if let Ok(scenario) = Spec::parse_ground("fuzz.toml", &recorded.header.scenario) {
         let _contents = Contents::of(&recorded, &scenario);
     }
 }

@@ -1,7 +1,7 @@
 //! What comes over the wire: requests, answers, record batches.
 
 use bytes::{Bytes, BytesMut};
-use model::{BATCH_HEADER_LENGTH, BatchHeader, MetadataVersion};
+use model::{BATCH_HEADER_LENGTH, BatchHeader};
 use protocol::decode_response;
 use protocol::messages::*;
 use protocol::records::{
@@ -15,10 +15,10 @@ const FRAME_BYTES_MAX: usize = 1 << 20;
 pub(crate) fn requests(data: &[u8]) {
     let mut buffer = BytesMut::from(data);
     while let Ok(Some(frame)) = protocol::next_frame(&mut buffer, FRAME_BYTES_MAX) {
-        let _read = protocol::decode_extended_request(MetadataVersion::NEWEST, frame);
+        let _read = protocol::wire::decode_request(frame);
     }
     // The same bytes as one frame, so that a fuzzer need not learn to write lengths first.
-    let _read = protocol::decode_extended_request(MetadataVersion::NEWEST, Bytes::copy_from_slice(data));
+    let _read = protocol::wire::decode_request(Bytes::copy_from_slice(data));
 }
 
 /// An answer as a client or a peer reads it: the first byte chooses the API, the second the version.
@@ -47,7 +47,7 @@ pub(crate) fn answers(data: &[u8]) {
     }
 }
 
-/// Record batches as a consumer reads them: as they are, and once more as one batch with its length, magic and checksum made right.
+/// Record batches as a consumer reads them: unchanged, then as one batch with corrected length, magic and checksum.
 pub(crate) fn records(data: &[u8]) {
     let _read = decode_batches(Bytes::copy_from_slice(data));
     if let Some(batch) = made_right(data) {

@@ -53,7 +53,7 @@ impl<D: Disk> Compaction<D> {
     /// `Full` if there is no space: the log is compacted, but its checkpoint lags. Others are final.
     pub async fn keep(self) -> Result<KeptCompaction, StorageError> {
         self.failure.check()?;
-        // The log is about to forget the aborted transactions whose records were removed. A power loss must not bring those back.
+        // The log will forget aborted transactions whose records were removed. A power loss must not restore those.
         let synced = self.disk.sync_directory(&self.directory).await;
         synced.map_err(|error| self.failure.note(&self.directory, &error))?;
         let path = temporary(&self.directory);

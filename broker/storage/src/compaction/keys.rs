@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_record_of_a_key_supersedes_the_ones_before_it_and_no_other() {
+    fn the_last_record_of_a_key_supersedes_only_earlier_records_of_that_key() {
         let mut keys = Keys::new(1 << 20);
         let records = [(&b"a"[..], Offset(0)), (b"b", Offset(1)), (b"a", Offset(2))];
         assert!(keys.take(records.into_iter()));
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_does_not_fit_is_left_for_the_next_time_unless_it_is_the_first() {
+    fn a_batch_that_does_not_fit_is_deferred_unless_it_is_the_first() {
         let mut keys = Keys::new(KEY_OVERHEAD_BYTES + 1);
         assert!(keys.take([(&b"a"[..], Offset(0)), (b"b", Offset(1))].into_iter()));
         assert!(!keys.take([(&b"c"[..], Offset(2))].into_iter()));

@@ -13,8 +13,8 @@
 //! therefore finds either the old segments, or the new one up to the first remaining old one, as after a truncation.
 //! `cleaner-offset-checkpoint` is updated last, in the same directory.
 //!
-//! The last batches of each producer stay until it expires, as empty ones if their records go: see `producers`. Aborted records and
-//! markers go as in Kafka: see `transactions`.
+//! The last batches of each producer stay until it expires, as empty ones if their records go: see `producers`. Aborted
+//! records and markers go as in Kafka: see `transactions`.
 
 mod batch;
 mod checkpoint;
@@ -65,8 +65,8 @@ struct Source<F> {
     index_bytes: u64,
 }
 
-/// A compaction of one log, done step by step and outside its lock. Dropping it leaves a file that the next one, or the next start,
-/// removes.
+/// A compaction of one log, done step by step and outside its lock. Dropping it leaves a file that the next one, or the
+/// next start, removes.
 pub struct Compaction<D: Disk> {
     disk: D,
     directory: String,
@@ -155,8 +155,8 @@ impl<F: File> Source<F> {
 }
 
 impl<D: Disk> Compaction<D> {
-    /// Leaves every transaction marker as it is. A replica that lacks one may have records of its transaction, and would never learn
-    /// whether they count.
+    /// Leaves every transaction marker as it is. A replica that lacks one may have records of its transaction, and
+    /// would never learn whether they count.
     pub fn keep_markers(&mut self) {
         self.keeps_markers = true;
     }

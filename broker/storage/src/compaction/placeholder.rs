@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_is_a_whole_batch_of_no_records() {
+    fn a_placeholder_is_a_valid_batch_without_records() {
         let bytes = placeholder(5, 9, 3).encode();
         let header = BatchHeader::verify(&bytes).unwrap();
         assert!(header.is_placeholder() && header.size == bytes.len());
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_join_within_an_epoch_and_as_far_as_a_batch_can_count() {
+    fn adjacent_placeholders_merge_within_an_epoch_up_to_the_batch_limit() {
         let joined = placeholder(5, 9, 3).joined(&placeholder(9, 12, 3)).unwrap();
         assert_eq!((joined.base, joined.end, joined.latest), (Offset(5), Offset(12), Timestamp(9)));
         assert_eq!(placeholder(5, 9, 3).joined(&placeholder(9, 12, 4)), None);
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_log_has_of_a_placeholder_is_cut_off_and_nothing_else_is_touched() {
+    fn only_a_placeholder_that_overlaps_the_log_end_is_trimmed() {
         let next = placeholder(9, 10, 3).encode();
         let answer = Bytes::from([placeholder(5, 9, 3).encode(), next.clone()].concat());
         let fitted = fit_to_end(answer.clone(), Offset(7));

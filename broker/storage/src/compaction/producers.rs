@@ -1,5 +1,5 @@
-//! The batches from which the state of a producer is rebuilt. Compaction keeps them, if only as empty batches, until the producer
-//! expires.
+//! The batches from which the state of a producer is rebuilt. Compaction keeps them, if only as empty batches, until
+//! the producer expires.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,5 +1,5 @@
-//! What compaction does with transactions: aborted records go at once, and a marker `delete.retention.ms` after the last batch of its
-//! transaction.
+//! What compaction does with transactions: aborted records go at once, and a marker `delete.retention.ms` after the
+//! last batch of its transaction.
 
 use std::collections::BTreeMap;
 
@@ -73,8 +73,8 @@ impl Passed {
     }
 }
 
-/// The same marker with a delete horizon in the place of its base timestamp. Its record keeps its bytes, which is the only form that
-/// earlier releases read. As a batch with log append time it keeps its timestamp all the same.
+/// The same marker with a delete horizon in the place of its base timestamp. Its record keeps its bytes, which is the
+/// only form that earlier releases read. As a batch with log append time it keeps its timestamp all the same.
 pub(super) fn with_horizon(header: &BatchHeader, marker: &[u8], horizon: Timestamp) -> Vec<u8> {
     let attributes = header.attributes_with_delete_horizon();
     let mut bytes =

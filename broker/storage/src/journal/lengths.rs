@@ -1,4 +1,4 @@
-//! Evidence of the journal outside its directory: an empty file `journal.<number>.<bytes>.length` for each of its files.
+//! Evidence of the journal outside its directory: an empty file `journal.<number>.<bytes>.length` per journal file.
 //!
 //! It says that the file has a synced header and at least that many bytes. Without it, a journal that was removed,
 //! shortened or zeroed would look like one that a power loss interrupted.

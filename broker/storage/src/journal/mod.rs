@@ -52,7 +52,7 @@ pub const DIRECTORY: &str = "journal";
 
 /// The journal uses at most this fraction of its disk.
 const DISK_SHARE: u64 = 32;
-/// A segment is synced once this much of it is only in the journal. A frame may have to wait for that sync on the device.
+/// A segment is synced once this much of it is only in the journal. A frame may wait for that sync on the device.
 const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
 /// A segment that lacks this much is synced alone. One sync of many such would hold up the frames for a long time.
 const ALONE_BYTES_MIN: u64 = 256 << 10;

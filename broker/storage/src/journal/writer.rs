@@ -20,8 +20,8 @@ use crate::StorageError;
 /// syncs pay for a file that grew.
 const GROWTH_BYTES_MAX: u64 = 1 << 20;
 
-/// An entry that shares its sync with no other saves only the cost of a file that grew. A disk writes about this much in
-/// that time.
+/// An entry that shares its sync with no other saves only the cost of a file that grew. A disk writes about this much
+/// in that time.
 const SINGLE_ENTRY_BYTES_MAX: u64 = 64 << 10;
 
 struct Writer<'a, D: Disk> {

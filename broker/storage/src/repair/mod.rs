@@ -19,7 +19,8 @@ use model::{EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers,
 
 use self::extent::Extent;
 use self::reader::{Reader, append};
-pub(crate) use self::transactions::RESTORED_MARKER_TIME;
+use self::transactions::RESTORED_MARKER_TIME;
+pub use self::transactions::is_restored_marker;
 use crate::checkpoint::{TEMPORARY, discard, replace_file};
 use crate::compaction::{self, Placeholder};
 use crate::recovery::{numbered, segment_path};

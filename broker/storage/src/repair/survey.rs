@@ -34,7 +34,7 @@ impl<D: Disk> Survey<D> {
         }
         let mut rest = &intact[..];
         for part in &parts {
-            if !self.take_segment(part, &mut rest) {
+            if !self.take_segment(part, &mut rest)? {
                 self.torn_segment = Some(part.segment);
                 break;
             }
@@ -81,8 +81,8 @@ impl<D: Disk> Survey<D> {
         Ok(())
     }
 
-    /// Moves the segment's spans from `intact` to the log, with the gaps between them. False if it ends in a torn write.
-    fn take_segment(&mut self, part: &Part, intact: &mut &[Span]) -> bool {
+    /// Moves the segment's spans from `intact` to the log, with the gaps between. False if it ends in a torn write.
+    fn take_segment(&mut self, part: &Part, intact: &mut &[Span]) -> Result<bool, StorageError> {
         let Part { segment, mut position, mut offset, next_segment, length } = *part;
         let durable_bytes = self.extent.durable_bytes(segment);
         loop {
@@ -91,20 +91,42 @@ impl<D: Disk> Survey<D> {
             let is_log_end = next.is_none() && next_segment.is_none();
             if offset < end || is_log_end && position < length.max(durable_bytes) {
                 if durable_bytes <= position && self.extent.end_min <= offset {
-                    return false;
+                    return Ok(false);
                 }
                 let bytes = position..next.map_or(length, |span| span.bytes.start);
                 let (before, after) = (self.spans.last(), intact.first());
                 let epoch = self.checkpointed_epoch(offset).max(before.map(|span| span.epoch)).unwrap_or_default();
+                let epoch = epoch.max(self.claimed_epoch(segment, position, after)?.unwrap_or(epoch));
                 let epoch = after.map_or(epoch, |span| span.epoch.min(epoch));
                 let latest = before.or(after).map_or(Timestamp(-1), |span| span.latest);
                 self.spans.push(Span { segment, bytes, offsets: offset..end, epoch, latest, batches: 0 });
             }
-            let Some(span) = next else { return true };
+            let Some(span) = next else { return Ok(true) };
             (position, offset) = (span.bytes.end, span.offsets.end);
             self.spans.push(span.clone());
             *intact = &intact[1..];
         }
+    }
+
+    /// The leader epoch in the header of a damaged batch that is newer than the checkpoint, unless what follows has a
+    /// lower one. With an earlier epoch, its placeholder would make a follower truncate an intact copy.
+    fn claimed_epoch(
+        &self,
+        segment: Offset,
+        position: u64,
+        after: Option<&Span>,
+    ) -> Result<Option<LeaderEpoch>, StorageError> {
+        if self.extent.epochs.is_some()
+            && self.extent.recovery_point.is_some_and(|point| position < point.synced_bytes(segment))
+        {
+            return Ok(None);
+        }
+        let most = after.map(|span| span.epoch).or(self.extent.marker.map(|marker| marker.epoch));
+        let mut reader = self.reader(segment)?;
+        // With a valid checksum, the damage may be in the epoch itself.
+        let is_in_doubt = reader.batch(position, |_| true)?.is_some();
+        let claimed = reader.header(position)?.map(|header| header.leader_epoch);
+        Ok(claimed.filter(|_| claimed == most || claimed < most && !is_in_doubt))
     }
 
     fn checkpointed_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {

@@ -18,6 +18,11 @@ use crate::{StorageError, files, producer_snapshot};
 
 /// A marker that a repair writes has no timestamp, so that a read can tell that its offset may have had a record.
 pub(crate) const RESTORED_MARKER_TIME: Timestamp = Timestamp(-1);
+
+/// True if a repair has written this marker. Its checksum differs from the original's.
+pub fn is_restored_marker(header: &model::BatchHeader) -> bool {
+    header.is_control() && header.max_timestamp == RESTORED_MARKER_TIME
+}
 /// Offset, length, leader epoch and magic byte.
 const UNCHECKED_BYTES: usize = 17;
 

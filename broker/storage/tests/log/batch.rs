@@ -1,5 +1,7 @@
 //! Record batches made by hand, with real records and a true checksum.
 
+use model::varint;
+
 /// What a batch is made from.
 #[derive(Clone, Debug)]
 pub(crate) struct Recipe {
@@ -22,13 +24,13 @@ impl Recipe {
         let mut records = Vec::new();
         for (delta, timestamp) in self.timestamps.iter().enumerate() {
             let mut record = vec![0];
-            varint(&mut record, timestamp - base_timestamp);
-            varint(&mut record, delta as i64);
-            varint(&mut record, -1);
-            varint(&mut record, self.value_bytes as i64);
+            varint::put(&mut record, timestamp - base_timestamp);
+            varint::put(&mut record, delta as i64);
+            varint::put(&mut record, -1);
+            varint::put(&mut record, self.value_bytes as i64);
             record.extend((0..self.value_bytes).map(|at| (self.base_offset as usize + at + delta) as u8));
-            varint(&mut record, 0);
-            varint(&mut records, record.len() as i64);
+            varint::put(&mut record, 0);
+            varint::put(&mut records, record.len() as i64);
             records.extend(record);
         }
         let count = self.timestamps.len() as i32;
@@ -70,13 +72,4 @@ pub(crate) fn batch_of(
 ) -> Vec<u8> {
     let timestamps = (0..records as i64).map(|at| 1_000 + base_offset + at).collect();
     Recipe { base_offset, epoch, timestamps, value_bytes, producer }.build()
-}
-
-fn varint(bytes: &mut Vec<u8>, value: i64) {
-    let mut rest = ((value << 1) ^ (value >> 63)) as u64;
-    while 0x80 <= rest {
-        bytes.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    bytes.push(rest as u8);
 }

@@ -1,5 +1,5 @@
-//! A directory that was left in order, and a start that goes by it: at whatever moment a process dies, nothing that a start believes is
-//! taken away by the power later.
+//! A directory that was left in order, and a start that goes by it: at whatever moment a process dies, nothing that a
+//! start believes is taken away by the power later.
 
 use futures_util::FutureExt;
 use model::{BrokerEpoch, Bug, Offset, Planted};
@@ -24,7 +24,7 @@ fn open(disk: &MemoryDisk) -> Result<(Log<MemoryDisk>, Recovery), StorageError> 
     Log::open(disk, "data/orders-0", small()).now_or_never().expect("a disk in memory never waits")
 }
 
-/// A life: it goes by what it finds, writes batches of two records, and stops in order. What it synced; none if it died before it had.
+/// One process: recovers, writes batches of two records and stops cleanly. Returns what it synced, if it got that far.
 fn live(disk: &MemoryDisk, planted: Planted, batches: usize) -> (Option<Offset>, Result<(), String>) {
     let mut synced = None;
     let mut run = || -> Result<(), String> {
@@ -63,7 +63,7 @@ fn a_clean_shutdown_is_reported_once() {
 }
 
 #[test]
-fn a_damaged_word_is_not_believed_and_goes() {
+fn a_damaged_marker_is_ignored_and_removed() {
     let disk = MemoryDisk::default();
     live(&disk, Planted::NONE, 3).1.unwrap();
     let marker = "data/.kafka_cleanshutdown";
@@ -74,7 +74,7 @@ fn a_damaged_word_is_not_believed_and_goes() {
 }
 
 #[test]
-fn an_orderly_stop_leaves_a_start_with_one_directory_to_sync_and_no_file() {
+fn a_start_after_a_clean_shutdown_syncs_one_directory_and_no_file() {
     let disk = MemoryDisk::default();
     live(&disk, Planted::NONE, 9).1.unwrap();
     let syncs = disk.syncs();
@@ -88,7 +88,7 @@ fn an_orderly_stop_leaves_a_start_with_one_directory_to_sync_and_no_file() {
 }
 
 #[test]
-fn a_closed_log_can_be_read_and_takes_nothing() {
+fn a_closed_log_can_be_read_but_not_written() {
     let disk = MemoryDisk::default();
     let (mut log, _) = open(&disk).unwrap();
     log.append(&batch(0, 1, 2, 30)).unwrap();
@@ -144,13 +144,13 @@ fn life() -> impl Strategy<Value = (usize, Option<usize>, Option<u64>)> {
 
 proptest! {
     #[test]
-    fn nothing_that_a_start_believes_goes_with_the_power(lives in [life(), life()], last in any::<u64>()) {
+    fn data_that_a_start_trusts_survives_a_power_loss(lives in [life(), life()], last in any::<u64>()) {
         check_lives(Planted::NONE, lives, last)?;
     }
 }
 
 #[test]
-fn a_word_that_is_left_where_it_is_loses_records() {
+fn a_stale_clean_shutdown_marker_loses_records() {
     let planted = Planted::NONE.with(Bug::StaleCleanShutdown);
     // The first stops in order, the second dies anywhere.
     let mut results = (0..60).flat_map(|after| {

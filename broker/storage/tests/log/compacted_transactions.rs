@@ -49,7 +49,7 @@ fn end(log: &mut Log<MemoryDisk>, epoch: i16, is_commit: bool) {
     log.append(&bytes).unwrap();
 }
 
-/// A log with three transactions: key 1 aborted at offset 2, key 2 committed at 4, and key 3 aborted at 6. Key 1 has a value before.
+/// Three transactions: key 1 aborted at offset 2, key 2 committed at 4, and key 3 aborted at 6. Key 1 had a value.
 fn three_transactions(disk: &MemoryDisk) -> Log<MemoryDisk> {
     let mut log = open(disk);
     write(&mut log, 1);
@@ -102,7 +102,7 @@ fn copied(log: &Log<MemoryDisk>) -> Log<MemoryDisk> {
 }
 
 #[test]
-fn aborted_records_go_at_once_and_supersede_nothing() {
+fn aborted_records_are_removed_at_once_and_supersede_nothing() {
     let mut log = three_transactions(&MemoryDisk::default());
     compact(&mut log, 1_000);
     assert_eq!(records(&log), [(0, 1), (3, 2)]);
@@ -110,7 +110,7 @@ fn aborted_records_go_at_once_and_supersede_nothing() {
 }
 
 #[test]
-fn a_marker_goes_delete_retention_after_the_last_record_of_its_transaction() {
+fn a_marker_stays_for_delete_retention_after_its_last_record_is_removed() {
     let disk = MemoryDisk::default();
     let mut log = three_transactions(&disk);
     compact(&mut log, 1_000);

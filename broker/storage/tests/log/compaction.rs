@@ -72,7 +72,8 @@ fn lives() -> impl Strategy<Value = Vec<Life>> {
     let producer = prop_oneof![2 => Just(None), 1 => (0..3i64).prop_map(Some)];
     let part = || 0.0..1.0f64;
     let life = prop_oneof![
-        12 => (records, codec, producer).prop_map(|(records, codec, producer)| Life::Append { records, codec, producer }),
+        12 => (records, codec, producer)
+            .prop_map(|(records, codec, producer)| Life::Append { records, codec, producer }),
         1 => Just(Life::NextEpoch),
         4 => Just(Life::Sync),
         3 => (0.5..1.0f64).prop_map(|part| Life::Commit { part }),
@@ -243,7 +244,7 @@ fn compact(log: &mut Log<MemoryDisk>, now: i64, below: i64) -> bool {
 
 proptest! {
     #[test]
-    fn compaction_keeps_the_last_value_of_each_key_and_all_that_others_go_by(lives in lives()) {
+    fn compaction_keeps_the_last_value_of_each_key_and_the_log_metadata(lives in lives()) {
         let disk = MemoryDisk::default();
         let mut log = open(&disk);
         let mut all = Everything::default();
@@ -369,7 +370,7 @@ fn offsets_of(log: &Log<MemoryDisk>, key: u8) -> Vec<i64> {
 }
 
 #[test]
-fn a_tombstone_stays_for_delete_retention_after_the_compaction_that_first_passed_it() {
+fn a_tombstone_stays_for_delete_retention_after_its_first_compaction() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     fill(&mut log, &[keyed(1, Some("a"), 0), keyed(1, None, 0), keyed(2, Some("b"), 0)]);
@@ -388,7 +389,7 @@ fn a_tombstone_stays_for_delete_retention_after_the_compaction_that_first_passed
 }
 
 #[test]
-fn nothing_at_or_above_what_is_committed_goes_nor_what_only_uncommitted_records_supersede() {
+fn uncommitted_records_are_neither_removed_nor_supersede_others() {
     let mut log = open(&MemoryDisk::default());
     fill(&mut log, &[keyed(1, Some("a"), 0), keyed(1, Some("b"), 0)]);
     rolled(&mut log, 0);
@@ -398,7 +399,7 @@ fn nothing_at_or_above_what_is_committed_goes_nor_what_only_uncommitted_records_
 }
 
 #[test]
-fn files_that_compaction_made_small_become_one() {
+fn small_compacted_segments_are_merged() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     for now in 0..6 {
@@ -416,7 +417,7 @@ fn files_that_compaction_made_small_become_one() {
 }
 
 #[test]
-fn a_consumer_is_led_past_all_files_that_hold_nothing_any_more() {
+fn a_read_skips_segments_that_compaction_emptied() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     for now in 0..12 {
@@ -439,7 +440,7 @@ fn a_consumer_is_led_past_all_files_that_hold_nothing_any_more() {
 }
 
 #[test]
-fn what_was_compacted_is_not_dirty_after_a_restart_and_a_young_record_is_not_touched() {
+fn compacted_data_stays_clean_after_a_restart_and_recent_records_are_kept() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     rolled(&mut log, 1_000);
@@ -465,7 +466,7 @@ fn what_was_compacted_is_not_dirty_after_a_restart_and_a_young_record_is_not_tou
 }
 
 #[test]
-fn a_log_that_changed_meanwhile_takes_no_compacted_file() {
+fn a_compacted_file_is_discarded_if_the_log_changed_meanwhile() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     rolled(&mut log, 0);
@@ -487,7 +488,7 @@ fn a_log_that_changed_meanwhile_takes_no_compacted_file() {
 }
 
 #[test]
-fn a_batch_whose_records_make_no_sense_stops_compaction_and_nothing_else() {
+fn a_batch_with_malformed_records_stops_only_compaction() {
     let mut log = open(&MemoryDisk::default());
     let mut batch = keyed_batch(0, 1, &[keyed(1, Some("a"), 0)], Compression::None, None);
     batch[61] ^= 0x40;
@@ -506,9 +507,9 @@ fn a_batch_whose_records_make_no_sense_stops_compaction_and_nothing_else() {
     assert!(!refused.is_final());
 }
 
-/// Epochs are not under a batch's checksum. One that rotted and was taken for true would outlive the batch, and part this log from all others.
+/// The checksum omits the epoch. A corrupted one, if trusted, would outlive its batch and make this log diverge.
 #[test]
-fn an_epoch_that_rotted_is_damage_to_the_cleaner_too() {
+fn the_cleaner_detects_a_corrupted_leader_epoch() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     for base in 0..40 {

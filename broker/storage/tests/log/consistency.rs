@@ -60,7 +60,7 @@ fn sealed(text: &str) -> Vec<u8> {
 const SECOND: &str = "00000000000000000004";
 
 #[test]
-fn a_byte_that_flips_is_found_where_its_batch_begins() {
+fn a_flipped_byte_is_reported_at_the_start_of_its_batch() {
     let segment = format!("{SECOND}.log");
     let size = batch_of((7, 0, 0), 0, 1, 1, 60).len();
     // In a record; and in the offset, which no checksum covers.
@@ -73,7 +73,7 @@ fn a_byte_that_flips_is_found_where_its_batch_begins() {
 }
 
 #[test]
-fn a_file_that_is_cut_or_gone_is_found() {
+fn a_truncated_or_missing_file_is_detected() {
     let segment = format!("{SECOND}.log");
     let size = batch_of((7, 0, 0), 0, 1, 1, 60).len() as u64;
     assert_eq!(found(&segment, |bytes| bytes.truncate(bytes.len() - 1)), (segment.clone(), 3 * size));
@@ -95,7 +95,7 @@ fn a_file_that_is_cut_or_gone_is_found() {
 }
 
 #[test]
-fn an_index_entry_that_is_of_no_batch_is_found() {
+fn an_index_entry_without_a_batch_is_detected() {
     let name = format!("{SECOND}.index");
     for at in [7, 20, 30] {
         assert_eq!(found(&name, |bytes| bytes[at] ^= 1), (name.clone(), 0), "its checksum is wrong");
@@ -147,7 +147,7 @@ fn leader_epochs_that_no_batch_has_are_found_below_the_recovery_point() {
 }
 
 #[test]
-fn a_snapshot_of_producers_that_is_not_what_the_batches_tell_is_found() {
+fn a_producer_snapshot_that_differs_from_the_batches_is_detected() {
     let disk = twenty();
     let name = |offset: i64| path(&format!("{offset:0>20}.snapshot"));
     let stale = disk.content(&name(8));
@@ -165,7 +165,7 @@ fn a_snapshot_of_producers_that_is_not_what_the_batches_tell_is_found() {
 }
 
 #[test]
-fn where_batches_are_gone_the_first_snapshot_is_believed_and_the_next_is_not() {
+fn after_a_deletion_the_first_snapshot_is_trusted_and_later_ones_are_checked() {
     let disk = twenty();
     let mut log = open(&disk);
     let pending = log.begin_start(Offset(9)).unwrap();
@@ -181,7 +181,7 @@ fn where_batches_are_gone_the_first_snapshot_is_believed_and_the_next_is_not() {
 }
 
 #[test]
-fn checkpoints_that_speak_of_what_is_not_there_are_found() {
+fn checkpoints_that_refer_to_missing_data_are_detected() {
     let name = "recovery-point-checkpoint";
     assert_eq!(found(name, |bytes| *bytes = sealed("1 13 5")), (name.into(), 0));
     assert_eq!(found(name, |bytes| *bytes = sealed("1 16 9000")), (name.into(), 0));

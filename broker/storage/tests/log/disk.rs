@@ -1,4 +1,4 @@
-//! A disk in memory that may lose power, meaner than most: any sector may keep any content that it had since its last sync.
+//! An in-memory disk with harsh power losses: any sector may keep any content that it had since its last sync.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};

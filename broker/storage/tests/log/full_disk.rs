@@ -1,4 +1,4 @@
-//! A disk that has no space to create or rename a file: the step is refused, the log stays usable, and a later attempt succeeds.
+//! No space to create or rename a file: the step is refused, the log stays usable, and a later attempt succeeds.
 
 use futures_util::FutureExt;
 use model::{Offset, Timestamp};
@@ -24,8 +24,8 @@ fn twenty(config: LogConfig) -> (MemoryDisk, Tested) {
     (disk, log)
 }
 
-/// Runs `step` on a disk that refuses names from the first on, then from the second on, and so on. After each refusal it runs again
-/// with space, and the log must end up as if nothing had been refused.
+/// Runs `step` on a disk that refuses names from the first on, then from the second on, and so on. After each refusal
+/// it runs again with space, and the log must end up as if nothing had been refused.
 fn survives_each_refusal(config: LogConfig, step: impl Fn(&mut Tested) -> Result<(), StorageError>) {
     let run = |allowed| {
         let (disk, mut log) = twenty(config);
@@ -58,13 +58,13 @@ fn advance(log: &mut Tested, to: i64) -> Result<(), StorageError> {
 }
 
 #[test]
-fn a_start_moves_within_the_log_and_beyond_its_end() {
+fn advancing_the_log_start_survives_a_full_disk() {
     survives_each_refusal(small(), |log| advance(log, 9));
     survives_each_refusal(small(), |log| advance(log, 30));
 }
 
 #[test]
-fn a_batch_that_spans_the_start_is_appended() {
+fn appending_a_batch_that_spans_the_start_survives_a_full_disk() {
     survives_each_refusal(small(), |log| {
         advance(log, 30)?;
         log.append(&batch(28, 5, 4, 10))
@@ -72,7 +72,7 @@ fn a_batch_that_spans_the_start_is_appended() {
 }
 
 #[test]
-fn a_log_is_given_up() {
+fn resetting_a_log_survives_a_full_disk() {
     survives_each_refusal(small(), |log| {
         let kept = now(log.begin_anew_at(Offset(3)).run())?;
         let settled = now(log.finish_anew(kept)?.run())?;
@@ -82,7 +82,7 @@ fn a_log_is_given_up() {
 }
 
 #[test]
-fn a_log_is_compacted() {
+fn compaction_survives_a_full_disk() {
     let config = LogConfig { cleanup_policy: CleanupPolicy::Compact, min_cleanable_dirty_ratio: 0.0, ..small() };
     survives_each_refusal(config, |log| {
         let mut compaction = log.begin_compaction(Timestamp(2_000), log.end(), 1 << 20).unwrap();
@@ -97,7 +97,7 @@ fn a_log_is_compacted() {
 }
 
 #[test]
-fn a_checkpoint_that_is_half_in_place_leaves_no_file_that_the_log_does_not_know() {
+fn a_partial_checkpoint_leaves_no_stray_file() {
     for allowed in 0..4 {
         let (disk, mut log) = twenty(small());
         let done = now(log.begin_sync().unwrap().run()).unwrap();
@@ -122,7 +122,7 @@ fn a_file_that_cannot_be_replaced_gives_its_space_back() {
 }
 
 #[test]
-fn no_space_for_the_sync_of_a_directory_is_final_because_the_new_file_may_be_durable() {
+fn a_full_disk_on_a_directory_sync_is_fatal_as_the_new_file_may_be_durable() {
     let (disk, mut log) = twenty(small());
     disk.refuse_directory_syncs();
     assert!(now(log.begin_anew_at(Offset(3)).run()).unwrap_err().is_final());

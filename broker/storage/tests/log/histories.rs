@@ -52,10 +52,13 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         // Sizes that put batches on the borders of sectors: 61 + 19 bytes.
         6 => (1..4usize, 1..4usize, prop_oneof![Just(8usize), Just(9), Just(25), 0..80usize], prop::option::of(0..2i64))
-            .prop_map(|(batches, records, value_bytes, producer)| Step::Append { batches, records, value_bytes, producer }),
+            .prop_map(|(batches, records, value_bytes, producer)| {
+                Step::Append { batches, records, value_bytes, producer }
+            }),
         1 => Just(Step::NextEpoch),
         2 => (0.0..1.0f64).prop_map(|to| Step::Truncate { to }),
-        2 => (0.0..1.0f64, 0.0..1.2f64, 0..500usize).prop_map(|(from, below, bytes_max)| Step::Read { from, below, bytes_max }),
+        2 => (0.0..1.0f64, 0.0..1.2f64, 0..500usize)
+            .prop_map(|(from, below, bytes_max)| Step::Read { from, below, bytes_max }),
         2 => Just(Step::Sync),
         1 => Just(Step::SyncBegun),
         1 => Just(Step::SyncEnded),
@@ -108,7 +111,7 @@ fn between(part: f64, from: i64, to: i64) -> i64 {
 
 proptest! {
     #[test]
-    fn a_log_is_a_list_of_batches_and_what_was_synced_outlives_everything(
+    fn a_log_matches_a_list_of_batches_and_never_loses_synced_ones(
         steps in steps(),
         memory in prop::option::of(0..3_000usize),
         // Of segments of 600 bytes, so that some checkpoints fall into the midst of one.
@@ -166,8 +169,10 @@ proptest! {
                     let from = between(from, start, end);
                     let below = (below * (end + 1) as f64) as i64;
                     let read = log.read(Offset(from), Offset(below), bytes_max).unwrap();
-                    let all: Vec<Known> =
-                        known.iter().filter(|batch| from < batch.end && batch.base < below && from < below).cloned().collect();
+                    let all: Vec<Known> = known.iter()
+                        .filter(|batch| from < batch.end && batch.base < below && from < below)
+                        .cloned()
+                        .collect();
                     prop_assert_eq!(read.is_empty(), all.is_empty());
                     prop_assert!(bytes_from(0, &all).starts_with(&read));
                     let most = bytes_max.max(all.first().map_or(0, |batch| batch.bytes.len()));

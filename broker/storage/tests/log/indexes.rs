@@ -7,37 +7,7 @@ use storage::{Log, LogConfig};
 
 use crate::batch::{NO_PRODUCER, Recipe, batch};
 use crate::disk::MemoryDisk;
-use crate::{DIRECTORY, everything, open, small, sync, try_open};
-
-/// A log of several segments whose timestamps go to and fro, closed in order.
-fn closed(disk: &MemoryDisk, config: LogConfig) -> Vec<u8> {
-    let (mut log, _) = try_open(disk, config).unwrap();
-    for offset in 0..30 {
-        let timestamps = vec![1_000 + 10 * offset + 35 * (offset % 4)];
-        log.append(
-            &Recipe {
-                base_offset: offset,
-                epoch: 1 + offset as i32 / 9,
-                timestamps,
-                value_bytes: 30,
-                producer: NO_PRODUCER,
-            }
-            .build(),
-        )
-        .unwrap();
-        if offset % 5 == 0 {
-            sync(&mut log);
-        }
-    }
-    let done = log.begin_close().run().now_or_never().unwrap().unwrap();
-    let _ = log.finish_sync(done);
-    everything(&log)
-}
-
-fn files(disk: &MemoryDisk, suffix: &str) -> Vec<String> {
-    let names = host::Disk::list(disk, DIRECTORY).unwrap();
-    names.iter().filter(|name| name.ends_with(suffix)).map(|name| format!("{DIRECTORY}/{name}")).collect()
-}
+use crate::{closed, everything, files, open, small, sync, try_open};
 
 /// What an index file says: offsets, positions, and the latest timestamps before them.
 fn places(disk: &MemoryDisk, path: &str) -> Vec<(i64, u64, Option<i64>)> {
@@ -47,7 +17,7 @@ fn places(disk: &MemoryDisk, path: &str) -> Vec<(i64, u64, Option<i64>)> {
 }
 
 #[test]
-fn an_index_file_says_where_batches_begin_and_how_late_those_before_are() {
+fn index_files_hold_batch_positions_and_max_timestamps() {
     let disk = MemoryDisk::default();
     let config = LogConfig { segment_bytes: 1 << 20, index_interval_bytes: 150, ..LogConfig::default() };
     let (mut log, _) = try_open(&disk, config).unwrap();
@@ -64,7 +34,7 @@ fn an_index_file_says_where_batches_begin_and_how_late_those_before_are() {
 }
 
 #[test]
-fn what_an_index_has_in_its_file_is_found_there() {
+fn lookups_find_the_entries_in_an_index_file() {
     let disk = MemoryDisk::default();
     let config =
         LogConfig { segment_bytes: 1 << 30, index_interval_bytes: 0, checkpoint_bytes: 0, ..LogConfig::default() };
@@ -132,7 +102,7 @@ fn headers(segment: &[u8]) -> Vec<(model::BatchHeader, usize)> {
 }
 
 #[test]
-fn the_indexes_of_the_first_release_are_taken_and_replaced() {
+fn indexes_of_the_first_release_are_accepted_and_replaced() {
     let disk = MemoryDisk::default();
     let all = closed(&disk, small());
     as_of_before(&disk);
@@ -166,7 +136,7 @@ fn the_indexes_of_the_first_release_are_taken_and_replaced() {
 }
 
 #[test]
-fn a_start_after_an_orderly_stop_reads_no_batch() {
+fn a_start_after_a_clean_shutdown_reads_no_batch() {
     let disk = MemoryDisk::default();
     let all = closed(&disk, small());
     assert_eq!(files(&disk, ".index").len(), files(&disk, ".log").len());
@@ -177,7 +147,7 @@ fn a_start_after_an_orderly_stop_reads_no_batch() {
 }
 
 #[test]
-fn after_a_crash_only_what_was_not_synced_is_walked() {
+fn only_unsynced_data_is_scanned_after_a_crash() {
     let disk = MemoryDisk::default();
     let all = closed(&disk, small());
     let (mut log, _) = try_open(&disk, small()).unwrap();
@@ -191,57 +161,7 @@ fn after_a_crash_only_what_was_not_synced_is_walked() {
 }
 
 #[test]
-fn an_index_file_that_is_missing_cut_or_altered_changes_no_answer() {
-    let disk = MemoryDisk::default();
-    let all = closed(&disk, small());
-    let times = || (990..1_420).step_by(3).map(Timestamp);
-    let by_time = |log: &Log<MemoryDisk>| times().map(|at| log.offset_for_time(at).unwrap()).collect::<Vec<_>>();
-    let answers = by_time(&try_open(&disk, small()).unwrap().0);
-    assert!(answers.first() != answers.last(), "some of the times are those of records");
-    let untouched: Vec<(String, Vec<u8>)> = [".index", "leader-epoch-checkpoint"]
-        .iter()
-        .flat_map(|suffix| files(&disk, suffix))
-        .map(|path| (path.clone(), disk.content(&path)))
-        .collect();
-    // A start takes away what is of no use.
-    let restore = || {
-        for (path, content) in &untouched {
-            let _is_there = host::Disk::create(&disk, path);
-            disk.overwrite(path, content.clone());
-        }
-    };
-    for (path, content) in &untouched {
-        let mut damaged: Vec<Vec<u8>> = (0..content.len()).map(|length| content[..length].to_vec()).collect();
-        damaged.extend((0..content.len()).flat_map(|at| {
-            [0x01, 0x80].map(|bit| {
-                let mut bytes = content.clone();
-                bytes[at] ^= bit;
-                bytes
-            })
-        }));
-        for bytes in damaged {
-            restore();
-            disk.overwrite(path, bytes);
-            let (log, _) = try_open(&disk, small()).unwrap();
-            assert_eq!(everything(&log), all, "{path}");
-            assert_eq!(by_time(&log), answers, "{path}");
-            for offset in (0..30).map(Offset) {
-                let read = log.read(offset, log.end(), 1).unwrap();
-                assert_eq!(model::BatchHeader::parse(&read).unwrap().base_offset, offset, "{path}");
-            }
-            assert!(log.indexes_equal_a_scan().unwrap(), "{path}");
-        }
-        restore();
-        host::Disk::remove(&disk, path).unwrap();
-        let (log, recovery) = try_open(&disk, small()).unwrap();
-        assert!(0 < recovery.verified_bytes);
-        assert_eq!(everything(&log), all, "{path}");
-        assert!(log.indexes_equal_a_scan().unwrap());
-    }
-}
-
-#[test]
-fn a_segment_ends_when_a_batch_comes_that_is_so_much_later_than_its_first() {
+fn a_segment_rolls_when_a_batch_exceeds_the_segment_age() {
     let disk = MemoryDisk::default();
     let config = LogConfig { segment_age: std::time::Duration::from_millis(100), ..LogConfig::default() };
     let (mut log, _) = try_open(&disk, config).unwrap();
@@ -270,7 +190,7 @@ fn a_segment_ends_when_a_batch_comes_that_is_so_much_later_than_its_first() {
 }
 
 #[test]
-fn a_segment_ends_when_its_index_is_full() {
+fn a_segment_rolls_when_its_index_is_full() {
     let disk = MemoryDisk::default();
     let config = LogConfig { segment_index_bytes: 24, index_interval_bytes: 1, ..LogConfig::default() };
     let (mut log, _) = try_open(&disk, config).unwrap();
@@ -295,7 +215,7 @@ fn planted_bugs_leave_indexes_that_differ_from_a_scan() {
 }
 
 #[test]
-fn an_index_that_a_start_did_not_go_by_goes_with_its_segment() {
+fn an_index_that_recovery_ignored_is_deleted_with_its_segment() {
     let disk = MemoryDisk::default();
     closed(&disk, small());
     let (mut log, _) = try_open(&disk, small()).unwrap();

@@ -44,7 +44,7 @@ fn batches(disk: &MemoryDisk, name: &str) -> (Vec<FoundBatch>, Option<InspectErr
 }
 
 #[test]
-fn each_file_says_what_the_log_wrote() {
+fn inspecting_each_file_shows_what_the_log_wrote() {
     let disk = disk();
     let names = disk.list(DIRECTORY).unwrap();
     assert!(names.iter().all(|name| LogFile::of(name).is_some()), "{names:?}");
@@ -99,7 +99,7 @@ fn a_torn_segment_is_read_up_to_where_it_is_torn() {
 }
 
 #[test]
-fn a_damaged_index_says_where() {
+fn a_damaged_index_is_reported_with_the_position() {
     let [place, moment] = [LogFile::OffsetIndex(Offset(0)), LogFile::TimeIndex(Offset(0))];
     let position = |file, bytes: &[u8]| match content(file, bytes) {
         Err(InspectError::Damaged { position, .. }) => Some(position),
@@ -120,8 +120,20 @@ fn a_damaged_index_says_where() {
 
 proptest! {
     #[test]
-    fn no_bytes_make_a_reader_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), digits in "[0-9]{0,25}", at in 0..7usize) {
-        let names = ["leader-epoch-checkpoint", "recovery-point-checkpoint", "log-start-offset-checkpoint", ".log", ".index", ".timeindex", ".snapshot"];
+    fn no_bytes_make_a_reader_panic(
+        bytes in prop::collection::vec(any::<u8>(), 0..200),
+        digits in "[0-9]{0,25}",
+        at in 0..7usize,
+    ) {
+        let names = [
+            "leader-epoch-checkpoint",
+            "recovery-point-checkpoint",
+            "log-start-offset-checkpoint",
+            ".log",
+            ".index",
+            ".timeindex",
+            ".snapshot",
+        ];
         let name = if at < 3 { names[at].to_owned() } else { format!("{digits}{}", names[at]) };
         if let Some(file) = LogFile::of(&name) {
             let _any = content(file, &bytes);

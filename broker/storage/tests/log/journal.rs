@@ -483,7 +483,8 @@ proptest! {
                 prop_assert!(expected.durable <= log.end(), "durable up to {}, found {}", expected.durable, log.end());
                 let (start, end, found) = (log.start().0 as usize, log.end().0 as usize, everything(log));
                 expected.earlier.push(expected.batches.clone());
-                let history = expected.earlier.iter().find(|batches| batches.get(start..end).is_some_and(|kept| kept.concat() == found));
+                let history = expected.earlier.iter()
+                    .find(|batches| batches.get(start..end).is_some_and(|kept| kept.concat() == found));
                 prop_assert!(history.is_some(), "the log never had this content");
                 let batches = history.unwrap()[..end].to_vec();
                 *expected = Expected { batches, earlier: Vec::new(), durable: log.end(), epoch: expected.epoch };

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use compression::{Compression, DECOMPRESSED_BYTES_MAX, Level};
+use model::varint;
 use model::{BATCH_HEADER_LENGTH, BatchHeader, LeaderEpoch, Offset, Timestamp};
 
 /// A key, its value if it is no tombstone, and when it was written.
@@ -20,12 +21,12 @@ pub(crate) fn keyed_batch(base: i64, epoch: i32, records: &[Keyed], codec: Compr
     let mut plain = Vec::new();
     for (delta, record) in (0..).zip(records) {
         let mut body = vec![0];
-        varint(&mut body, record.timestamp - base_timestamp);
-        varint(&mut body, delta);
+        varint::put(&mut body, record.timestamp - base_timestamp);
+        varint::put(&mut body, delta);
         sized(&mut body, record.key.map(|key| vec![b'k', key]).as_deref());
         sized(&mut body, record.value.as_deref());
-        varint(&mut body, 0);
-        varint(&mut plain, body.len() as i64);
+        varint::put(&mut body, 0);
+        varint::put(&mut plain, body.len() as i64);
         plain.extend(body);
     }
     let mut packed = Vec::new();
@@ -75,7 +76,7 @@ pub(crate) fn decode(batches: &[u8]) -> Vec<(i64, Keyed)> {
 }
 
 fn sized(bytes: &mut Vec<u8>, content: Option<&[u8]>) {
-    varint(bytes, content.map_or(-1, |content| content.len() as i64));
+    varint::put(bytes, content.map_or(-1, |content| content.len() as i64));
     bytes.extend(content.unwrap_or_default());
 }
 
@@ -88,23 +89,5 @@ fn take_sized(bytes: &[u8]) -> (Option<Vec<u8>>, &[u8]) {
 }
 
 fn take(mut bytes: &[u8]) -> (i64, &[u8]) {
-    let (mut value, mut shift) = (0u64, 0);
-    loop {
-        let byte = bytes[0];
-        bytes = &bytes[1..];
-        value |= u64::from(byte & 0x7f) << shift;
-        shift += 7;
-        if byte < 0x80 {
-            return ((value >> 1) as i64 ^ -((value & 1) as i64), bytes);
-        }
-    }
-}
-
-fn varint(bytes: &mut Vec<u8>, value: i64) {
-    let mut rest = ((value << 1) ^ (value >> 63)) as u64;
-    while 0x80 <= rest {
-        bytes.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    bytes.push(rest as u8);
+    (varint::take(&mut bytes).unwrap(), bytes)
 }

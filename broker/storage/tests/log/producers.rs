@@ -60,7 +60,7 @@ fn path(offset: i64) -> String {
 }
 
 #[test]
-fn a_snapshot_stands_where_each_segment_begins_once_the_log_is_synced_up_to_there() {
+fn a_snapshot_exists_at_each_synced_segment_boundary() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     append(&mut log, 0..10);
@@ -72,7 +72,7 @@ fn a_snapshot_stands_where_each_segment_begins_once_the_log_is_synced_up_to_ther
 }
 
 #[test]
-fn within_a_segment_that_grows_the_newest_snapshot_stays() {
+fn the_active_segment_keeps_its_newest_snapshot() {
     let disk = MemoryDisk::default();
     let config = LogConfig { segment_bytes: 1 << 20, checkpoint_bytes: 300, ..small() };
     let (mut log, _) = try_open(&disk, config).unwrap();
@@ -95,7 +95,7 @@ fn within_a_segment_that_grows_the_newest_snapshot_stays() {
 }
 
 #[test]
-fn a_producer_whose_number_rotted_is_not_made_up() {
+fn a_corrupted_producer_id_fails_the_rebuild() {
     let config = LogConfig { segment_bytes: 1 << 20, ..small() };
     let disk = MemoryDisk::default();
     let (mut log, _) = try_open(&disk, config).unwrap();
@@ -113,7 +113,7 @@ fn a_producer_whose_number_rotted_is_not_made_up() {
 }
 
 #[test]
-fn a_log_without_producers_has_snapshots_too_so_that_a_start_need_not_look_for_any() {
+fn a_log_without_producers_has_snapshots_so_that_a_start_needs_no_scan() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     (0..10).for_each(|offset| log.append(&batch(offset, 1, 1, 60)).unwrap());
@@ -123,7 +123,7 @@ fn a_log_without_producers_has_snapshots_too_so_that_a_start_need_not_look_for_a
 }
 
 #[test]
-fn producers_are_known_after_a_crash_a_loss_of_power_and_an_orderly_stop() {
+fn producer_state_survives_a_crash_a_power_loss_and_a_clean_shutdown() {
     let (disk, mut log) = twenty();
     append(&mut log, 20..22);
     let known = log.producers().clone();
@@ -139,7 +139,7 @@ fn producers_are_known_after_a_crash_a_loss_of_power_and_an_orderly_stop() {
 }
 
 #[test]
-fn without_usable_snapshots_the_batches_tell() {
+fn producer_state_is_rebuilt_from_batches_without_a_usable_snapshot() {
     for damaged in [&[16][..], &[16, 12], &[4, 8, 12, 16]] {
         for is_removed in [true, false] {
             let (disk, log) = twenty();
@@ -160,7 +160,7 @@ fn without_usable_snapshots_the_batches_tell() {
 }
 
 #[test]
-fn a_truncation_takes_what_it_cuts_from_what_is_known() {
+fn a_truncation_rolls_back_producer_state() {
     for (to, next) in [(18, 18), (16, 16), (13, 13), (3, 3), (0, 0)] {
         let (disk, mut log) = twenty();
         log.truncate_to(Offset(to)).unwrap();
@@ -197,7 +197,7 @@ fn a_snapshot_beyond_the_end_or_below_the_start_is_removed_at_a_start() {
 }
 
 #[test]
-fn who_wrote_what_retention_took_is_known_still() {
+fn producer_state_survives_retention() {
     let (disk, mut log) = twenty();
     (20..32).for_each(|offset| log.append(&batch(offset, 1, 1, 60)).unwrap());
     sync(&mut log);
@@ -218,7 +218,7 @@ fn who_wrote_what_retention_took_is_known_still() {
 }
 
 #[test]
-fn who_wrote_what_goes_is_known_still_though_a_crash_came_before_the_snapshot() {
+fn producers_of_deleted_records_survive_a_crash_before_the_snapshot() {
     for to in [20, 22, 24] {
         let (disk, mut log) = twenty();
         (20..24).for_each(|offset| log.append(&batch(offset, 1, 1, 60)).unwrap());
@@ -245,7 +245,7 @@ fn who_wrote_what_goes_is_known_still_though_a_crash_came_before_the_snapshot() 
 }
 
 #[test]
-fn who_wrote_what_goes_is_known_still_though_retention_came_before_the_snapshot() {
+fn producers_of_deleted_records_survive_retention_before_the_snapshot() {
     let (disk, mut log) = twenty();
     (20..24).for_each(|offset| log.append(&batch(offset, 1, 1, 60)).unwrap());
     assert_eq!(snapshots(&disk), [4, 8, 12, 16]);
@@ -256,7 +256,7 @@ fn who_wrote_what_goes_is_known_still_though_retention_came_before_the_snapshot(
 }
 
 #[test]
-fn damaged_batches_go_though_nobody_can_tell_any_more_who_wrote_them() {
+fn damaged_batches_are_deleted_even_if_their_producers_are_unreadable() {
     let (disk, mut log) = twenty();
     (20..24).for_each(|offset| log.append(&batch(offset, 1, 1, 60)).unwrap());
     drop(log);
@@ -284,7 +284,7 @@ fn a_log_that_is_reset_has_no_producers_and_accepts_any_sequence() {
 }
 
 #[test]
-fn a_batch_that_spans_the_start_is_known() {
+fn a_batch_that_spans_the_start_is_in_the_producer_state() {
     let (disk, mut log) = twenty();
     advance(&mut log, 52);
     log.append(&batch_of((7, 0, 50), 50, 3, 4, 10)).unwrap();
@@ -299,7 +299,7 @@ fn a_batch_that_spans_the_start_is_known() {
 }
 
 #[test]
-fn planted_faults_forget_and_remember_what_they_must_not() {
+fn planted_bugs_lose_producer_state_or_keep_stale_state() {
     let (disk, mut log) = twenty();
     log.reconfigure(LogConfig { planted: Planted::NONE.with(Bug::ProducersSurviveTruncation), ..small() });
     log.truncate_to(Offset(18)).unwrap();
@@ -311,7 +311,7 @@ fn planted_faults_forget_and_remember_what_they_must_not() {
 }
 
 #[test]
-fn an_offset_that_rotted_is_never_noted_as_a_producers() {
+fn a_corrupted_offset_never_enters_producer_state() {
     let (disk, mut log) = twenty();
     let segment = format!("{DIRECTORY}/{:0>20}.log", 16);
     let mut bytes = disk.content(&segment);

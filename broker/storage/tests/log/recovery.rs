@@ -51,7 +51,7 @@ fn every_byte_prefix_of_a_tail_recovers_to_its_whole_batches() {
 }
 
 #[test]
-fn every_flipped_byte_above_the_recovery_point_cuts_from_its_batch_on() {
+fn a_flipped_byte_above_the_recovery_point_truncates_from_its_batch() {
     let disk = MemoryDisk::default();
     let (all, ends) = five(&disk);
     for at in 0..all.len() {
@@ -70,7 +70,7 @@ fn every_flipped_byte_above_the_recovery_point_cuts_from_its_batch_on() {
 }
 
 #[test]
-fn damage_below_the_recovery_point_is_named_and_not_cut() {
+fn damage_below_the_recovery_point_is_reported_and_not_truncated() {
     let disk = MemoryDisk::default();
     let (all, ends) = five(&disk);
     close(&disk);
@@ -92,7 +92,7 @@ fn damage_below_the_recovery_point_is_named_and_not_cut() {
 }
 
 #[test]
-fn what_lies_before_and_behind_a_damaged_batch_is_served() {
+fn batches_before_and_after_a_damaged_one_are_served() {
     let disk = MemoryDisk::default();
     let (all, ends) = five(&disk);
     let (log, _) = try_open(&disk, large()).unwrap();
@@ -127,7 +127,7 @@ fn whichever_byte_is_damaged_salvage_loses_only_its_batch() {
 }
 
 #[test]
-fn a_log_that_is_given_up_while_nobody_has_it_open_is_found_empty_where_it_began() {
+fn a_log_that_is_reset_while_closed_reopens_empty_at_its_start_offset() {
     let disk = MemoryDisk::default();
     five(&disk);
     let start = storage::kept_start(&disk, DIRECTORY);
@@ -137,7 +137,7 @@ fn a_log_that_is_given_up_while_nobody_has_it_open_is_found_empty_where_it_began
 }
 
 #[test]
-fn a_time_that_rotted_below_the_recovery_point_is_not_taken_for_the_latest() {
+fn a_corrupted_timestamp_below_the_recovery_point_does_not_become_the_maximum() {
     let disk = MemoryDisk::default();
     let (all, ends) = five(&disk);
     close(&disk);
@@ -156,7 +156,7 @@ fn a_time_that_rotted_below_the_recovery_point_is_not_taken_for_the_latest() {
 }
 
 #[test]
-fn no_bit_of_a_time_that_rotted_outlives_the_rot_in_an_index() {
+fn a_corrupted_timestamp_never_persists_in_an_index() {
     for checkpoint_bytes in [0, 150, 1 << 20] {
         let config = LogConfig { checkpoint_bytes, ..large() };
         let disk = MemoryDisk::default();
@@ -205,7 +205,7 @@ fn no_bit_of_a_time_that_rotted_outlives_the_rot_in_an_index() {
 }
 
 #[test]
-fn a_segment_that_was_safe_and_is_gone_is_named() {
+fn a_missing_synced_segment_is_reported() {
     for gone in 1.. {
         let disk = MemoryDisk::default();
         let mut log = open(&disk);
@@ -225,7 +225,7 @@ fn a_segment_that_was_safe_and_is_gone_is_named() {
 }
 
 #[test]
-fn an_orderly_stop_leaves_nothing_to_check() {
+fn a_clean_shutdown_leaves_nothing_to_check() {
     let disk = MemoryDisk::default();
     let (all, _) = five(&disk);
     close(&disk);
@@ -238,7 +238,7 @@ fn an_orderly_stop_leaves_nothing_to_check() {
 }
 
 #[test]
-fn a_start_after_a_crash_reads_and_writes_once_what_came_since_the_recovery_point() {
+fn recovery_reads_and_writes_the_data_after_the_recovery_point_once() {
     let disk = MemoryDisk::default();
     let (mut log, _) = try_open(&disk, large()).unwrap();
     let append = |log: &mut Log<MemoryDisk>, offsets: std::ops::Range<i64>| {
@@ -262,7 +262,7 @@ fn a_start_after_a_crash_reads_and_writes_once_what_came_since_the_recovery_poin
 }
 
 #[test]
-fn much_is_unsynced_when_a_segment_is_full() {
+fn a_full_segment_counts_as_much_unsynced_data() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     (0..4).for_each(|offset| log.append(&batch(offset, 1, 1, 60)).unwrap());
@@ -276,7 +276,7 @@ fn much_is_unsynced_when_a_segment_is_full() {
 }
 
 #[test]
-fn a_tail_after_an_orderly_stop_is_still_checked() {
+fn a_tail_after_a_clean_shutdown_is_still_checked() {
     let disk = MemoryDisk::default();
     let (all, _) = five(&disk);
     close(&disk);
@@ -333,7 +333,7 @@ fn a_recovery_point_that_was_misread_once_does_not_outlive_the_bytes_that_it_cov
 }
 
 #[test]
-fn a_log_that_is_damaged_stays_as_it_is_though_its_tail_is_torn() {
+fn a_damaged_log_is_left_unchanged_even_if_its_tail_is_torn() {
     const KEPT: [&str; 2] = ["orders-0/recovery-point-checkpoint", "orders-0/00000000000000000000.index"];
     let disk = MemoryDisk::default();
     let append = |offsets: std::ops::Range<i64>| {
@@ -345,7 +345,7 @@ fn a_log_that_is_damaged_stays_as_it_is_though_its_tail_is_torn() {
     append(0..3);
     let kept = KEPT.map(|path| disk.content(path));
     append(3..6);
-    // As after a crash that came before the recovery point had followed: what lies behind it counts as torn where it is damaged.
+    // Like a crash before the recovery point advanced: damage above it counts as a torn write.
     KEPT.into_iter().zip(kept).for_each(|(path, bytes)| disk.overwrite(path, bytes));
     let mut bytes = disk.content(FIRST_SEGMENT);
     let size = bytes.len() / 4;
@@ -393,6 +393,25 @@ fn a_repair_loses_only_damaged_batches_and_no_offsets_even_if_it_is_interrupted(
             disk.die_after(None);
             assert_eq!(repaired(&disk), Ok((Offset(10), [&all[..before], rest].concat())), "byte {position}");
         }
+    }
+}
+
+#[test]
+fn a_placeholder_keeps_the_epoch_that_its_batch_began() {
+    // The second batch is damaged, and is the last one or not.
+    for epochs in [&[1, 3][..], &[1, 3, 3], &[1, 3, 5], &[1, 1, 5]] {
+        let disk = MemoryDisk::default();
+        let (mut log, _) = try_open(&disk, large()).unwrap();
+        for (offset, epoch) in (0..).zip(epochs) {
+            log.append(&batch(offset, *epoch, 1, 10)).unwrap();
+            sync(&mut log);
+        }
+        let mut bytes = disk.content(FIRST_SEGMENT);
+        bytes[2 * batch(0, 1, 1, 10).len() - 1] ^= 1;
+        disk.overwrite(FIRST_SEGMENT, bytes);
+        repaired(&disk).unwrap();
+        let all = everything(&try_open(&disk, large()).unwrap().0);
+        assert_eq!(model::batches(&all).map(|one| one.unwrap().0.leader_epoch.0).collect::<Vec<_>>(), epochs);
     }
 }
 

@@ -5,7 +5,7 @@ use model::remote::{REMOTE_EPOCHS_MAX, RemoteObject, RemoteSegment, UploadId};
 use model::{Ended, EpochStart, Epochs, LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp, TopicId};
 use storage::remote::{CHUNKS_MAX, Chunk, SegmentIndex, SegmentWriter};
 
-use crate::batch::batch;
+use crate::batch::{batch, batch_of};
 
 const PARTITION: PartitionId = PartitionId { topic: TopicId(7), index: 0 };
 
@@ -39,7 +39,7 @@ fn an_object_of_format_1_has_its_records_and_aborted_transactions() {
 }
 
 #[test]
-fn any_changed_or_missing_byte_and_any_other_place_is_detected() {
+fn a_changed_or_missing_byte_or_a_wrong_location_is_detected() {
     let (segment, bytes) = format_1();
     for at in 0..bytes.len() {
         let mut damaged = bytes.to_vec();
@@ -70,4 +70,23 @@ fn the_largest_index_fits_and_a_batch_of_another_offset_or_epoch_is_not_uploaded
 
     assert!(Chunk::verified(batches[1].clone().into(), Offset(base), &epochs).is_none());
     assert!(Chunk::verified(batch(base, 5, 1, 1).into(), Offset(base), &epochs).is_none());
+}
+
+#[test]
+fn a_batch_is_aborted_only_within_an_aborted_transaction_of_its_own_producer() {
+    let transactional = |(offset, producer)| {
+        let mut bytes = batch_of((producer, 0, 0), offset, 0, 1, 1);
+        model::mark_transactional(&mut bytes);
+        bytes
+    };
+    let records: Bytes = (0..).zip([1, 1, 2, 1, 1, 1]).flat_map(transactional).collect();
+    let epochs = Epochs::from_entries([EpochStart { epoch: LeaderEpoch(0), start: Offset(0) }]);
+    let aborted = [(1, 3), (5, 9)].map(|(first, marker)| Ended {
+        producer: ProducerId(1),
+        first: Offset(first),
+        marker: Offset(marker),
+    });
+    let chunk = Chunk::verified(records, Offset(0), &epochs).unwrap().with_aborted(aborted.into());
+    let flags: Vec<bool> = chunk.batches().map(|(.., is_aborted)| is_aborted).collect();
+    assert_eq!(flags, [false, true, false, true, false, true]);
 }

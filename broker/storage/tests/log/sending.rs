@@ -1,7 +1,7 @@
 //! What is sent from a file is what would have been read.
 
-use host::Host;
 use host::real::{RealDisk, RealHost};
+use host::{Disk, File, Host};
 use model::{BatchHeader, Offset, batches};
 use storage::{CleanupPolicy, Log, LogConfig, ReadLimits, Records, StorageError};
 use tokio::runtime::Builder;
@@ -23,7 +23,7 @@ fn filled(disk: &RealDisk) -> Log<RealDisk> {
 }
 
 #[test]
-fn many_batches_are_sent_from_their_file_and_are_those_that_a_read_gives() {
+fn batches_sent_from_a_file_equal_those_of_a_read() {
     let directory = tempfile::tempdir().unwrap();
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();
     let host = runtime.block_on(async { RealHost::new(directory.path()).unwrap() });
@@ -83,7 +83,7 @@ fn records_that_do_not_fit_into_memory_are_the_same_from_their_file() {
 }
 
 #[test]
-fn a_batch_whose_count_rotted_is_damage_and_not_an_empty_one() {
+fn a_batch_with_a_corrupted_count_is_damaged_and_not_empty() {
     let disk = MemoryDisk::default();
     let (mut log, _) = try_open(&disk, small()).unwrap();
     (0..3).for_each(|offset| log.append(&batch(offset, 1, 1, 30)).unwrap());
@@ -124,4 +124,32 @@ fn a_consumer_gets_no_empty_batch_however_many_bytes_it_asks_for() {
     assert!(matches!(part, Records::InFile(_)));
     assert_eq!(log.offsets_of(&part, Offset(2), end).unwrap(), Offset(52)..Offset(54));
     assert_eq!(counts(part), [2], "a part of a file lies between empty batches");
+}
+
+#[test]
+fn a_file_range_detects_header_damage_at_once_and_record_damage_on_a_repeated_read() {
+    let limits = ReadLimits { bytes_max: 1 << 20, memory_bytes_max: 0 };
+    let third: usize = [300, 5_000].map(|bytes| batch(0, 1, 2, bytes).len()).iter().sum();
+    // In the base offset, the leader epoch, the last offset delta and a record.
+    for byte in [6, 15, 26, 200] {
+        for read in [Log::read_records_within, Log::read_to_send_within] {
+            let directory = tempfile::tempdir().unwrap();
+            let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+            let host = runtime.block_on(async { RealHost::new(directory.path()).unwrap() });
+            let log = filled(host.disk());
+            let file = host.disk().open(&format!("orders-0/{:020}.log", 0)).unwrap();
+            file.write_at((third + byte) as u64, &[16]).unwrap();
+            let end = |from| {
+                let records = read(&log, Offset(from), log.end(), limits).ok()?;
+                Some(log.offsets_of(&records, Offset(from), log.end()).unwrap().end.0)
+            };
+            if byte < 200 {
+                assert_eq!([0, 4].map(end), [Some(4), None], "byte {byte}");
+                let one_batch = ReadLimits { bytes_max: 1, ..limits };
+                assert!(read(&log, Offset(4), log.end(), one_batch).is_err(), "byte {byte}");
+            } else {
+                assert_eq!((1..20).find(|_| [0, 2].map(end) == [None; 2]), Some(8));
+            }
+        }
+    }
 }

@@ -30,7 +30,7 @@ fn a_read_in_the_middle_of_a_batch_returns_the_whole_batch() {
 }
 
 #[test]
-fn a_read_returns_one_batch_even_if_it_is_larger_than_asked_for() {
+fn a_read_returns_one_batch_even_if_it_exceeds_the_limit() {
     let mut log = open(&MemoryDisk::default());
     let bytes = [batch(0, 1, 1, 400), batch(1, 1, 1, 10)].concat();
     log.append(&bytes).unwrap();
@@ -62,7 +62,7 @@ fn no_damaged_byte_is_served() {
 }
 
 #[test]
-fn what_a_failed_sync_left_in_doubt_is_written_again_by_the_next_start() {
+fn the_next_start_rewrites_the_data_of_a_failed_sync() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     let bytes = batch(0, 1, 2, 10);
@@ -119,7 +119,7 @@ fn segments_roll_and_are_read_as_one_log() {
 }
 
 #[test]
-fn what_was_appended_last_is_read_without_the_disk() {
+fn recent_appends_are_read_from_memory() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     let mut expected = Vec::new();
@@ -137,7 +137,7 @@ fn what_was_appended_last_is_read_without_the_disk() {
 }
 
 #[test]
-fn a_batch_larger_than_a_segment_has_one_of_its_own() {
+fn an_oversized_batch_gets_its_own_segment() {
     let mut log = open(&MemoryDisk::default());
     let bytes = [batch(0, 1, 1, 5000), batch(1, 1, 1, 10), batch(2, 1, 1, 5000)];
     for bytes in &bytes {
@@ -173,7 +173,7 @@ fn nothing_is_synced_before_a_sync_has_ended() {
 }
 
 #[test]
-fn a_truncation_during_a_sync_lowers_what_is_synced() {
+fn a_truncation_during_a_sync_lowers_the_synced_offset() {
     let mut log = open(&MemoryDisk::default());
     log.append(&[batch(0, 1, 1, 10), batch(1, 1, 1, 10)].concat()).unwrap();
     let pending = log.begin_sync().unwrap();
@@ -199,7 +199,7 @@ fn a_failed_sync_is_final() {
 }
 
 #[test]
-fn a_full_disk_refuses_an_append_whole_and_takes_it_when_there_is_room() {
+fn a_full_disk_refuses_a_whole_append_and_accepts_it_once_there_is_space() {
     for room in 0..200 {
         let disk = MemoryDisk::default();
         let mut log = open(&disk);
@@ -223,7 +223,7 @@ fn a_full_disk_refuses_an_append_whole_and_takes_it_when_there_is_room() {
 }
 
 #[test]
-fn the_first_record_at_a_time_is_found_as_a_scan_finds_it() {
+fn a_lookup_by_time_matches_a_scan() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk);
     // Out of order within batches and between them.
@@ -255,7 +255,7 @@ fn the_first_record_at_a_time_is_found_as_a_scan_finds_it() {
 }
 
 #[test]
-fn a_state_file_is_replaced_whole() {
+fn a_state_file_is_replaced_atomically() {
     use futures_util::FutureExt;
     use storage::checkpoint::{read_file, replace_file};
     let disk = MemoryDisk::default();

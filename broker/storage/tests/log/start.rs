@@ -30,7 +30,7 @@ fn segments(disk: &MemoryDisk) -> Vec<i64> {
 }
 
 #[test]
-fn records_below_the_start_are_gone_for_good_and_their_segments_with_them() {
+fn records_and_segments_below_the_log_start_stay_deleted() {
     let (disk, mut log) = twenty(small());
     assert_eq!(segments(&disk)[..3], [0, 4, 8]);
     advance(&mut log, 9);
@@ -47,7 +47,7 @@ fn records_below_the_start_are_gone_for_good_and_their_segments_with_them() {
 }
 
 #[test]
-fn a_start_that_was_kept_and_not_yet_heard_of_holds_after_a_crash() {
+fn a_log_start_that_is_stored_but_not_yet_applied_survives_a_crash() {
     let (disk, log) = twenty(small());
     let _kept = log.begin_start(Offset(11)).unwrap().run().now_or_never().unwrap().unwrap();
     assert_eq!(log.start(), Offset(0));
@@ -57,7 +57,7 @@ fn a_start_that_was_kept_and_not_yet_heard_of_holds_after_a_crash() {
 }
 
 #[test]
-fn a_recovery_point_whose_segment_is_gone_vouches_for_no_later_one_of_that_name() {
+fn a_recovery_point_does_not_cover_a_later_segment_of_the_same_name() {
     const POINT: &str = "orders-0/recovery-point-checkpoint";
     let (disk, mut log) = twenty(small());
     let closed = log.begin_close().run().now_or_never().unwrap().unwrap();
@@ -75,7 +75,7 @@ fn a_recovery_point_whose_segment_is_gone_vouches_for_no_later_one_of_that_name(
 }
 
 #[test]
-fn what_a_sync_meant_to_keep_of_segments_that_went_meanwhile_goes_with_them() {
+fn a_sync_leaves_no_files_of_segments_that_were_removed_meanwhile() {
     let changes: [fn(&mut Log<MemoryDisk>); 2] = [|log| advance(log, 9), |log| log.truncate_to(Offset(5)).unwrap()];
     for change in changes {
         let disk = MemoryDisk::default();
@@ -97,7 +97,7 @@ fn what_a_sync_meant_to_keep_of_segments_that_went_meanwhile_goes_with_them() {
 }
 
 #[test]
-fn a_log_whose_every_record_is_gone_goes_on_where_it_ended() {
+fn an_emptied_log_continues_at_its_end_offset() {
     let (disk, mut log) = twenty(small());
     advance(&mut log, 20);
     assert_eq!((log.start(), log.end(), segments(&disk)), (Offset(20), Offset(20), vec![20]));
@@ -146,7 +146,7 @@ fn an_empty_log_that_begins_in_the_middle_of_a_batch_takes_the_whole_batch() {
 }
 
 #[test]
-fn retention_by_size_takes_whole_segments_and_none_past_the_high_watermark() {
+fn retention_by_size_deletes_whole_segments_below_the_high_watermark() {
     let (_, log) = twenty(LogConfig { retention_bytes: Some(1_000), ..small() });
     let all = log.read(Offset(0), log.end(), 1).unwrap().len() as u64 * 20;
     let (to, reason) = log.retention_due(Timestamp(0), log.end()).unwrap();
@@ -158,7 +158,7 @@ fn retention_by_size_takes_whole_segments_and_none_past_the_high_watermark() {
 }
 
 #[test]
-fn retention_by_age_goes_by_the_latest_record_and_takes_the_last_segment_too() {
+fn retention_by_age_uses_the_latest_record_and_can_delete_the_active_segment() {
     let age = Some(Duration::from_millis(100));
     let (disk, mut log) = twenty(LogConfig { retention_age: age, ..small() });
     assert_eq!(log.retention_due(Timestamp(1_103), log.end()), None);
@@ -184,7 +184,7 @@ fn a_log_that_is_only_compacted_loses_nothing_by_retention() {
 }
 
 #[test]
-fn a_damaged_start_is_named_and_a_missing_segment_too() {
+fn a_damaged_log_start_or_a_missing_segment_is_reported() {
     let (disk, mut log) = twenty(small());
     advance(&mut log, 9);
     drop(log);
@@ -235,7 +235,7 @@ fn a_log_that_is_reset_below_its_start_accepts_records() {
 }
 
 #[test]
-fn whenever_the_power_goes_a_log_that_is_given_up_is_the_old_one_or_the_new_one() {
+fn a_log_reset_is_atomic_under_power_loss() {
     // How much of what the directory went through is left after each step.
     for (steps, deleted_below, to) in [(0, 9, 3), (1, 9, 3), (2, 9, 3), (3, 9, 3), (1, 9, 8), (2, 9, 8), (3, 10, 0)] {
         for chance in 0..40 {
@@ -285,7 +285,7 @@ fn whenever_the_power_goes_a_log_that_is_given_up_is_the_old_one_or_the_new_one(
 }
 
 #[test]
-fn what_is_to_go_leaves_room_on_a_full_disk_to_say_so() {
+fn deleting_indexes_frees_space_to_store_the_log_start_on_a_full_disk() {
     let (disk, mut log) = twenty(small());
     let done = log.begin_close().run().now_or_never().unwrap().unwrap();
     let _end = log.finish_sync(done);
@@ -308,7 +308,7 @@ fn what_is_to_go_leaves_room_on_a_full_disk_to_say_so() {
 }
 
 #[test]
-fn a_log_that_nobody_could_say_is_given_up_is_as_it_was() {
+fn a_reset_that_cannot_be_stored_leaves_the_log_unchanged() {
     let (disk, log) = twenty(small());
     disk.limit(Some(0));
     let refused = log.begin_anew_at(Offset(3)).run().now_or_never().unwrap();

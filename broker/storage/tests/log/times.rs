@@ -33,7 +33,7 @@ fn a_look_up_by_time_finds_the_record_within_a_compressed_batch() {
 }
 
 #[test]
-fn a_segment_whose_records_tell_no_time_that_can_be_is_as_old_as_its_file() {
+fn a_segment_without_plausible_timestamps_has_the_age_of_its_file() {
     let (none, microseconds) = (-1, NOW.0 * 1_000);
     for latest in [none, microseconds] {
         let disk = MemoryDisk::default();
@@ -52,7 +52,7 @@ fn a_segment_whose_records_tell_no_time_that_can_be_is_as_old_as_its_file() {
 }
 
 #[test]
-fn a_segment_that_begins_with_a_false_time_is_as_old_as_the_next_record_says() {
+fn a_segment_with_an_implausible_first_timestamp_ages_from_the_next_record() {
     let config = LogConfig { segment_age: Duration::from_millis(100), ..LogConfig::default() };
     let (mut log, _) = try_open(&MemoryDisk::default(), config).unwrap();
     let append = |log: &mut storage::Log<MemoryDisk>, time: i64| {

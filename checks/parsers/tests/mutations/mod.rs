@@ -1,5 +1,4 @@
-//! Each parser is shown its seeds and thousands of changes to them: it may refuse all, and panics at none. What cargo-fuzz looks
-//! for with more patience, on any compiler.
+//! Each parser gets its seeds and `ROUNDS` mutations of them. It may refuse any, but must not panic.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::collections::BTreeSet;
@@ -10,8 +9,8 @@ use fuzz::{PARSERS, Parser};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
-/// Changed inputs for each parser.
-const ROUNDS: usize = 20_000;
+use crate::ROUNDS;
+
 /// Longer seeds are cut, so that every round is short.
 const SEED_BYTES_MAX: usize = 8 << 10;
 /// Bytes that parsers are most likely to stumble over.

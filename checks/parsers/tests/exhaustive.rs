@@ -1,0 +1,5 @@
+//! Thousands of mutations for each parser.
+
+mod mutations;
+
+const ROUNDS: usize = 20_000;
