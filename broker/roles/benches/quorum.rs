@@ -1,5 +1,5 @@
-//! What one decision costs the leader of a metadata quorum of three, beside disk and network: a record that it appends and syncs,
-//! and the fetches by which its followers tell that they have it.
+//! What one decision costs the leader of a metadata quorum of three, beside disk and network: a record that it appends
+//! and syncs, and the fetches by which its followers tell that they have it.
 
 use std::collections::VecDeque;
 use std::hint::black_box;

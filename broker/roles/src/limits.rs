@@ -49,10 +49,10 @@ pub const LEADERS_MOVED_AT_ONCE_MAX: usize = 1_000;
 /// A leader gives up a handover after this long: its partition accepts no records meanwhile.
 pub const HANDOVER_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// A follower that is to take over a partition fetches many times a second. One that is silent for this long is not waited for.
+/// A follower taking over a partition fetches many times a second. One silent for this long is not waited for.
 pub const HANDOVER_SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// A leader epoch is raised this far above that of a log which is newer than the metadata, since other replicas may have later ones still.
+/// The leader epoch is raised this far above that of a log newer than the metadata: other replicas may have later ones.
 pub const LEADER_EPOCH_RAISE_MARGIN: i32 = 1_000;
 
 /// The highest leader epoch in a log that raises the partition's epoch. Elections never reach it, so more is damage.
@@ -64,17 +64,17 @@ pub const TOPIC_NAME_LENGTH_MAX: usize = 249;
 /// How long a new member may wait for its first generation (KIP-389). The coordinator cannot tell if it dies meanwhile.
 pub const GROUP_FIRST_JOIN_MAX: Duration = Duration::from_secs(300);
 
-/// Bytes of a group id, a member id, a transactional id or another name: Kafka's records and older responses give its length in an `i16`.
+/// Bytes of a name, such as a group, member or transactional id: Kafka's records and older responses use `i16` lengths.
 pub const NAME_BYTES_MAX: usize = i16::MAX as usize;
 
-/// Bytes that the members of one group, its assignments, or one commit may each put into the log. A classic group is a single record, which
-/// followers must be able to fetch. Kafka stops at `max.message.bytes`, 1 MB.
+/// Bytes that the members of one group, its assignments, or one commit may each put into the log. A classic group is a
+/// single record, which followers must be able to fetch. Kafka stops at `max.message.bytes`, 1 MB.
 pub const GROUP_BYTES_MAX: usize = 32 << 20;
 
 /// The shortest time between two looks for static members that miss a rebalance: their rebalance timeout may be zero.
 pub const GROUP_REBALANCE_RETRY_MIN: Duration = Duration::from_millis(100);
 
-/// ACLs, credentials or quotas that one request may change, as in Kafka, and their bytes: they are written as one batch.
+/// ACLs, credentials or quotas that one request may change, as in Kafka, and their bytes: they form one batch.
 pub const SECURITY_CHANGES_AT_ONCE_MAX: usize = 10_000;
 pub const SECURITY_BYTES_AT_ONCE_MAX: usize = 4 << 20;
 
@@ -93,14 +93,14 @@ pub const SHARE_UPDATES_MAX: u16 = 500;
 /// Memory for the settings of all groups, and likewise of client metrics. They need no group, and every node has them.
 pub const NAMED_SETTINGS_BYTES_MAX: usize = 4 << 20;
 
-/// A new coordinator looks for expired offsets and transactional ids after this time, so that they expire even if it never
-/// runs for a whole check interval. Until then, clients that were kept out by an outage can return.
+/// A new coordinator looks for expired offsets and transactional ids after this time, so that they expire even if it
+/// never runs for a whole check interval. Until then, clients that were kept out by an outage can return.
 pub const FIRST_EXPIRY_CHECK: Duration = Duration::from_secs(60);
 
-/// Subtopologies and tasks of one streams group. The coordinator assigns all tasks in one step, and logs them as one batch.
+/// Subtopologies and tasks per streams group. The coordinator assigns all tasks in one step and logs them as one batch.
 pub const STREAMS_SUBTOPOLOGIES_MAX: usize = 10_000;
 pub const STREAMS_TASKS_MAX: i64 = 100_000;
 
-/// How long an idle leader with enough replicas in sync keeps the eligible ones: long enough for a whole cluster to stop,
-/// and well below the session timeout, for which a Kafka leader depends on its controller after a failure.
+/// How long an idle leader with enough replicas in sync keeps the eligible ones: long enough for a whole cluster to
+/// stop, and well below the session timeout, for which a Kafka leader depends on its controller after a failure.
 pub const ELIGIBLE_TIME_MAX: Duration = Duration::from_secs(2);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{SecurityChange, Time};
 use parking_lot::Mutex;
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 use roles::controller::{Action, Verdict};
 
 use crate::counters::Count;
@@ -30,11 +30,13 @@ struct Window {
 }
 
 impl Audit {
-    pub(crate) fn denied(&self, now: Time, api: ExtendedKey, action: Action<'_>, verdict: Verdict<'_>) {
+    pub(crate) fn denied(&self, now: Time, api: Key, action: Action<'_>, verdict: Verdict<'_>) {
         self.denials.add(1);
         let Action { principal, host, operation, resource, name } = action;
         if self.has_room(now) {
-            tracing::info!(target: "audit", principal, host, ?api, ?operation, ?resource, name, "audit: denied: {verdict}");
+            tracing::info!(
+                target: "audit", principal, host, ?api, ?operation, ?resource, name, "audit: denied: {verdict}"
+            );
         }
     }
 
@@ -53,7 +55,9 @@ impl Audit {
         let mut window = self.window.lock();
         if WINDOW <= now.since(window.start) {
             if let omitted @ 1.. = window.omitted {
-                tracing::warn!(target: "audit", omitted, "audit: too many denials and failed logins; some were not logged");
+                tracing::warn!(
+                    target: "audit", omitted, "audit: too many denials and failed logins; some were not logged"
+                );
             }
             *window = Window { start: now, ..Window::default() };
         }

@@ -65,7 +65,7 @@ fn imports_run_one_way() {
 }
 
 #[test]
-fn every_form_of_import_is_seen() {
+fn every_form_of_import_is_detected() {
     let text = "use crate::api::Services;\nuse crate::{LATE,\n node};\nuse super::super::network;\nuse super::metrics;";
     assert_eq!(modules_named(text, 2), ["api", "LATE", "node", "network"]);
 }

@@ -114,7 +114,9 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
         }
     }
     steps.push(
-        "clear the record of committed metadata; the next start sets aside the partitions that the new metadata does not have".into(),
+        "clear the record of committed metadata; the next start sets aside the partitions that the new metadata does \
+         not have"
+            .into(),
     );
     if mode == Mode::Apply {
         repair::forget_history(config, disk).await?;
@@ -172,8 +174,8 @@ pub async fn set_aside<H: Host>(config: &Config, host: &H) -> Result<Vec<SetAsid
     Ok(entries)
 }
 
-/// Moves the logs of the entry at `path` back (`broker set-aside restore`). The next start uses those that its metadata has, and sets
-/// the others aside again.
+/// Moves the logs of the entry at `path` back (`broker set-aside restore`). The next start uses those that its metadata
+/// has, and sets the others aside again.
 ///
 /// # Errors
 /// If the node is running, there is no such entry, or a partition has a new directory by now.

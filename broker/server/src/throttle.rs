@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_passes_than_the_rate_and_one_response() {
+    fn traffic_exceeds_the_rate_by_at_most_one_response() {
         let throttle = Throttle::default();
         throttle.set(Some(1_000));
         let (mut passed, response) = (0, 300);
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn another_rate_forgives_what_is_owed_and_none_is_no_limit() {
+    fn a_new_rate_clears_the_debt_and_no_rate_means_no_limit() {
         let throttle = Throttle::default();
         assert_eq!(throttle.available_bytes(at(0)), None);
         throttle.set(Some(1));

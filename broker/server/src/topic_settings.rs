@@ -1,5 +1,5 @@
-//! What holds for one topic on this node, as the code that goes by it reads it: the topic's own word, else the cluster's, else
-//! this node's, else the default (`roles::controller::TopicSetting`).
+//! What holds for one topic on this node, as the code that goes by it reads it: the topic's own word, else the
+//! cluster's, else this node's, else the default (`roles::controller::TopicSetting`).
 
 use std::time::Duration;
 
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_that_says_nothing_is_kept_as_logs_are_by_default() {
+    fn a_topic_without_settings_gets_the_default_log_config() {
         let settings = TopicSettings::of(&Image::default(), &Topic::default(), &TopicDefaults::default());
         assert_eq!(settings.log, LogConfig::default());
         assert_eq!((settings.batch_bytes_max, settings.in_sync_min), (1_048_588, 1));

@@ -153,7 +153,7 @@ fn as_invalid_request(refusal: Refusal) -> Refusal {
     }
 }
 
-/// A resource's own settings after `changes`, unchecked. `inherited` gives a setting's kind, and its value if it is not set.
+/// A resource's own settings after `changes`, unchecked. `inherited` gives a setting's kind, and its value if unset.
 fn changed<'a>(
     before: &Values,
     changes: &ConfigChanges,

@@ -6,8 +6,8 @@
 //!
 //! A leader that proposes the unchanged set releases the [eligible replicas](super::eligible).
 //!
-//! An empty set with a leader epoch that the partition has not reached comes from a replica whose log has that epoch: the metadata is older
-//! than the replica's disk. The partition continues in a higher epoch.
+//! An empty set with a leader epoch that the partition has not reached comes from a replica whose log has that epoch:
+//! the metadata is older than the replica's disk. The partition continues in a higher epoch.
 
 use model::{BrokerId, Bug, LeaderEpoch, Planted};
 

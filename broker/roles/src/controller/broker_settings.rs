@@ -29,7 +29,8 @@ pub static LEADER_THROTTLE: BrokerSetting = BrokerSetting {
     name: "leader.replication.throttled.rate",
     kind: RATE,
     default: NO_LIMIT,
-    means: "The most that a broker sends per second, as leader, to followers that are out of sync. Only applies to replicas in the topic's `leader.replication.throttled.replicas`. In-sync followers are never throttled.",
+    means: "The most that a broker sends per second, as leader, to followers that are out of sync. Only applies to \
+            replicas in the topic's `leader.replication.throttled.replicas`. In-sync followers are never throttled.",
 };
 
 /// Bytes per second that a broker may fetch for throttled replicas.
@@ -37,7 +38,8 @@ pub static FOLLOWER_THROTTLE: BrokerSetting = BrokerSetting {
     name: "follower.replication.throttled.rate",
     kind: RATE,
     default: NO_LIMIT,
-    means: "The most that a broker fetches per second for its replicas that are out of sync. Only applies to replicas in the topic's `follower.replication.throttled.replicas`. In-sync replicas are never throttled.",
+    means: "The most that a broker fetches per second for its replicas that are out of sync. Only applies to replicas \
+            in the topic's `follower.replication.throttled.replicas`. In-sync replicas are never throttled.",
 };
 
 /// Bytes per second that a broker may copy between its log directories.
@@ -66,7 +68,9 @@ pub static STATE_BUDGET: BrokerSetting = BrokerSetting {
     name: "memory.state.budget.bytes",
     kind: bytes(0, i64::MAX),
     default: "0",
-    means: "The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the machine or container, and at least `memory.budget.bytes`; with a budget below the default, it is that budget.",
+    means: "The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of \
+            the machine or container, and at least `memory.budget.bytes`; with a budget below the default, \
+            it is that budget.",
 };
 
 /// The replication throttles.
@@ -76,14 +80,16 @@ pub static CONNECTION_RATE: BrokerSetting = BrokerSetting {
     name: "max.connection.creation.rate",
     kind: count(1, INT_MAX),
     default: "2147483647",
-    means: "How many connections a broker accepts per second; further ones wait. Controller listeners are exempt, and so is the inter-broker listener if clients have another.",
+    means: "How many connections a broker accepts per second; further ones wait. Controller listeners are exempt, and \
+            so is the inter-broker listener if clients have another.",
 };
 
 pub static CONNECTIONS_PER_IP: BrokerSetting = BrokerSetting {
     name: "max.connections.per.ip",
     kind: count(0, INT_MAX),
     default: "2147483647",
-    means: "How many connections one IP address can have open; further ones are closed at once. This includes other brokers. Controller listeners are exempt. 0 needs `max.connections.per.ip.overrides`.",
+    means: "How many connections one IP address can have open; further ones are closed at once. This includes other \
+            brokers. Controller listeners are exempt. 0 needs `max.connections.per.ip.overrides`.",
 };
 
 pub static CONNECTIONS_PER_IP_OVERRIDES: BrokerSetting = BrokerSetting {
@@ -97,7 +103,8 @@ static VERIFICATION: BrokerSetting = BrokerSetting {
     name: "transaction.partition.verification.enable",
     kind: Kind::OneOf(&["true"]),
     default: "true",
-    means: "Accepted for compatibility, but only as `true`: a leader always verifies that a partition is part of a transaction.",
+    means: "Accepted for compatibility, but only as `true`: a leader always verifies that a partition is part of \
+            a transaction.",
 };
 
 const fn unused(name: &'static str, kind: Kind, default: &'static str, means: &'static str) -> BrokerSetting {

@@ -67,8 +67,8 @@ impl Controller {
         Ok(Decision { records: draft.records, reply: Reply::Registered { epoch } })
     }
 
-    /// Whether the previous process synced what it acknowledged. The new one's policy counts too, because a controller of
-    /// an earlier release does not update the record.
+    /// Whether the previous process synced what it acknowledged. The new one's policy counts too, because a controller
+    /// of an earlier release does not update the record.
     fn has_synced(&self, previous: RegisteredSettings, new: RegisteredSettings) -> bool {
         let is_assumed = model::planted!(self.settings.planted, "flush-policy-assumed",
             missing: "The controller judges a restarted broker by that broker's `flush.policy`, not by its own.",
@@ -149,7 +149,7 @@ impl Controller {
         }
     }
 
-    /// True if the registered process may still be running. A fenced one has a session while it sends heartbeats, as during its recovery.
+    /// True if the registered process may be alive. A fenced one has a session while it heartbeats, as during recovery.
     fn has_session(&self, now: Time, broker: BrokerId, known: &Registration) -> bool {
         let is_gone = known.fenced && (known.in_controlled_shutdown || !self.heard.contains_key(&broker));
         !is_gone && now < self.session_ends(broker)
@@ -186,13 +186,13 @@ impl Controller {
     }
 }
 
-/// True if the registered process must have ended for `registrant` to run, so that a restart need not wait for the session to expire.
+/// True if the registered process must have ended for `registrant` to run, so a restart need not wait for its session.
 fn is_successor(registrant: &Registrant, known: &Registration) -> bool {
     // The node id of the active controller is its own, and a clean shutdown is the last thing that a process records.
     if registrant.is_controller || registrant.previous_epoch == Some(known.epoch) {
         return true;
     }
-    // A process locks its directories and binds its address. A clone of the disk has the same ids, but another address or an older epoch.
+    // A process locks its directories and binds its address. A clone has its ids, but another address or older epoch.
     let shares_directory =
         known.directories.is_empty() || known.directories.iter().any(|id| registrant.directories.contains(id));
     let is_older_copy = registrant.directory_epochs.iter().any(|&(id, epoch)| known.is_rolled_back(id, epoch));

@@ -25,7 +25,7 @@ pub enum Command {
     UnregisterBroker(BrokerId),
     UpdateLevel(UpdateLevel),
     TakeOver(super::TakeOver),
-    /// Gives partitions back to their preferred leaders. Due at [`Controller::deadline`](super::Controller::deadline) too.
+    /// Returns partitions to their preferred leaders. Due at [`Controller::deadline`](super::Controller::deadline) too.
     BalanceLeaders,
     /// A broker wants ids to hand out to idempotent producers (AllocateProducerIds, KIP-730).
     AllocateProducerIds {

@@ -87,8 +87,8 @@ impl Controller {
             -1 => self.default_factor(draft, &topic.name),
             factor => factor,
         };
-        // While a new cluster forms, a broker that is starting is not down. The first topic waits for it, or the fastest broker would be
-        // the preferred leader of all its partitions.
+        // While a new cluster forms, a broker that is starting is not down. The first topic waits for it, or the
+        // fastest broker would be the preferred leader of all its partitions.
         let awaited: Vec<BrokerId> = self.starting.iter().copied().filter(|_| self.image.topics.is_empty()).collect();
         placement::assign(draft, &awaited, self.partition_count(topic), factor, chance)
     }

@@ -1,9 +1,9 @@
 //! Eligible leader replicas: they have left the in-sync set, but still have every committed record (after KIP-966).
 //!
-//! The controller cannot know whether the brokers that remain in a set are alive. So a replica that leaves stays eligible,
-//! and the high watermark waits for it, until the leader *releases* it by proposing the unchanged set. Only a live leader
-//! with `min.insync.replicas` in sync does that. When a partition loses its leader and has no other
-//! in-sync replica online, the eligible replicas return to the set, and the first one online leads.
+//! The controller cannot know whether the brokers that remain in a set are alive. So a replica that leaves stays
+//! eligible, and the high watermark waits for it, until the leader *releases* it by proposing the unchanged set. Only a
+//! live leader with `min.insync.replicas` in sync does that. When a partition loses its leader and has no other in-sync
+//! replica online, the eligible replicas return to the set, and the first one online leads.
 //!
 //! The list is stored as a setting of a broker that cannot exist, in the record after the partition's change.
 
@@ -66,7 +66,8 @@ impl Draft {
         let forgets = model::planted!(
             self.planted,
             "complete-replicas-forgotten",
-            missing: "The controller never elects a replica that has left the in-sync set, even if nothing was committed without it.",
+            missing: "The controller never elects a replica that has left the in-sync set, \
+                even if nothing was committed without it.",
             had: "Kafka before 4.1 (KIP-966); Trial's broker",
             breaks: "after an outage, partitions wait for the broker that was fenced last",
         );

@@ -66,8 +66,8 @@ impl Controller {
             && let Some(topic) = self.image.first_tiered_topic()
         {
             return refused(format!(
-                "cannot downgrade to {level}: releases of that level cannot read the remote records of the tiered topic \
-                 {topic}; copy the records that you need, and disable its remote.storage.enable"
+                "cannot downgrade to {level}: releases of that level cannot read the remote records of the tiered \
+                 topic {topic}; copy the records that you need, and disable its remote.storage.enable"
             ));
         }
         if request.change == LevelChange::LowerWithoutLoss && self.image.would_forget(level) {

@@ -474,13 +474,13 @@ mod tests {
     }
 
     #[test]
-    fn the_change_of_an_earlier_registration_is_void() {
+    fn a_change_to_an_earlier_registration_is_ignored() {
         let image = image(&[register(1, 5), register(1, 6), fence(1, 0, false)]);
         assert!(image.brokers[&BrokerId(1)].fenced);
     }
 
     #[test]
-    fn two_images_with_the_same_content_have_the_same_digest_however_they_came_to_it() {
+    fn the_digest_depends_on_content_and_not_on_history() {
         let [topic, partition] = orders();
         let one = image(&[register(1, 5), fence(1, 0, false), fence(1, 0, true), topic.clone(), partition.clone()]);
         let other = image(&[register(1, 5), topic.clone(), partition]);
@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_that_is_taken_back_leaves_no_trace_in_the_digest() {
+    fn a_deleted_setting_leaves_no_trace_in_the_digest() {
         let [topic, partition] = orders();
         let set = |value: Option<&str>| {
             let name = "retention.ms".into();
@@ -513,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_something_unknown_changes_nothing_but_the_end() {
+    fn a_change_to_an_unknown_entity_only_advances_the_end_offset() {
         let [_, partition] = orders();
         let image = image(&[partition, fence(9, 9, false)]);
         assert_eq!(image, Image { end: Offset(2), ..Image::default() });

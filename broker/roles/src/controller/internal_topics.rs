@@ -1,11 +1,11 @@
 //! Replication of the internal topics, which are created automatically and so are easily overlooked.
 //!
-//! Without configuration they have Kafka's three replicas, or one on each broker of a smaller cluster. When more brokers become active, the
-//! controller adds replicas with ordinary reassignments. It leaves a partition alone while that moves, and does not add back what an
-//! operator has taken away.
+//! Without configuration they have Kafka's three replicas, or one on each broker of a smaller cluster. When more
+//! brokers become active, the controller adds replicas with ordinary reassignments. It leaves a partition alone while
+//! that moves, and does not add back what an operator has taken away.
 //!
-//! What it must remember for this it keeps among the topic's settings, under names that clients can neither see nor set. Earlier releases
-//! store such settings and ignore them.
+//! What it must remember for this it keeps among the topic's settings, under names that clients can neither see nor
+//! set. Earlier releases store such settings and ignore them.
 
 use model::{BrokerId, Bug, PartitionId, TopicId};
 
@@ -28,7 +28,7 @@ const FACTOR: usize = 3;
 const IN_SYNC_MIN: usize = 2;
 const IN_SYNC_MIN_SETTING: &str = "min.insync.replicas";
 
-/// The replication factor that the topic was created with on request. A controller on its own node may not have the brokers' keys.
+/// The replication factor requested at creation. A controller on its own node may not have the brokers' keys.
 const REQUESTED: &str = "internal.replication.factor.requested";
 /// The replication factor that was possible when an operator chose a smaller one.
 const DECLINED: &str = "internal.replication.factor.declined";
@@ -75,7 +75,7 @@ impl Controller {
         self.raise_in_sync_min(draft, id, factor);
     }
 
-    /// An operator has started or cancelled the reassignment of a partition: fewer replicas than possible are what the operator wants.
+    /// An operator has started or cancelled a partition's reassignment, so fewer replicas than possible are intended.
     pub(super) fn respect_reassignment(&self, draft: &mut Draft, id: PartitionId) {
         let Some(topic) = draft.image.topics.get(&id.topic).filter(|topic| is_internal(&topic.name)) else { return };
         let possible = self.wanted_factor(topic).min(draft.image.brokers.len());
@@ -123,8 +123,9 @@ impl Controller {
         self.raise_in_sync_min(draft, topic.id, factor);
     }
 
-    /// Gives a topic other than `__consumer_offsets` its minimum of in-sync replicas, unless it has its own. The automatic one begins with three replicas:
-    /// with two, it would let one failure stop all transactions. A leader does not count replicas that are still being added.
+    /// Gives a topic other than `__consumer_offsets` its minimum of in-sync replicas, unless it has its own. The
+    /// automatic one begins with three replicas: with two, it would let one failure stop all transactions. A leader
+    /// does not count replicas that are still being added.
     fn raise_in_sync_min(&self, draft: &mut Draft, id: TopicId, factor: usize) {
         let Some(topic) = draft.image.topics.get(&id) else { return };
         let configured = match topic.name.as_str() {

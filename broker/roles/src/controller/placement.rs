@@ -1,7 +1,7 @@
-//! Where the replicas of a new partition go: leaders and followers spread evenly, replicas of one partition over as many racks as there are.
+//! Replica placement: leaders and followers are spread evenly, and a partition's replicas over all available racks.
 //!
-//! As in Kafka, a registered broker that is down can be given a replica, so that one failure does not stop the creation of topics. It is
-//! used only when too few brokers are active, never leads, and starts out of sync.
+//! As in Kafka, a registered broker that is down can be given a replica, so that one failure does not stop the creation
+//! of topics. It is used only when too few brokers are active, never leads, and starts out of sync.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub(super) fn assign(
     Ok(placed)
 }
 
-/// Adds candidates to `chosen` until it has `replicas`, those in other racks first. `turn` spreads partitions over the candidates.
+/// Adds candidates to `chosen` until it has `replicas`, other racks first. `turn` spreads partitions over them.
 pub(super) fn extend(image: &Image, chosen: &mut Vec<BrokerId>, candidates: &[BrokerId], replicas: usize, turn: usize) {
     let mut candidates: Vec<BrokerId> = candidates.iter().copied().filter(|id| !chosen.contains(id)).collect();
     let first = turn.checked_rem(candidates.len()).unwrap_or(0);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_of_a_partition_stand_in_different_racks_while_there_are_any() {
+    fn replicas_of_a_partition_are_in_different_racks_where_possible() {
         let brokers = brokers(&[Some("a"), Some("a"), Some("b"), Some("b"), Some("c"), Some("c")]);
         for seed in 0..20 {
             for replicas in place(&brokers, 30, 3, &mut Chance::new(seed)) {

@@ -89,8 +89,8 @@ pub(super) fn moved(
     Ok(difference(draft, id, partition, next))
 }
 
-/// The partition after its reassignment, once the new replicas are in sync. If the replication factor falls, those that stay must be
-/// in sync too, or the complete copies might be the ones that are removed (KAFKA-19975).
+/// The partition after its reassignment, once the new replicas are in sync. If the replication factor falls, those that
+/// stay must be in sync too, or the complete copies might be the ones that are removed (KAFKA-19975).
 pub(super) fn completed(draft: &Draft, partition: &Partition) -> Option<Partition> {
     if !partition.is_moving() || draft.planted.has(Bug::MoveNeverEnds) {
         return None;

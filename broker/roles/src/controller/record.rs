@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_of_an_older_level_stops_at_what_it_does_not_know_and_skips_its_fields() {
+    fn an_older_level_refuses_unknown_records_and_skips_unknown_fields() {
         let of_before = |record: &Record| Record::decode(&record.encode(), MetadataVersion(1));
         let raised = Record::FeatureLevel(FeatureLevel::of(MetadataVersion(2)));
         let message = of_before(&raised).unwrap_err().to_string();

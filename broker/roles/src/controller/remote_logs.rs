@@ -51,8 +51,8 @@ pub(super) fn commit(image: &Image, changes: &ConfigChanges) -> Result<Vec<Recor
     }
 }
 
-/// Tiering is enabled again for `topic`. Empties the remote logs whose leaders have not acted on its being disabled. The new
-/// leader epoch tells later uploads from the discarded ones.
+/// Tiering is enabled again for `topic`. Empties the remote logs whose leaders have not acted on its being disabled.
+/// The new leader epoch tells later uploads from the discarded ones.
 pub(super) fn discard_remaining(image: &Image, topic: &Topic) -> Vec<Record> {
     let mut records = Vec::new();
     for (index, partition) in (0..).zip(&topic.partitions) {

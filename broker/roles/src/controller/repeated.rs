@@ -1,4 +1,4 @@
-//! Entries that a request has more than once. A request can have 100,000 entries: comparing each with all others would stall the controller.
+//! Duplicate entries in a request. It can have 100,000, so comparing all pairs would stall the controller.
 
 use std::collections::BTreeSet;
 

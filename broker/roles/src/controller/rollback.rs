@@ -1,21 +1,21 @@
 //! Detects a log directory that was rolled back: restored from a snapshot or a backup, or replaced by an older copy.
 //!
-//! A broker writes the epoch of its registration into each log directory before it asks to be unfenced, and its heartbeats report the
-//! epoch that each directory has. The metadata keeps the last one reported. A directory that later reports a lower epoch lacks whatever
-//! the broker acknowledged since, so its replicas are treated like those of a lost disk (`assign_directories.rs`).
+//! A broker writes its registration epoch into each log directory before it asks to be unfenced. Heartbeats report each
+//! directory's epoch, and the metadata keeps the last. A directory that later reports a lower one lacks what the broker
+//! acknowledged since, so its replicas are treated like those of a lost disk (`assign_directories.rs`).
 //!
-//! The epoch in the metadata is only a lower bound. A release that does not write the file, a controller that does not keep the field,
-//! and metadata that is older than the disk all leave it too low, and so never cause a false alarm.
+//! The epoch in the metadata is only a lower bound. A release that does not write the file, a controller that does not
+//! keep the field, and metadata that is older than the disk all leave it too low, and so never cause a false alarm.
 //!
-//! The check is made on heartbeats and not on registration, because a delayed registration request of a dead process looks like a rollback.
+//! Heartbeats are checked instead of registrations: a delayed registration of a dead process looks like a rollback.
 
 use model::{BrokerEpoch, BrokerId, Bug, DirectoryId};
 
 use super::draft::{Draft, changed};
 use super::{Heartbeat, Image, PartitionChange, Registrant, Registration};
 
-/// The directory that the metadata gives a replica whose own directory was rolled back. No broker has it: KIP-858 reserves the first
-/// 100 ids.
+/// The directory that the metadata gives a replica whose own directory was rolled back. No broker has it: KIP-858
+/// reserves the first 100 ids.
 pub const ROLLED_BACK: DirectoryId = DirectoryId(3);
 
 /// The last broker epoch that was written to each of some log directories.
@@ -31,7 +31,7 @@ impl Registration {
         self.epoch_of(directory).is_some_and(|known| found < known)
     }
 
-    /// The entries of a heartbeat that change the metadata: rolled-back directories, and those that now have this registration's epoch.
+    /// Heartbeat entries that change the metadata: rolled-back directories, and those now at this registration's epoch.
     pub(super) fn changed_directory_epochs(&self, heartbeat: &Heartbeat) -> DirectoryEpochs {
         let is_changed = |&(directory, found): &(DirectoryId, BrokerEpoch)| {
             // Once a directory has this epoch, a lower one can only come from a delayed heartbeat.
@@ -42,7 +42,7 @@ impl Registration {
     }
 }
 
-/// The epochs that a new registration inherits. A directory that is missing now may return, as long as a replica is still assigned to it.
+/// The epochs that a new registration inherits. A missing directory may return while a replica is assigned to it.
 pub(super) fn inherited_epochs(image: &Image, registrant: &Registrant) -> DirectoryEpochs {
     let is_needed = |(directory, _): &(DirectoryId, BrokerEpoch)| {
         registrant.directories.contains(directory)
@@ -53,7 +53,7 @@ pub(super) fn inherited_epochs(image: &Image, registrant: &Registrant) -> Direct
 }
 
 impl Draft {
-    /// Records the epochs that the directories of `broker` have now, and takes the replicas in rolled-back ones offline.
+    /// Records the current epochs of `broker`'s directories, and takes the replicas in rolled-back ones offline.
     pub(super) fn take_directory_epochs(&mut self, broker: BrokerId, known: &Registration, found: &DirectoryEpochs) {
         let mut epochs = known.directory_epochs.clone();
         for &(directory, epoch) in found {

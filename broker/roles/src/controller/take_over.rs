@@ -1,5 +1,5 @@
-//! The first decision of a new active controller: it names the metadata history, and moves counters past the values that a restored
-//! backup may have forgotten.
+//! The first decision of a new active controller: it names the metadata history, and moves counters past the values
+//! that a restored backup may have forgotten.
 
 use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, ProducerId};
 
@@ -7,12 +7,12 @@ use super::draft::changed;
 use super::record::{BrokerConfig, PartitionChange, ProducerIds};
 use super::{Controller, Decision, Image, Record, Reply, SecurityRecord};
 
-/// The history id is a setting of a broker that cannot exist. Every release keeps such a record, also in its snapshots, so it needs no
-/// new `metadata.version`.
+/// The history id is a setting of a broker that cannot exist. Every release keeps such a record, also in its snapshots,
+/// so it needs no new `metadata.version`.
 const HISTORY_OWNER: BrokerId = BrokerId(-1);
 const HISTORY_KEY: &str = "metadata.history.id";
 
-/// A restore raises every leader epoch by at least this: far more than the elections of one partition between two backups.
+/// A restore raises every leader epoch by at least this: far more than a partition's elections between two backups.
 pub const RESTORE_EPOCH_STEP: i32 = 10_000;
 
 /// What a node knows when it becomes the active controller.
@@ -25,7 +25,7 @@ pub struct TakeOver {
 }
 
 impl Image {
-    /// A random number that the first controller chose. Two clusters that were started under one `cluster.id` differ in it.
+    /// A random number that the first controller chose. Two clusters started under one `cluster.id` differ in it.
     pub fn history(&self) -> Option<u64> {
         u64::from_str_radix(self.broker_config(Some(HISTORY_OWNER), HISTORY_KEY)?, 16).ok()
     }
@@ -55,7 +55,7 @@ impl Controller {
                 let change = changed(id, partition, partition.leader, partition.in_sync.clone(), false);
                 draft.push(Record::PartitionChange(PartitionChange { leader_epoch, ..change }));
             }
-            // The backup's sessions are over. Fenced together, the brokers keep their in-sync sets, so the first one back can lead.
+            // The backup's sessions are over. Brokers fenced together stay in sync, so the first one back can lead.
             let unfenced = self.image.brokers.iter().filter(|(_, registration)| !registration.fenced);
             draft.fence_all(&unfenced.map(|(&broker, _)| broker).collect::<Vec<_>>());
         }

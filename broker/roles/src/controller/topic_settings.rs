@@ -1,5 +1,5 @@
-//! The table of what a topic may set for itself: name, values, default, and the broker's key that gives the default. Validation,
-//! DescribeConfigs, the configuration file and docs/configuration.md are all made from it.
+//! The table of what a topic may set for itself: name, values, default, and the broker's key that gives the default.
+//! Validation, DescribeConfigs, the configuration file and docs/configuration.md are all made from it.
 //!
 //! ```text
 //!  the topic's own ▷ this broker's ▷ the cluster's (both dynamic, by the broker's key) ▷ the node's file ▷ the default
@@ -51,7 +51,8 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.cleanup.policy"),
         kind: Kind::SomeOf(&["delete", "compact"]),
         default: "delete",
-        means: "What happens to old segments. `delete` removes them by age and size, `compact` keeps the last value of each key. With the empty list all records are kept.",
+        means: "What happens to old segments. `delete` removes them by age and size, `compact` keeps the last value of \
+                each key. With the empty list all records are kept.",
     },
     TopicSetting {
         name: "compression.gzip.level",
@@ -72,7 +73,8 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("compression.type"),
         kind: Kind::OneOf(&["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
         default: "producer",
-        means: "How batches are stored. `producer`: as the producer compressed them. With any other value, the leader recompresses batches that arrive in another form, once.",
+        means: "How batches are stored. `producer`: as the producer compressed them. With any other value, the leader \
+                recompresses batches that arrive in another form, once.",
     },
     TopicSetting {
         name: "compression.zstd.level",
@@ -100,14 +102,16 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.flush.interval.messages"),
         kind: count(1, i64::MAX),
         default: "9223372036854775807",
-        means: "With `flush.policy = os`, a sync starts when this many records are not synced; responses do not wait for it. With `commit` every record is synced anyway.",
+        means: "With `flush.policy = os`, a sync starts when this many records are not synced; responses do not wait \
+                for it. With `commit` every record is synced anyway.",
     },
     TopicSetting {
         name: "flush.ms",
         broker_key: Some("log.flush.interval.ms"),
         kind: milliseconds(0),
         default: "9223372036854775807",
-        means: "With `flush.policy = os` and any value but the default, a sync starts after every append; responses do not wait for it. With `commit` every record is synced anyway.",
+        means: "With `flush.policy = os` and any value but the default, a sync starts after every append; responses do \
+                not wait for it. With `commit` every record is synced anyway.",
     },
     TopicSetting {
         name: "follower.replication.throttled.replicas",
@@ -121,28 +125,32 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.index.interval.bytes"),
         kind: bytes(0, INT_MAX),
         default: "4096",
-        means: "The number of bytes between two entries of a segment's index, which is also the most that a look-up has to scan.",
+        means: "The number of bytes between two entries of a segment's index, \
+                which is also the most that a look-up has to scan.",
     },
     TopicSetting {
         name: "leader.replication.throttled.replicas",
         broker_key: None,
         kind: Kind::Replicas,
         default: "",
-        means: "Replicas that, as leader, are limited to `leader.replication.throttled.rate` when they send to followers that are out of sync.",
+        means: "Replicas that, as leader, are limited to `leader.replication.throttled.rate` when they send to \
+                followers that are out of sync.",
     },
     TopicSetting {
         name: "local.retention.bytes",
         broker_key: Some("log.local.retention.bytes"),
         kind: bytes(-2, i64::MAX),
         default: "-2",
-        means: "With tiered storage, uploaded segments are deleted from the brokers while a replica is larger than this. -2: as `retention.bytes`. -1: no limit.",
+        means: "With tiered storage, uploaded segments are deleted from the brokers while a replica is larger than \
+                this. -2: as `retention.bytes`. -1: no limit.",
     },
     TopicSetting {
         name: "local.retention.ms",
         broker_key: Some("log.local.retention.ms"),
         kind: milliseconds(-2),
         default: "-2",
-        means: "With tiered storage, uploaded segments are deleted from the brokers when their newest record is older than this. -2: as `retention.ms`. -1: never.",
+        means: "With tiered storage, uploaded segments are deleted from the brokers when their newest record is older \
+                than this. -2: as `retention.ms`. -1: never.",
     },
     TopicSetting {
         name: "max.compaction.lag.ms",
@@ -163,7 +171,8 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.message.timestamp.after.max.ms"),
         kind: milliseconds(0),
         default: "3600000",
-        means: "How far a producer's timestamp may be ahead of the leader's clock. Records beyond that are refused: usually their timestamps are not in milliseconds, and retention would never delete them.",
+        means: "How far a producer's timestamp may be ahead of the leader's clock. Records beyond that are refused: \
+                usually their timestamps are not in milliseconds, and retention would never delete them.",
     },
     TopicSetting {
         name: "message.timestamp.before.max.ms",
@@ -177,7 +186,8 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.message.timestamp.type"),
         kind: Kind::OneOf(&["CreateTime", "LogAppendTime"]),
         default: "CreateTime",
-        means: "Which timestamp records have: the one that their producer sets, or the time at which the leader appends them.",
+        means: "Which timestamp records have: the one that their producer sets, \
+                or the time at which the leader appends them.",
     },
     TopicSetting {
         name: "min.cleanable.dirty.ratio",
@@ -219,7 +229,8 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: None,
         kind: Kind::Boolean,
         default: "false",
-        means: "Allows `remote.storage.enable` to be turned off, which deletes the records that are only in the object store.",
+        means: "Allows `remote.storage.enable` to be turned off, which deletes the records that are only in \
+                the object store.",
     },
     TopicSetting {
         name: "remote.storage.enable",
@@ -261,21 +272,24 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.roll.jitter.ms"),
         kind: milliseconds(0),
         default: "0",
-        means: "Accepted for compatibility, without effect: a new segment starts after `segment.ms`, without a random delay.",
+        means: "Accepted for compatibility, without effect: a new segment starts after `segment.ms`, \
+                without a random delay.",
     },
     TopicSetting {
         name: "segment.ms",
         broker_key: Some("log.roll.ms"),
         kind: milliseconds(1),
         default: "604800000",
-        means: "A new segment starts when the last one is this old, even if it is not full, since retention only deletes whole segments.",
+        means: "A new segment starts when the last one is this old, even if it is not full, since retention only \
+                deletes whole segments.",
     },
     TopicSetting {
         name: "unclean.leader.election.enable",
         broker_key: Some("unclean.leader.election.enable"),
         kind: Kind::Boolean,
         default: "false",
-        means: "Whether a replica that is not in sync can become leader when no in-sync replica is left. Records that it does not have are lost.",
+        means: "Whether a replica that is not in sync can become leader when no in-sync replica is left. Records that \
+                it does not have are lost.",
     },
 ];
 
@@ -391,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_is_known_and_in_its_range_or_refused() {
+    fn unknown_and_out_of_range_settings_are_refused() {
         for (name, value) in [
             ("min.insync.replicas", "2"),
             ("retention.ms", "-1"),

@@ -2,7 +2,7 @@
 //! heartbeats.
 //!
 //! ```text
-//!   members and topics ── change ──▶ group epoch ── assignor ──▶ target, one a group epoch ── heartbeat ──▶ what each member has
+//!   members and topics ── change ──▶ group epoch ── assignor ──▶ that epoch's target ── heartbeat ──▶ assignments
 //!
 //!   Stable ──▶ Unrevoked: must revoke partitions first ──▶ Unreleased: waits for others to revoke ──▶ Stable
 //! ```

@@ -7,8 +7,8 @@
 //! ```
 //! In a classic group (`classic.rs`) members join at a barrier for each generation, and the group leader assigns
 //! partitions. In a consumer group (`consumer.rs`, KIP-848) the coordinator assigns them, and reconciles each member
-//! through its heartbeats. A streams group (`streams`, KIP-1071) does the same with tasks. Offsets (`offsets.rs`) are kept
-//! for these types, and for standalone consumers. Share groups (`share`) have only the namespace in common with the others.
+//! through its heartbeats. A streams group (`streams`, KIP-1071) does the same with tasks. These types and standalone
+//! consumers have offsets (`offsets.rs`). Share groups (`share`) share only the namespace.
 //!
 //! Safety: state that outlives a session is logged before a member learns of it. A replaced or delayed member is fenced
 //! by its generation or epoch.
@@ -21,11 +21,12 @@ mod assignors;
 mod classic;
 mod consumer;
 mod describe;
-mod extended;
 mod fields;
 mod footprint;
+mod messages;
 mod offsets;
 mod record;
+mod released;
 pub mod share;
 mod sizes;
 mod staged;
@@ -53,11 +54,12 @@ pub use self::assignors::{Assignor, Partitions};
 use self::classic::Classic;
 use self::consumer::Consumers;
 pub use self::consumer::Viewer;
-pub use self::extended::{ExtendedAnswer, ExtendedAsk, ExtendedOutput, ExtendedRecord, Outputs};
+pub use self::messages::{GroupOutput, GroupRecord, GroupRequest, GroupResponse, Outputs};
 use self::offsets::Offsets;
 pub use self::record::{
     ClassicMember, ClassicProtocols, ClassicState, Committed, ConsumerMember, Current, GroupEpoch, Progress, Record,
 };
+pub use self::released::*;
 use self::share::{ShareGroups, ShareSettings, StateChange};
 use self::staged::Staged;
 use self::streams::{StreamsGroup, StreamsSettings};

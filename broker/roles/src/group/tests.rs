@@ -182,7 +182,11 @@ impl World {
         let compacted = knows(&left);
         assert!(whole.is_as_told(&compacted), "{left:#?}");
         if below == self.log.len() {
-            let is_tombstone = |entry: &Entry| matches!(entry, Entry::Record(record) if format!("{record:?}") == format!("{:?}", without_value(record)));
+            let is_tombstone = |entry: &Entry| {
+                matches!(
+                    entry, Entry::Record(record) if format!("{record:?}") == format!("{:?}", without_value(record))
+                )
+            };
             left.retain(|entry| !is_tombstone(entry));
             assert!(whole.is_as_told(&knows(&left)), "without tombstones: {left:#?}");
         }
@@ -279,7 +283,7 @@ fn settled(world: &mut World) -> (Joined, Joined) {
 }
 
 #[test]
-fn members_meet_and_get_what_their_leader_says() {
+fn members_join_and_get_the_leaders_assignment() {
     let mut world = World::new();
     let (leader, follower) = settled(&mut world);
     assert_eq!(world.answer(beat(&leader)), Ok(Answer::Done));
@@ -303,7 +307,7 @@ fn a_silent_member_is_removed_and_the_others_rebalance() {
 }
 
 #[test]
-fn a_member_that_leaves_is_not_waited_for_and_the_last_one_leaves_an_empty_group() {
+fn a_leaving_member_is_not_waited_for_and_the_last_one_empties_the_group() {
     let mut world = World::new();
     let (leader, follower) = settled(&mut world);
     for gone in [&leader, &follower] {
@@ -315,7 +319,7 @@ fn a_member_that_leaves_is_not_waited_for_and_the_last_one_leaves_an_empty_group
 }
 
 #[test]
-fn the_next_process_of_a_member_takes_its_place_without_a_meeting() {
+fn a_restarted_static_member_rejoins_without_a_rebalance() {
     let mut world = World::new();
     let fixed = |member: &str| JoinGroup { instance: Some(name("desk 1")), ..join_as(member, &["range"]) };
     let ticket = world.ask(Ask::Join(fixed("")));
@@ -340,7 +344,7 @@ fn the_next_process_of_a_member_takes_its_place_without_a_meeting() {
 }
 
 #[test]
-fn the_next_process_of_a_member_calls_a_meeting_only_for_a_partition_that_nobody_has() {
+fn a_restarted_static_member_rebalances_only_for_an_unassigned_partition() {
     for (assignment, meetings) in [("orders 0 1", 0), ("orders 1", 1), ("", 1), ("of another format", 0)] {
         let mut world = World { cluster: cluster(&[(1, "orders", 2), (2, "payments", 1)]), ..World::new() };
         let join = || Ask::Join(JoinGroup { instance: Some(name("desk 1")), ..join_as("", &["range"]) });
@@ -354,7 +358,7 @@ fn the_next_process_of_a_member_calls_a_meeting_only_for_a_partition_that_nobody
 }
 
 #[test]
-fn a_member_that_lives_and_never_asks_for_its_part_is_out() {
+fn a_live_member_that_never_sends_sync_group_is_removed() {
     let mut world = World::new();
     let ticket = world.ask(Ask::Join(join_as("", &["range"])));
     world.pass(Duration::from_secs(4));
@@ -367,7 +371,7 @@ fn a_member_that_lives_and_never_asks_for_its_part_is_out() {
 }
 
 #[test]
-fn what_does_not_fit_changes_nothing() {
+fn invalid_requests_change_nothing() {
     let mut world = World::new();
     let (leader, _) = settled(&mut world);
     let before = world.log.len();
@@ -408,7 +412,7 @@ fn offset_in(groups: &Groups) -> Option<i64> {
 }
 
 #[test]
-fn only_a_member_of_this_generation_moves_offsets_and_a_tool_while_there_is_none() {
+fn only_current_members_commit_offsets_unless_the_group_is_empty() {
     let mut world = World::new();
     let taken = Ok(Answer::Committed(vec![Ok(()), Err(Refusal::OffsetMetadataTooLarge)]));
     assert_eq!(world.answer(commit_by("", -1, 5)), taken);
@@ -421,7 +425,7 @@ fn only_a_member_of_this_generation_moves_offsets_and_a_tool_while_there_is_none
 }
 
 #[test]
-fn a_member_of_a_classic_group_may_say_who_asks_for_offsets() {
+fn an_offset_fetch_may_name_a_member_of_a_classic_group() {
     let mut world = World::new();
     let (leader, _) = settled(&mut world);
     world.answer(commit_by(&leader.member, leader.generation, 9)).unwrap();
@@ -505,7 +509,7 @@ fn guided(result: Result<Answer, Refusal>) -> Guided {
 }
 
 #[test]
-fn a_partition_changes_hands_only_once_it_was_let_go() {
+fn a_partition_is_reassigned_only_after_it_is_revoked() {
     let mut world = World { cluster: cluster(&[(1, "orders", 2)]), ..World::new() };
     let all = Partitions::from([(TopicId(1), [0, 1].into())]);
     let first = guided(world.answer(Ask::Guide(consumer("a", 0, Some(Partitions::new())))));

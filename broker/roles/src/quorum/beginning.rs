@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!  nothing here ─ asks the others ─┬─ none of them has a record ──────────▶ the cluster is new: it votes as ever
-//!                                  └─ so many remember an epoch that they ▶ follows the next leader; votes once it has a
-//!                                     are a majority without it             record of that leader's epoch
+//!                                  └─ so many remember an epoch that they ▶ follows the next leader; votes once it has
+//!                                     are a majority without it             a record of that leader's epoch
 //! ```
 //! A voter that lost its disk may have been part of a majority that committed a record or elected a leader. Treating it
 //! as merely restarted could lose that record or elect two leaders in one epoch. So it first learns the highest epoch
@@ -18,8 +18,8 @@
 //! nor the combination of a voter that never started, one with a new disk and one that is down. Quorums of one or two
 //! voters skip the probe: each voter has every committed record and is part of every majority.
 //!
-//! The leader knows two more things. If its log says that the node is no voter, the node need not wait for a majority: it follows as an
-//! observer. If the voter of that id is still fetching, the node is a second process with a copied configuration, and stays out.
+//! The leader knows two more things. If its log says the node is no voter, the node follows as an observer without
+//! awaiting a majority. If that id's voter still fetches, the node is a duplicate with a copied config, and stays out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -184,7 +184,7 @@ impl Quorum {
             && let Some((voter, _)) = beginning.asked.remove(&id)
             && beginning.objecting.remove(&voter)
         {
-            // The voter may have died, or only its response was lost. Until it responds again, it counts for neither side.
+            // The voter may have died, or its response was lost. Until it responds again, it counts for neither side.
             beginning.remember.remove(&voter);
         }
     }

@@ -99,7 +99,8 @@ impl Quorum {
         self.config.planted.has(Bug::VoteWithoutLogCheck)
             || model::planted!(self.config.planted, "old-disk-outvotes",
             missing: "A candidate leaves the election to a reachable voter with a longer log.",
-            had: "Trial's broker", breaks: "a voter with an old disk and one that was down elect a leader without committed metadata")
+            had: "Trial's broker",
+            breaks: "a voter with an old disk and one that was down elect a leader without committed metadata")
     }
 
     fn become_candidate(&mut self) {

@@ -1,9 +1,9 @@
 //! Voter changes (KIP-853): the leader changes one voter at a time, through a record in its log.
 //!
 //! ```text
-//!  refused while nothing of its own epoch is committed, while a change is pending, if a voter to be added lags, if no majority is there
+//!  refused before a commit in its own epoch, while a change is pending, if the new voter lags, or without a majority
 //!     │
-//!  append the record ── counts with the new voters from here on ── committed ── answer; a leader that was removed resigns
+//!  append the record ── counts with the new voters from here on ── committed ── respond; a removed leader resigns
 //! ```
 //! The leader must first commit a record of its own epoch. Otherwise its log and another node's could hold rival
 //! uncommitted changes, whose majorities need not overlap (Ongaro's correction to single-server changes, raft-dev,

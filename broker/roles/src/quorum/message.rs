@@ -142,7 +142,7 @@ pub enum Refusal {
     /// The request's epoch is newer than the responder's.
     UnknownLeaderEpoch,
     NotLeader,
-    /// The responder has another disk than the voter that is meant. From a leader to a node with an empty log: that node is no voter.
+    /// The responder's disk is not the intended voter's. From a leader to a node with an empty log: it is not a voter.
     InvalidVoter,
     /// A node with an empty log uses the id of a voter that is running.
     DuplicateVoter,

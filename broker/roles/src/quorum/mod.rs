@@ -19,8 +19,9 @@
 //! - voters change one at a time, and not before the leader has committed a record of its own epoch;
 //! - a voter that lost its disk does not vote until it has caught up (`beginning.rs`).
 //!
-//! Fault model: messages are lost, delayed, repeated, reordered; nodes stop, restart, and lose what was not synced; clocks stand
-//! still or run at any speed; a disk is lost, and the next one once that voter has caught up. Not survived: a majority of disks lost, a disk that lies about a sync, nodes that lie.
+//! Fault model: messages are lost, delayed, repeated, reordered; nodes stop, restart, and lose what was not synced;
+//! clocks stand still or run at any speed; a disk is lost, and the next one once that voter has caught up. Not
+//! survived: a majority of disks lost, a disk that lies about a sync, nodes that lie.
 //!
 //! The voter set comes from the log's last voters record, committed or not, or else from the configuration (KIP-853). A
 //! node may vote for a candidate outside its voter set, because its log may lack the record that added the candidate.
@@ -226,7 +227,7 @@ pub enum Output {
     BeganAnew,
     /// The voter has caught up after `BeganAnew`.
     VotesAgain,
-    /// This node has an empty disk, and another process has been voting under its id for longer than a dead one would be remembered.
+    /// This node's disk is empty, and another process has voted under its id for longer than a dead one is remembered.
     IdInUse,
     /// The leader's log lacks committed records: its disk or a majority's was lost. Nothing was truncated, and an
     /// operator must intervene.

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_is_due_after_so_many_bytes_or_so_long_after_the_first_that_is_in_none() {
+    fn a_snapshot_is_due_after_enough_new_bytes_or_enough_time() {
         let mut cadence = Cadence::new(100, Some(Duration::from_nanos(50)));
         assert!(!cadence.is_due(Time(1_000)) && cadence.deadline().is_none());
         cadence.applied(Time(10), 99);
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn old_snapshots_go_and_the_newest_stays() {
+    fn old_snapshots_are_deleted_and_the_newest_is_kept() {
         let all = [kept(10, 5, 100), kept(20, 6, 200), kept(30, 7, 300)];
         let keeping = |bytes_max, age_ms| Keeping { bytes_max, age_max: Option::map(age_ms, Duration::from_millis) };
         let start = |keeping: Keeping, now| keeping.log_start(&all, 100, Timestamp(now)).map(|start| start.end.0);

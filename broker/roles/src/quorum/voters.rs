@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_holds_from_its_record_on_until_that_is_cut() {
+    fn a_change_applies_from_its_record_until_that_is_truncated() {
         let configured = VoterSet::new([3, 1, 2].map(|id| voter(id, None)));
         let mut history = VoterHistory::recovered(configured.clone(), None, Vec::new());
         assert_eq!(ids(history.current()), [1, 2, 3]);
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_committed_stays_and_a_snapshot_stands_for_all() {
+    fn committed_changes_stay_and_a_snapshot_replaces_all_changes() {
         let configured = VoterSet::new([voter(1, None), voter(2, None)]);
         let mut history = VoterHistory::recovered(configured.clone(), None, Vec::new());
         history.append(Offset(5), configured.without(BrokerId(1)));

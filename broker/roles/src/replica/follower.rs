@@ -6,8 +6,8 @@ use super::{FetchPosition, LogView, Output, Refusal, Replica, Role};
 
 pub(crate) struct Follower {
     pub(crate) leader: BrokerId,
-    /// An epoch of which this log has all that the leader has, and more records after it. Fetches name it as their last epoch, so that
-    /// the leader learns this and can hand the partition over (`handover.rs`). Such a fetch always diverges, and is never served.
+    /// An epoch in which this log has all the leader's records, with more after it. Fetches send it as their last
+    /// epoch, so the leader can hand the partition over (`handover.rs`). They always diverge, and are never served.
     pub(crate) shared_epoch: Option<LeaderEpoch>,
 }
 

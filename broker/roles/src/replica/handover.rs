@@ -1,14 +1,14 @@
-//! A restarted leader hands its partition to a follower whose log extends its own, instead of making that follower truncate.
+//! A restarted leader hands its partition to a follower whose log extends its own, instead of making it truncate.
 //!
-//! A disk that is restored from a snapshot of a running broker looks like one after a crash, so the controller may elect it. The records
-//! that only the follower has may then be committed. If the leader's log up to its election is a prefix of the follower's and the leader
-//! has committed nothing since, the follower has every committed record in either case, and it is the safer leader.
+//! A disk restored from a running broker's snapshot looks like a crashed one, so the controller may elect it. Records
+//! that only the follower has may then be committed. If the leader's log at its election is a prefix of the follower's
+//! and it has committed nothing since, the follower has all committed records either way, and is the safer leader.
 //!
 //! ```text
 //!  in sync {leader, …} ── AlterPartition ──▶ {leader, follower} ── AlterPartition ──▶ {follower}, which is elected
 //! ```
-//! Both are ordinary changes of the in-sync set, so the usual rules for proposals in doubt apply. Meanwhile the leader accepts no records
-//! and commits nothing beyond the prefix.
+//! Both are ordinary changes of the in-sync set, so the usual rules for proposals in doubt apply. Meanwhile the leader
+//! accepts no records and commits nothing beyond the prefix.
 
 use model::{BrokerId, Bug, Event, Offset, Time};
 
@@ -25,8 +25,8 @@ pub(crate) struct Successor {
 }
 
 impl Replica {
-    /// The log was read from a disk, which may have been rolled back. That is assumed until the replica catches up with a leader, or
-    /// commits a record as leader.
+    /// The log was read from a disk, which may have been rolled back. That is assumed until the replica catches up with
+    /// a leader, or commits a record as leader.
     pub fn distrust_log(&mut self) {
         self.may_lack_records = !self.planted.has(Bug::NoHandoverToLongerLog);
     }
@@ -47,7 +47,7 @@ impl Replica {
             && leader.in_sync_at_most.iter().any(is_silent)
     }
 
-    /// Takes a fetch that diverges from the leader's log. True if the follower must not truncate, because a handover is under way.
+    /// Handles a diverging fetch. True if the follower must not truncate, because a handover is under way.
     pub(super) fn hand_over(
         &mut self,
         now: Time,
@@ -115,7 +115,7 @@ fn extends(fetch: &FollowerFetch, log: LogView<'_>, end: Offset) -> bool {
         return false;
     }
     match log.epochs.epoch_at(end.plus(-1)) {
-        // Either both logs are copies of what one leader wrote, or the follower's is newer and has deleted all that the leader has.
+        // Either both logs copy one leader's, or the follower's is newer and has deleted all that the leader has.
         Some(last) => last == fetch.last_epoch || (last < fetch.last_epoch && end <= fetch.log_start),
         None => end == Offset::ZERO,
     }

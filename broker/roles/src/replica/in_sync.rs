@@ -62,7 +62,7 @@ impl Replica {
                     } else if leader.in_sync.contains(id) {
                         progress.lag.at(now) <= lag_max
                     } else {
-                        // Having reached the high watermark is not enough: it may be stale at a leader's start (KAFKA-7128).
+                        // Reaching the high watermark is not enough: it may be stale at a leader's start (KAFKA-7128).
                         let has_reached_start = leader.epoch_start <= progress.end;
                         if high_watermark <= progress.end && !has_reached_start {
                             model::reached!("a follower had the high watermark and not yet the epoch's start");

@@ -1,8 +1,8 @@
 //! How far a follower lags in time, and when producers must wait for it.
 //!
 //! A follower was caught up at a time if it has since reached the offset at which the leader's log ended then. Kafka
-//! compares only with the previous fetch. This broker overlaps the Produce requests of a connection, so a healthy follower
-//! can stay several fetches behind.
+//! compares only with the previous fetch. This broker overlaps the Produce requests of a connection, so a healthy
+//! follower can stay several fetches behind.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use model::{Offset, Planted, Time};
 
 use super::{Replica, Role};
 
-/// Producers wait once a backlog is older than this share of `replica.lag.time.max.ms`. The rest is the time to fetch it.
+/// Producers wait once a backlog is older than this share of `replica.lag.time.max.ms`. The rest is time to fetch it.
 const BACKLOG_SHARE: u32 = 32;
 /// They do not wait for a follower that has not advanced for this share: it has a fault, and should leave the set.
 const STALL_SHARE: u32 = 8;
@@ -47,7 +47,8 @@ impl Lag {
         } else if model::planted!(
             planted,
             "leader-outruns-followers",
-            missing: "A leader appends as fast as producers send, and counts a follower as caught up only if it is at most one fetch behind.",
+            missing: "A leader appends as fast as producers send, and counts a follower as caught up \
+                only if it is at most one fetch behind.",
             had: "Trial's broker",
             breaks: "a busy producer shrinks a healthy in-sync set",
         ) {
@@ -62,7 +63,7 @@ impl Lag {
 }
 
 impl Replica {
-    /// True while an in-sync follower is working off a backlog that could take it out of the set. Producers should wait.
+    /// True while an in-sync follower has a backlog that could take it out of the set. Producers should wait.
     pub fn is_too_far_ahead(&self, now: Time) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         leader.followers.iter().any(|(&id, progress)| {

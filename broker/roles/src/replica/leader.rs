@@ -196,15 +196,16 @@ impl Replica {
     /// The end of what is committed, for ListOffsets.
     ///
     /// # Errors
-    /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`; `OffsetNotAvailable` until the high watermark has reached this leadership's start: an older one
-    /// would seem to go back (KIP-207).
+    /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`; `OffsetNotAvailable` until the high watermark
+    /// has reached this leadership's start: an older one would seem to go back (KIP-207).
     pub fn committed_end(&self, epoch: LeaderEpoch) -> Result<Offset, Refusal> {
         let leader = self.serving(epoch)?;
         if self.high_watermark < leader.epoch_start
             && !model::planted!(
                 self.planted,
                 "stale-latest-offset",
-                missing: "A new leader returns its high watermark as the latest offset before its followers have fetched.",
+                missing: "A new leader returns its high watermark as the latest offset \
+                    before its followers have fetched.",
                 had: "Kafka before 2.2 (KIP-207)",
                 breaks: "the latest offset goes back, and a consumer that starts there reads old records",
             )
@@ -274,6 +275,11 @@ impl Replica {
     pub fn do_followers_end_by(&self, offset: Offset) -> bool {
         let ends_by = |progress: &Progress| (Offset::ZERO..=offset).contains(&progress.end);
         self.leading(LeaderEpoch::NONE).is_ok_and(|leader| leader.followers.values().all(ends_by))
+    }
+
+    /// True if it leads in `epoch`, and no other replica is in sync, eligible or proposed.
+    pub fn leads_alone(&self, epoch: LeaderEpoch) -> bool {
+        self.leading(epoch).is_ok_and(|leader| leader.in_sync_at_most.len() == 1)
     }
 
     /// Does this replica lead in `epoch`?
@@ -349,7 +355,8 @@ impl Replica {
     /// Validates a follower's fetch.
     ///
     /// # Errors
-    /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `UnknownReplica`, `OffsetOutOfRange`, `Diverging`.
+    /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `UnknownReplica`, `OffsetOutOfRange`,
+    /// `Diverging`.
     pub fn admit_fetch(&self, log: LogView<'_>, fetch: &FollowerFetch) -> Result<(), Refusal> {
         let leader = self.leading(fetch.leader_epoch)?;
         let progress = leader.followers.get(&fetch.replica).ok_or(Refusal::UnknownReplica)?;

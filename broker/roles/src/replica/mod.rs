@@ -209,8 +209,8 @@ pub struct InSyncProposal {
     pub leader_epoch: LeaderEpoch,
     /// The state that it changes: the controller refuses it on any other.
     pub partition_epoch: PartitionEpoch,
-    /// Members and, for followers, the registration under which each fetched (KIP-903). Empty to ask for a leader epoch above
-    /// `leader_epoch`, which this replica's log has and the metadata has not reached.
+    /// Members and, for followers, the registration under which each fetched (KIP-903). Empty to ask for a leader epoch
+    /// above `leader_epoch`, which this replica's log has and the metadata has not reached.
     pub in_sync: Vec<(BrokerId, Option<BrokerEpoch>)>,
 }
 
@@ -250,7 +250,7 @@ pub struct Replica {
     pub(crate) high_watermark: Offset,
     /// Nothing has shown since the start that the log has every committed record (`handover.rs`).
     may_lack_records: bool,
-    /// The partition has no leader and this replica is out of sync, so only an unclean election makes it the next leader.
+    /// The partition has no leader and this replica is out of sync, so only an unclean election makes it the leader.
     is_unclean_candidate: bool,
     /// The eligible replicas of the next assignment.
     eligible: Vec<BrokerId>,
@@ -266,8 +266,8 @@ enum Role {
 }
 
 impl Replica {
-    /// A replica whose log was just opened. `lag_max` is `replica.lag.time.max.ms`; nothing is known to be committed yet but what
-    /// a checkpoint says.
+    /// A replica whose log was just opened. `lag_max` is `replica.lag.time.max.ms`; nothing is known to be committed
+    /// yet but what a checkpoint says.
     pub fn new(
         partition: PartitionId,
         local: BrokerId,
@@ -343,7 +343,7 @@ impl Replica {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Names the replicas outside the in-sync set that the controller may elect. Call it before each [`Input::Assigned`].
+    /// Names the replicas outside the in-sync set that the controller may elect. Call before each [`Input::Assigned`].
     pub fn set_eligible(&mut self, replicas: &[BrokerId]) {
         self.eligible = replicas.to_vec();
     }
@@ -387,8 +387,8 @@ impl Replica {
         }
     }
 
-    /// True if the log has a later leader epoch than the metadata, which must have been restored from an older backup. As leader the
-    /// replica would append records with a falling epoch, and as follower it would truncate. So it waits until the controller raises the epoch.
+    /// True if the log's leader epoch is newer than the metadata's, which must be from an older backup. A leader would
+    /// append with a falling epoch and a follower would truncate, so the replica waits for the controller to raise it.
     fn ask_for_higher_epoch(&self, log: LogView<'_>, out: &mut Vec<Output>) -> bool {
         let is_ahead = |last: &LeaderEpoch| self.leader_epoch < *last && *last <= LEADER_EPOCH_RAISED_MAX;
         let is_assigned = self.leader_epoch != LeaderEpoch::NONE;

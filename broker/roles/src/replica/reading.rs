@@ -52,11 +52,11 @@ impl Replica {
         Ok(self.high_watermark.max(log.start))
     }
 
-    /// As [`Replica::admit_read`], of the leader or of a follower. `leader_high_watermark` is what the leader said last.
+    /// As [`Replica::admit_read`], of the leader or a follower. `leader_high_watermark` is what the leader said last.
     ///
     /// # Errors
-    /// Those of `admit_read`; `OffsetNotAvailable` from a follower that does not know, or does not have, what its leader had
-    /// committed.
+    /// Those of `admit_read`; `OffsetNotAvailable` from a follower that does not know, or does not have, what its
+    /// leader had committed.
     pub fn admit_read_near(
         &self,
         log: LogView<'_>,

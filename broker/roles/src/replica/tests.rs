@@ -196,7 +196,7 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_commit_nothing() {
 }
 
 #[test]
-fn another_minimum_holds_at_once_and_in_the_same_state_of_the_partition() {
+fn a_new_min_insync_replicas_applies_at_once_without_a_new_partition_epoch() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER]);
     leader.produce(1, Acks::Leader).unwrap();
@@ -211,7 +211,7 @@ fn another_minimum_holds_at_once_and_in_the_same_state_of_the_partition() {
 }
 
 #[test]
-fn a_deposed_leader_answers_that_the_fate_is_in_doubt() {
+fn a_deposed_leader_responds_that_the_outcome_is_unknown() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
     leader.produce(1, Acks::All).unwrap();
@@ -221,7 +221,7 @@ fn a_deposed_leader_answers_that_the_fate_is_in_doubt() {
 }
 
 #[test]
-fn a_removed_replica_answers_that_the_fate_is_in_doubt_and_serves_nobody() {
+fn a_removed_replica_responds_that_the_outcome_is_unknown_and_stops_serving() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
     leader.produce(1, Acks::All).unwrap();
@@ -231,7 +231,7 @@ fn a_removed_replica_answers_that_the_fate_is_in_doubt_and_serves_nobody() {
 }
 
 #[test]
-fn a_fetch_of_another_epoch_is_refused_and_counts_for_nothing() {
+fn a_fetch_of_another_epoch_is_refused_and_not_counted() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 5, 1, &[LEADER, FOLLOWER]);
     leader.produce(1, Acks::All).unwrap();
@@ -251,7 +251,7 @@ fn a_fetch_of_another_epoch_is_refused_and_counts_for_nothing() {
 }
 
 #[test]
-fn a_diverged_follower_learns_where_and_truncates_by_epoch_not_by_high_watermark() {
+fn a_diverged_follower_truncates_by_epoch_and_not_by_high_watermark() {
     let mut leader = Bench::new(LEADER);
     leader.records = vec![1, 1, 1, 3];
     leader.safe = 4;
@@ -273,7 +273,7 @@ fn a_diverged_follower_learns_where_and_truncates_by_epoch_not_by_high_watermark
 }
 
 #[test]
-fn an_answer_to_an_older_question_touches_nothing() {
+fn a_response_to_a_stale_request_changes_nothing() {
     let mut follower = Bench::new(FOLLOWER);
     follower.records = vec![1, 1];
     follower.safe = 2;
@@ -293,7 +293,7 @@ fn an_answer_to_an_older_question_touches_nothing() {
 }
 
 #[test]
-fn a_lagging_follower_leaves_the_in_sync_set_and_the_high_watermark_waits_for_the_controller() {
+fn the_high_watermark_waits_until_the_controller_removes_a_lagging_follower() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER, OTHER]);
     leader.produce(2, Acks::All).unwrap();
@@ -307,7 +307,7 @@ fn a_lagging_follower_leaves_the_in_sync_set_and_the_high_watermark_waits_for_th
 }
 
 #[test]
-fn a_follower_comes_back_only_past_the_start_of_the_leaders_epoch() {
+fn a_follower_rejoins_only_after_reaching_the_start_of_the_leaders_epoch() {
     let mut leader = Bench::new(LEADER);
     leader.records = vec![1; 5];
     leader.safe = 5;
@@ -317,7 +317,7 @@ fn a_follower_comes_back_only_past_the_start_of_the_leaders_epoch() {
 }
 
 #[test]
-fn a_follower_that_was_complete_once_and_is_gone_does_not_keep_another_out() {
+fn a_fenced_follower_does_not_keep_another_out_of_the_in_sync_set() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER]);
     assert_eq!(proposals(&leader.fetched_by(OTHER, 0, -1)), [vec![LEADER, OTHER]]);
@@ -328,7 +328,7 @@ fn a_follower_that_was_complete_once_and_is_gone_does_not_keep_another_out() {
 }
 
 #[test]
-fn a_proposal_in_doubt_holds_the_high_watermark_until_the_metadata_speaks() {
+fn a_proposal_in_doubt_holds_the_high_watermark_until_metadata_resolves_it() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
     assert_eq!(proposals(&leader.fetched_by(OTHER, 0, -1)), [vec![LEADER, FOLLOWER, OTHER]]);
@@ -356,7 +356,7 @@ fn the_committed_end_of_a_new_leader_is_unknown_until_its_own_start_is_committed
 }
 
 #[test]
-fn an_epoch_whose_records_were_all_deleted_ended_where_those_begin_that_are_left() {
+fn a_fully_deleted_epoch_ends_at_the_log_start() {
     let mut leader = Bench::new(LEADER);
     (leader.records, leader.start, leader.safe) = (vec![1; 10], 10, 10);
     leader.assign(LEADER, 2, 1, &[LEADER]);
@@ -372,7 +372,7 @@ fn an_epoch_whose_records_were_all_deleted_ended_where_those_begin_that_are_left
 }
 
 #[test]
-fn a_forgotten_answer_is_never_given() {
+fn a_forgotten_ticket_gets_no_response() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
     leader.produce(1, Acks::All).unwrap();
@@ -412,7 +412,7 @@ fn confirming_leadership_waits_for_every_in_sync_replica() {
 }
 
 #[test]
-fn who_left_the_in_sync_set_need_not_be_heard_and_who_is_alone_asks_nobody() {
+fn a_gap_report_waits_only_for_the_current_in_sync_followers() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER, OTHER]);
     leader.misfit();
@@ -427,7 +427,7 @@ fn who_left_the_in_sync_set_need_not_be_heard_and_who_is_alone_asks_nobody() {
 }
 
 #[test]
-fn a_deposed_leader_tells_nobody_of_a_gap() {
+fn a_deposed_leader_reports_no_gap() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
     leader.misfit();

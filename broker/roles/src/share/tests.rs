@@ -184,7 +184,9 @@ fn durations_are_read_as_in_java() {
 
 proptest! {
     #[test]
-    fn writes_in_any_order_give_the_last_state(steps in prop::collection::vec((0..2_usize, 1..30_i64, 0..6_i8, any::<u8>()), 1..80)) {
+    fn writes_in_any_order_give_the_last_state(
+        steps in prop::collection::vec((0..2_usize, 1..30_i64, 0..6_i8, any::<u8>()), 1..80),
+    ) {
         let (mut queue, mut writes) = (Queue::of((0..100).map(|batch| (10 * batch, 10 * batch + 7))), Vec::new());
         for (member, count, code, arrival) in steps {
             let member = ["a", "b"][member];
@@ -200,10 +202,14 @@ proptest! {
         let mut stored = operate(&mut coordinator, Operation::Initialize { state_epoch: 1, start: None });
         writes.sort_by_key(|(arrival, _)| *arrival);
         for (_, progress) in writes {
-            stored = operate(&mut coordinator, Operation::Write(StoredState { progress, ..StoredState::starting_at(1, None) }));
+            stored = operate(
+                &mut coordinator, Operation::Write(StoredState { progress, ..StoredState::starting_at(1, None) }),
+            );
         }
         prop_assert_eq!(stored, Ok(Some(last.clone())));
-        prop_assert_eq!(SharePartition::new(last.start.unwrap(), &last.batches, LIMITS, Planted::NONE).progress(), last);
+        prop_assert_eq!(
+            SharePartition::new(last.start.unwrap(), &last.batches, LIMITS, Planted::NONE).progress(), last
+        );
     }
 
     #[test]
@@ -212,12 +218,15 @@ proptest! {
         compacted: prop::sample::Index,
     ) {
         let key = ShareKey { group: "workers".into(), partition: PartitionId { topic: TopicId(1), index: 0 } };
-        let (mut queue, mut coordinator, mut log) = (Queue::of([(0, 100)]), ShareCoordinator::new(Planted::NONE), Vec::new());
+        let (mut queue, mut coordinator, mut log) =
+            (Queue::of([(0, 100)]), ShareCoordinator::new(Planted::NONE), Vec::new());
         for (first, count, code) in steps {
             queue.take("a", 100);
-            let _or_is_finished = queue.acknowledge("a", &[(first..first + count, AcknowledgeType::from_code(code).unwrap())]);
+            let _or_is_finished =
+                queue.acknowledge("a", &[(first..first + count, AcknowledgeType::from_code(code).unwrap())]);
             let state = StoredState { progress: queue.store(), ..StoredState::starting_at(1, None) };
-            for record in coordinator.as_update_or_snapshot(StateRecord { key: key.clone(), state: Some(state.clone()) }) {
+            let record = StateRecord { key: key.clone(), state: Some(state.clone()) };
+            for record in coordinator.as_update_or_snapshot(record) {
                 coordinator.apply_logged(record.clone());
                 log.push(record);
             }

@@ -151,8 +151,8 @@ impl Transactions {
         self.take_over(Moment { now, clock: Timestamp(i64::MIN) }, out);
     }
 
-    /// The same, but a timeout counts from the start of its transaction, as in Kafka. Otherwise an abandoned transaction
-    /// would block its readers for as long as coordinators keep changing.
+    /// The same, but a timeout counts from the start of its transaction, as in Kafka. Otherwise an abandoned
+    /// transaction would block its readers for as long as coordinators keep changing.
     pub fn take_over(&mut self, Moment { now, clock }: Moment, out: &mut Vec<Output>) {
         /// For the producer to find this coordinator, and against a clock that is ahead.
         const GRACE: Duration = Duration::from_secs(3);

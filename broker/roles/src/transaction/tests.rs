@@ -123,7 +123,7 @@ fn a_transaction_is_decided_before_its_markers_and_complete_after_all_of_them() 
 }
 
 #[test]
-fn the_next_transaction_waits_here_for_the_markers_of_the_one_before() {
+fn the_next_transaction_waits_for_the_markers_of_the_previous_one() {
     let mut world = World::new();
     let writer = world.producer();
     world.add(&writer);
@@ -140,7 +140,7 @@ fn the_next_transaction_waits_here_for_the_markers_of_the_one_before() {
 }
 
 #[test]
-fn who_comes_back_aborts_what_it_left_open_and_its_former_life_is_fenced() {
+fn a_restarted_producer_aborts_its_open_transaction_and_fences_its_old_epoch() {
     let mut world = World::new();
     let former = world.producer();
     world.add(&former);
@@ -154,7 +154,7 @@ fn who_comes_back_aborts_what_it_left_open_and_its_former_life_is_fenced() {
 }
 
 #[test]
-fn a_transaction_whose_time_is_up_is_aborted_and_its_producer_fenced() {
+fn a_timed_out_transaction_is_aborted_and_its_producer_fenced() {
     let mut world = World::new();
     let writer = world.producer();
     world.add(&writer);
@@ -166,7 +166,7 @@ fn a_transaction_whose_time_is_up_is_aborted_and_its_producer_fenced() {
 }
 
 #[test]
-fn producers_of_the_second_generation_get_an_epoch_with_each_transaction() {
+fn transaction_version_2_bumps_the_epoch_with_each_transaction() {
     let mut world = World::new();
     let first = world.producer();
     world.add(&first);
@@ -238,7 +238,7 @@ fn a_leader_learns_whether_its_partition_belongs_to_the_transaction() {
 proptest! {
     /// Under any requests and crashes, the log rebuilds the state, and no transaction is seen with two decisions.
     #[test]
-    fn the_log_tells_all_and_each_transaction_has_one_decision(
+    fn the_log_rebuilds_the_state_and_each_transaction_has_one_decision(
         acts in proptest::collection::vec((0_u8..8, any::<bool>()), 1..60),
     ) {
         let mut world = World::new();

@@ -8,10 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::Host;
 use model::Time;
-use protocol::{
-    ExtendedApi, ExtendedKey, ExtendedRequest, ExtendedResponse, Header, Listeners, Processing, RequestError,
-    decode_extended_request, refuse_api_versions,
-};
+use protocol::wire::{Api, Key, Request, Response, decode_request_as, refuse_api_versions};
+use protocol::{Header, Listeners, Processing, RequestError};
 use thiserror::Error;
 
 use super::authorization::{Guard, Guarded};
@@ -28,13 +26,13 @@ pub(crate) enum Rejection {
     #[error("version {version} of {api} is not supported; docs/clients.md lists the versions that are")]
     UnsupportedVersion { api: String, version: i16 },
     #[error("listener {listener} does not serve {api:?}; check controller.listener.names and controller.quorum.voters")]
-    WrongListener { api: ExtendedKey, listener: Arc<str> },
+    WrongListener { api: Key, listener: Arc<str> },
 }
 
 /// Requests may overlap if they have the same key.
 #[derive(PartialEq, Eq)]
 pub(crate) struct OverlapKey {
-    api: ExtendedKey,
+    api: Key,
     /// The first batch of a transaction is appended only after its coordinator has agreed. The later batches of that
     /// producer wait for it (`records::append_order`); those of another producer would overtake it.
     transactional_id: Option<Box<str>>,
@@ -44,8 +42,8 @@ pub(crate) struct OverlapKey {
 pub(crate) struct Accepted {
     pub(crate) header: Header,
     /// None for an ApiVersions request of a version that is too new.
-    pub(crate) request: Option<ExtendedRequest>,
-    api: Option<&'static ExtendedApi>,
+    pub(crate) request: Option<Request>,
+    api: Option<&'static Api>,
     frame_bytes: usize,
     pub(crate) traits: Traits,
 }
@@ -87,9 +85,9 @@ impl<H: Host> Dispatcher<H> {
     /// Decodes and checks a request, without any effect on the node.
     pub(crate) fn accept(&self, frame: Bytes) -> Result<Accepted, Rejection> {
         let frame_bytes = frame.len();
-        let (header, request) = match decode_extended_request(self.services.config.metadata_version_max, frame) {
+        let (header, request) = match decode_request_as(self.services.config.metadata_version_max, frame) {
             Ok(decoded) => decoded,
-            Err(RequestError::UnsupportedVersion { header }) if header.api_key == ExtendedKey::ApiVersions as i16 => {
+            Err(RequestError::UnsupportedVersion { header }) if header.api_key == Key::ApiVersions as i16 => {
                 return Ok(Accepted { header, request: None, api: None, frame_bytes, traits: Traits::default() });
             }
             Err(RequestError::UnsupportedVersion { header }) => {
@@ -98,19 +96,19 @@ impl<H: Host> Dispatcher<H> {
             Err(RequestError::UnknownApi { header }) => return Err(Rejection::UnknownApi(name(header.api_key))),
             Err(RequestError::Malformed(why)) => return Err(Rejection::Malformed(why)),
         };
-        let api = protocol::extended_api(header.api_key).ok_or_else(|| Rejection::UnknownApi(name(header.api_key)))?;
+        let api = protocol::wire::api(header.api_key).ok_or_else(|| Rejection::UnknownApi(name(header.api_key)))?;
         if !self.session.listener.serves(api.listeners) {
             return Err(Rejection::WrongListener { api: api.key, listener: self.session.listener.name.clone() });
         }
         let transactional_id = match &request {
-            ExtendedRequest::Produce(produce) => produce.transactional_id.as_ref().map(|id| id.as_str().into()),
+            Request::Produce(produce) => produce.transactional_id.as_ref().map(|id| id.as_str().into()),
             _ => None,
         };
         let traits = Traits {
             is_query: api.processing == Processing::Query,
             is_from_node: self.session.may_be_node()
                 && (api.listeners == Listeners::Controller || is_between_brokers(&request)),
-            releases_frame: api.key == ExtendedKey::Produce && transactional_id.is_none(),
+            releases_frame: api.key == Key::Produce && transactional_id.is_none(),
             overlap: (api.processing == Processing::Overlapping)
                 .then_some(OverlapKey { api: api.key, transactional_id }),
         };
@@ -123,7 +121,7 @@ impl<H: Host> Dispatcher<H> {
         let Some((mut request, api)) = request.zip(api) else {
             // The client only learns which version of this request to send.
             let (header, response) = refuse_api_versions(self.services.config.metadata_version_max, &header);
-            return Started { header, traits, outcome: Outcome::Ready(ExtendedResponse::from(response).into()) };
+            return Started { header, traits, outcome: Outcome::Ready(response.into()) };
         };
         let (Dispatcher { services, session }, version) = (self, header.version);
         let is_replication = traits.is_from_node || session.may_be_node() && is_verification(&request, version);
@@ -136,7 +134,7 @@ impl<H: Host> Dispatcher<H> {
             access: Access::new(services, session, api, version),
             fetch_bytes_max: meter
                 .as_ref()
-                .filter(|_| matches!(api.key, ExtendedKey::Fetch | ExtendedKey::ShareFetch))
+                .filter(|_| matches!(api.key, Key::Fetch | Key::ShareFetch))
                 .and_then(|(meter, _)| meter.fetch_bytes_max()),
             // Taken, or the header would keep the frame in memory until the response is sent.
             client_id: header.client_id.take(),
@@ -157,7 +155,7 @@ impl<H: Host> Dispatcher<H> {
     }
 }
 
-fn guard_as<R: Guarded<Response: Send>>(access: &Access, request: &mut R) -> Guard<ExtendedResponse> {
+fn guard_as<R: Guarded<Response: Send>>(access: &Access, request: &mut R) -> Guard<Response> {
     match request.guard(access) {
         Guard::Allowed => Guard::Allowed,
         Guard::Denied(response) => Guard::Denied(R::wrap(response)),
@@ -167,16 +165,16 @@ fn guard_as<R: Guarded<Response: Send>>(access: &Access, request: &mut R) -> Gua
 
 macro_rules! call_handler {
     ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
-        fn guard(access: &Access, request: &mut ExtendedRequest) -> Guard<ExtendedResponse> {
+        fn guard(access: &Access, request: &mut Request) -> Guard<Response> {
             match request {
-                $(ExtendedRequest::$name(request) => guard_as(access, request),)+
+                $(Request::$name(request) => guard_as(access, request),)+
                 _ => unreachable!("the table has every API"),
             }
         }
 
-        fn call_handler<H: Host>(context: RequestContext<H>, request: ExtendedRequest) -> Outcome {
+        fn call_handler<H: Host>(context: RequestContext<H>, request: Request) -> Outcome {
             match request {
-                $(ExtendedRequest::$name(request) => {
+                $(Request::$name(request) => {
                     // Shows which APIs a simulated run never uses.
                     model::reached!(concat!("a node was asked by ", stringify!($name)));
                     EagerHandler::start(context, request).into_outcome()
@@ -187,29 +185,28 @@ macro_rules! call_handler {
     };
 }
 
-protocol::for_each_extended_api!(call_handler);
+protocol::for_each_served_api!(call_handler);
 
-fn is_between_brokers(request: &ExtendedRequest) -> bool {
+fn is_between_brokers(request: &Request) -> bool {
     match request {
-        ExtendedRequest::Fetch(fetch) => 0 <= fetch.replica_id.0.max(fetch.replica_state.replica_id.0),
-        ExtendedRequest::WriteTxnMarkers(_)
-        | ExtendedRequest::InitializeShareGroupState(_)
-        | ExtendedRequest::ReadShareGroupState(_)
-        | ExtendedRequest::WriteShareGroupState(_)
-        | ExtendedRequest::DeleteShareGroupState(_)
-        | ExtendedRequest::ReadShareGroupStateSummary(_) => true,
+        Request::Fetch(fetch) => 0 <= fetch.replica_id.0.max(fetch.replica_state.replica_id.0),
+        Request::WriteTxnMarkers(_)
+        | Request::InitializeShareGroupState(_)
+        | Request::ReadShareGroupState(_)
+        | Request::WriteShareGroupState(_)
+        | Request::DeleteShareGroupState(_)
+        | Request::ReadShareGroupStateSummary(_) => true,
         _ => false,
     }
 }
 
 /// A leader asks the transaction coordinator on behalf of a producer.
-fn is_verification(request: &ExtendedRequest, version: i16) -> bool {
-    matches!(request, ExtendedRequest::AddPartitionsToTxn(_))
-        && super::transactions::add_partitions::BATCHED_SINCE <= version
+fn is_verification(request: &Request, version: i16) -> bool {
+    matches!(request, Request::AddPartitionsToTxn(_)) && super::transactions::add_partitions::BATCHED_SINCE <= version
 }
 
 fn name(api_key: i16) -> String {
-    match (protocol::extended_api(api_key), protocol::messages::ApiKey::try_from(api_key)) {
+    match (protocol::wire::api(api_key), protocol::messages::ApiKey::try_from(api_key)) {
         (Some(served), _) => format!("{:?}", served.key),
         (None, Ok(known)) => format!("{known:?}"),
         (None, Err(_)) => format!("key {api_key}"),

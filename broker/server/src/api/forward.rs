@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use host::Host;
 use protocol::envelope;
-use protocol::messages::RequestMessage;
+use protocol::messages::AnyRequest;
 use protocol::{ErrorCode, decode_response};
 use roles::controller::{Command, Image, Reply};
 
@@ -41,7 +41,7 @@ impl<'a, H: Host> From<&'a Cluster<H>> for Origin<'a, H> {
 
 /// Submits `command` and converts the reply with `to_response`. If this node is not the active controller, it forwards
 /// the equivalent `request` in `version` instead.
-pub(super) async fn submit_or_forward<'a, H: Host, R: RequestMessage>(
+pub(super) async fn submit_or_forward<'a, H: Host, R: AnyRequest>(
     origin: impl Into<Origin<'a, H>>,
     version: i16,
     request: &R,
@@ -61,7 +61,7 @@ pub(super) async fn submit_or_forward<'a, H: Host, R: RequestMessage>(
 
 /// Forwards `request` to the active controller, and returns its response. A client's request goes in an envelope with
 /// its principal, unless the controller may be of an earlier release. This node has authorized it in either case.
-pub(super) async fn forward<'a, H: Host, R: RequestMessage>(
+pub(super) async fn forward<'a, H: Host, R: AnyRequest>(
     origin: impl Into<Origin<'a, H>>,
     version: i16,
     request: &R,

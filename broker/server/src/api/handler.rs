@@ -5,35 +5,35 @@ use std::pin::Pin;
 
 use futures_util::FutureExt;
 use host::{FileRange, Host};
-use protocol::ExtendedResponse;
 use protocol::messages::{self, AnyRequest};
+use protocol::wire::Response;
 
 use super::RequestContext;
 use crate::memory::Charge;
 
 /// A request type of the table of APIs.
 pub(crate) trait Served: AnyRequest {
-    fn wrap(response: Self::Response) -> ExtendedResponse;
+    fn wrap(response: Self::Response) -> Response;
 
     /// None for the response of another API.
-    fn unwrap(response: &mut ExtendedResponse) -> Option<&mut Self::Response>;
+    fn unwrap(response: &mut Response) -> Option<&mut Self::Response>;
 }
 
 macro_rules! served {
     ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
         $(impl Served for messages::$request {
-            fn wrap(response: Self::Response) -> ExtendedResponse {
-                ExtendedResponse::$name(response)
+            fn wrap(response: Self::Response) -> Response {
+                Response::$name(response)
             }
 
-            fn unwrap(response: &mut ExtendedResponse) -> Option<&mut Self::Response> {
-                if let ExtendedResponse::$name(response) = response { Some(response) } else { None }
+            fn unwrap(response: &mut Response) -> Option<&mut Self::Response> {
+                if let Response::$name(response) = response { Some(response) } else { None }
             }
         })+
     };
 }
 
-protocol::for_each_extended_api!(served);
+protocol::for_each_served_api!(served);
 
 /// The handler of an API. It runs when all earlier responses of the connection have been sent, and is cancelled if the
 /// connection closes.
@@ -54,7 +54,7 @@ impl<R: Handler> EagerHandler for R {
 }
 
 /// A response, and what is sent with it.
-pub(crate) struct Reply<T = ExtendedResponse> {
+pub(crate) struct Reply<T = Response> {
     pub(crate) response: T,
     /// For each partition of a fetch: records that are sent from their file, in place of those in the response.
     pub(crate) in_files: Vec<Option<FileRange>>,
@@ -81,7 +81,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     /// Adds the errors of items that the handler has not seen. Without a response, only closing can report them.
-    pub(super) fn amended(self, amend: impl FnOnce(&mut ExtendedResponse) + Send + 'static) -> Outcome {
+    pub(super) fn amended(self, amend: impl FnOnce(&mut Response) + Send + 'static) -> Outcome {
         let amended = |mut reply: Reply| {
             amend(&mut reply.response);
             reply

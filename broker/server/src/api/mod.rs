@@ -66,7 +66,7 @@ pub(crate) struct Services<H: Host> {
     verifications: Verifications,
     auto_create: AutoCreate,
     loggers: Loggers,
-    unchecked_api: Option<protocol::ExtendedKey>,
+    unchecked_api: Option<protocol::wire::Key>,
 }
 
 impl<H: Host> Services<H> {

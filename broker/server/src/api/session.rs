@@ -27,7 +27,7 @@ pub(crate) struct Session {
     pub(crate) is_forwarded: bool,
     /// Set once it has opened a share session, which ends with the connection.
     pub(crate) share_connection: OnceLock<u64>,
-    /// A partition that it has written to while the followers had a backlog. No request starts until they have caught up.
+    /// A partition that it has written to while the followers had a backlog. No request starts until they catch up.
     pub(crate) awaited_partition: Mutex<Option<PartitionId>>,
     /// No request starts before this time; 0 if the client has never been throttled.
     muted_until: AtomicU64,

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use host::{FileRange, Host};
 use model::{Bug, QuotaKey};
+use protocol::ErrorCode;
 use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use protocol::messages::create_topics_response::CreatableTopicResult;
 use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::messages::{StrBytes, TopicName, string, topic_id};
-use protocol::{ErrorCode, ExtendedRequest, ExtendedResponse};
+use protocol::wire::{Request, Response};
 use roles::controller::{Image, Topic};
 use roles::limits::PARTITIONS_CREATED_AT_ONCE_MAX;
 
@@ -75,11 +76,11 @@ impl<H: Host> Meter<H> {
     /// Charges what is known before the handler runs. Topics that exceed a mutation quota are removed from the request.
     pub(super) fn before(
         &mut self,
-        request: &mut ExtendedRequest,
+        request: &mut Request,
         version: i16,
         frame_bytes: usize,
-    ) -> Option<Amendment<ExtendedResponse>> {
-        if let ExtendedRequest::Produce(_) = request {
+    ) -> Option<Amendment<Response>> {
+        if let Request::Produce(_) = request {
             self.throttle = self.charge(QuotaKey::ProducerByteRate, frame_bytes as f64);
             self.session.mute(self.services.host.now() + self.throttle);
         }
@@ -87,13 +88,13 @@ impl<H: Host> Meter<H> {
     }
 
     /// Older clients do not know THROTTLING_QUOTA_EXCEEDED. Their requests are executed, and then they wait (KIP-599).
-    fn limit_mutations(&mut self, request: &mut ExtendedRequest, version: i16) -> Option<Amendment<ExtendedResponse>> {
+    fn limit_mutations(&mut self, request: &mut Request, version: i16) -> Option<Amendment<Response>> {
         const CODE: i16 = ErrorCode::ThrottlingQuotaExceeded.code();
         let (image, message) =
             (self.image.clone(), Some(string("controller_mutation_rate is exceeded; retry after the throttle time")));
         let size = |topic: Option<&Arc<Topic>>| topic.map(|topic| topic.partitions.len());
         match request {
-            ExtendedRequest::CreateTopics(request) if !request.validate_only => {
+            Request::CreateTopics(request) if !request.validate_only => {
                 let default = self.services.config.default_partitions;
                 let refused = self.admit(&mut request.topics, 6 <= version, |topic| {
                     let count = if topic.num_partitions < 0 { default } else { topic.num_partitions };
@@ -102,22 +103,22 @@ impl<H: Host> Meter<H> {
                 });
                 let result = CreatableTopicResult::default().with_error_code(CODE).with_error_message(message);
                 Some(Box::new(move |response| {
-                    let ExtendedResponse::CreateTopics(response) = response else { return };
+                    let Response::CreateTopics(response) = response else { return };
                     response.topics.extend(refused.into_iter().map(|topic| result.clone().with_name(topic.name)));
                 }))
             }
-            ExtendedRequest::CreatePartitions(request) if !request.validate_only => {
+            Request::CreatePartitions(request) if !request.validate_only => {
                 let refused = self.admit(&mut request.topics, 3 <= version, |topic| {
                     let added = |before| usize::try_from(topic.count).ok()?.checked_sub(before);
                     (Some(&topic.name), size(image.topic_by_name(&topic.name)).and_then(added))
                 });
                 let result = CreatePartitionsTopicResult::default().with_error_code(CODE).with_error_message(message);
                 Some(Box::new(move |response| {
-                    let ExtendedResponse::CreatePartitions(response) = response else { return };
+                    let Response::CreatePartitions(response) = response else { return };
                     response.results.extend(refused.into_iter().map(|topic| result.clone().with_name(topic.name)));
                 }))
             }
-            ExtendedRequest::DeleteTopics(request) => {
+            Request::DeleteTopics(request) => {
                 let named = self.admit(&mut request.topic_names, 5 <= version, |name| {
                     (Some(name), size(image.topic_by_name(name)))
                 });
@@ -127,7 +128,7 @@ impl<H: Host> Meter<H> {
                 });
                 let result = DeletableTopicResult::default().with_error_code(CODE).with_error_message(message);
                 Some(Box::new(move |response| {
-                    let ExtendedResponse::DeleteTopics(response) = response else { return };
+                    let Response::DeleteTopics(response) = response else { return };
                     response.responses.extend(named.into_iter().map(|name| result.clone().with_name(Some(name))));
                     response.responses.extend(
                         others.into_iter().map(|one| result.clone().with_name(one.name).with_topic_id(one.topic_id)),
@@ -179,13 +180,13 @@ impl<H: Host> Meter<H> {
 
     fn finish(self, mut reply: Reply, spent: Duration) -> Reply {
         let mut throttle = self.throttle;
-        if let (ExtendedResponse::Fetch(fetch), false) = (&reply.response, self.is_from_node) {
+        if let (Response::Fetch(fetch), false) = (&reply.response, self.is_from_node) {
             let partitions = fetch.responses.iter().flat_map(|topic| &topic.partitions);
             let in_memory = partitions.filter_map(|partition| partition.records.as_ref()).map(|records| records.len());
             let bytes: usize = in_memory.chain(reply.in_files.iter().flatten().map(FileRange::length)).sum();
             throttle = self.charge(QuotaKey::ConsumerByteRate, bytes as f64);
         }
-        if let ExtendedResponse::ShareFetch(fetch) = &reply.response {
+        if let Response::ShareFetch(fetch) = &reply.response {
             let records = fetch.responses.iter().flat_map(|topic| &topic.partitions).flat_map(|one| &one.records);
             throttle = self.charge(QuotaKey::ConsumerByteRate, records.map(|bytes| bytes.len() as f64).sum());
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{CallError, Channel};
 use host::{Host, buggify};
 use model::BrokerId;
-use protocol::messages::RequestMessage;
+use protocol::messages::AnyRequest;
 use thiserror::Error;
 use tokio::sync::{Mutex, Semaphore};
 
@@ -52,7 +52,7 @@ impl<H: Host> ControllerChannel<H> {
     }
 
     /// Forwards a client's request to the active controller.
-    pub(crate) async fn forward<R: RequestMessage + Sync>(
+    pub(crate) async fn forward<R: AnyRequest + Sync>(
         &self,
         version: i16,
         request: &R,
@@ -69,7 +69,7 @@ impl<H: Host> ControllerChannel<H> {
     }
 
     /// Sends a request to the active controller.
-    pub(crate) async fn call<R: RequestMessage + Sync>(
+    pub(crate) async fn call<R: AnyRequest + Sync>(
         &self,
         version: i16,
         request: &R,
@@ -83,11 +83,7 @@ impl<H: Host> ControllerChannel<H> {
         self.exchange(version, request).await
     }
 
-    async fn exchange<R: RequestMessage + Sync>(
-        &self,
-        version: i16,
-        request: &R,
-    ) -> Result<R::Response, ControllerError> {
+    async fn exchange<R: AnyRequest + Sync>(&self, version: i16, request: &R) -> Result<R::Response, ControllerError> {
         let (id, endpoint) = self.metadata.leader().ok_or(ControllerError::Unknown)?;
         // Taken out of the pool, so that a cancelled call leaves no channel with a response still to come.
         let mut channel = match self.take_idle(id).await {
@@ -100,7 +96,7 @@ impl<H: Host> ControllerChannel<H> {
                 () = self.metadata.leader_other_than(id) => return Err(ControllerError::Unknown),
             },
         };
-        // A controller that was deposed may be a machine that is gone: its successor is not kept waiting for its silence.
+        // A deposed controller's machine may be gone, so requests to its successor do not wait for it.
         let response = tokio::select! {
             biased;
             response = channel.call(version, request, self.timeout) => response.map_err(ControllerError::InDoubt)?,

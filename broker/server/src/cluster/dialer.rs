@@ -7,7 +7,7 @@ use std::time::Duration;
 use client::{CallError, Channel, Security};
 use host::{Host, timeout};
 use model::{BrokerId, Endpoint};
-use protocol::messages::RequestMessage;
+use protocol::messages::AnyRequest;
 
 use crate::authentication::Authentication;
 use crate::warning::Warning;
@@ -17,8 +17,8 @@ const LATE_EXPONENTS: u64 = 12;
 /// How long the connection of a late request stays open for its response.
 const LATE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a connection is for. It decides the credentials, and the client id, by which the other node recognizes it before it has read a whole
-/// request (`network::limits`). Earlier releases send and expect the same ids.
+/// What a connection is for. It decides the credentials, and the client id, by which the other node recognizes it
+/// before it has read a whole request (`network::limits`). Earlier releases send and expect the same ids.
 #[derive(Clone, Copy)]
 pub(crate) enum Purpose {
     /// Requests of a broker to another broker.
@@ -81,7 +81,7 @@ impl<H: Host> Dialer<H> {
 
     /// For rare paths in the simulator: what a network does when a connection breaks with a request on its way. The
     /// caller treats the request as failed and retries it, and this copy arrives up to two seconds later.
-    pub(crate) fn send_late<R: RequestMessage>(&self, purpose: Purpose, endpoint: Endpoint, version: i16, request: &R) {
+    pub(crate) fn send_late<R: AnyRequest>(&self, purpose: Purpose, endpoint: Endpoint, version: i16, request: &R) {
         let (dialer, request) = (self.clone(), request.clone());
         let delay = Duration::from_millis(1 << (self.host.entropy() % LATE_EXPONENTS));
         self.host.spawn_detached(async move {

@@ -5,7 +5,7 @@ use host::Host;
 use model::BrokerId;
 use parking_lot::Mutex;
 use protocol::messages::api_versions_response::ApiVersion;
-use protocol::messages::{ApiVersionsRequest, RequestMessage};
+use protocol::messages::{AnyRequest, ApiVersionsRequest};
 
 use super::Cluster;
 use super::dialer::Purpose;
@@ -34,7 +34,7 @@ impl<H: Host> Cluster<H> {
     ///
     /// # Errors
     /// After an error, the request may still have been processed.
-    pub(crate) async fn call_broker<R: RequestMessage + Sync>(
+    pub(crate) async fn call_broker<R: AnyRequest + Sync>(
         &self,
         broker: BrokerId,
         version_max: i16,
@@ -56,7 +56,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// See [`Dialer::send_late`](super::dialer::Dialer::send_late).
-    pub(crate) fn send_late<R: RequestMessage>(&self, broker: BrokerId, version: i16, request: &R) {
+    pub(crate) fn send_late<R: AnyRequest>(&self, broker: BrokerId, version: i16, request: &R) {
         if let Some(endpoint) = self.endpoint(broker) {
             self.dialer.send_late(Purpose::Broker, endpoint, version, request);
         }

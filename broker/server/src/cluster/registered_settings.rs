@@ -1,4 +1,4 @@
-//! The keys that a broker reports when it registers, as `KEY=VALUE` lines in a tagged field that earlier releases ignore.
+//! The keys that a broker reports on registration, as `KEY=VALUE` lines in a tagged field that earlier releases ignore.
 
 use std::collections::BTreeMap;
 

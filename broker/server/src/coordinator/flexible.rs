@@ -39,32 +39,16 @@ pub(super) fn partitions(value: &mut Bytes) -> Result<Partitions, String> {
     Ok(partitions)
 }
 
-pub(super) fn put_varint(out: &mut Vec<u8>, mut number: u32) {
-    while 0x80 <= number {
-        out.put_u8(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
+pub(super) fn put_varint(out: &mut Vec<u8>, number: u32) {
+    model::varint::put_unsigned(out, number.into());
 }
 
 pub(super) fn varint(value: &mut Bytes) -> Result<u32, String> {
-    let mut number = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = value.try_get_u8().map_err(truncated)?;
-        number |= u32::from(byte & 0x7f).wrapping_shl(shift);
-        if byte & 0x80 == 0 {
-            return Ok(number);
-        }
-    }
-    Err("a varint is longer than 5 bytes".into())
+    model::varint::take_unsigned(value).ok_or_else(|| "a varint is truncated or too long".into())
 }
 
 pub(super) fn put_count(out: &mut Vec<u8>, count: usize) {
-    put_varint(
-        out,
-        u32::try_from(count + 1)
-            .unwrap_or_else(|_| panic!("the items come from one request, so their count fits in 32 bits")),
-    );
+    model::varint::put_unsigned(out, count as u64 + 1);
 }
 
 pub(super) fn count(value: &mut Bytes) -> Result<u32, String> {
@@ -93,11 +77,7 @@ pub(super) fn int(value: &mut Bytes) -> Result<i32, String> {
 }
 
 pub(super) fn skip_tags(value: &mut Bytes) -> Result<(), String> {
-    for _ in 0..varint(value)? {
-        let (_tag, size) = (varint(value)?, varint(value)? as usize);
-        take(value, size)?;
-    }
-    Ok(())
+    tagged(value, 0).map(drop)
 }
 
 pub(super) fn take(value: &mut Bytes, size: usize) -> Result<Bytes, String> {

@@ -24,12 +24,12 @@ const UNMEASURED_DIVISOR: usize = 128;
 pub(crate) struct StateLimits {
     budget: Arc<AtomicUsize>,
     used: Mutex<Footprint>,
-    warning: Warning,
+    warnings: Vec<Warning>,
 }
 
 impl StateLimits {
     pub(super) fn new(budget: Arc<AtomicUsize>) -> StateLimits {
-        StateLimits { budget, used: Mutex::default(), warning: Warning::default() }
+        StateLimits { budget, used: Mutex::default(), warnings: StateKind::all().map(|_| Warning::default()).collect() }
     }
 
     pub(crate) fn bytes_max(&self, kind: StateKind) -> usize {
@@ -69,10 +69,10 @@ impl Reservation {
         }
         let (more, mut used) = (growth.new + growth.existing, self.limits.used.lock());
         for kind in StateKind::all().filter(|&kind| 0 < more[kind]) {
-            let limit = self.limits.bytes_max(kind);
-            let available = if growth.new[kind] == 0 { limit } else { self.limits.new_bytes_max(kind) };
-            if available < used[kind] + more[kind] {
-                if self.limits.warning.is_due(now) {
+            let limit =
+                if growth.new[kind] == 0 { self.limits.bytes_max(kind) } else { self.limits.new_bytes_max(kind) };
+            if limit < used[kind] + more[kind] {
+                if self.limits.warnings[kind as usize].is_due(now) {
                     tracing::warn!(used = used[kind], requested = more[kind], limit, "{}", message(kind));
                 }
                 return Err(kind);

@@ -196,9 +196,8 @@ impl<H: Host, R: Role> AnyShards<H> for Shards<R> {
         let partition = coordinators.replicas.partition(id).filter(|one| one.internal_topic == Some(R::KIND.topic));
         let leads = partition.and_then(|partition| Some((partition.leads()?, partition)));
         let mut shards = self.0.lock();
-        let known = shards.get(&id).map(Shard::epoch);
         match leads {
-            Some((epoch, _)) if known == Some(epoch) => {}
+            Some((epoch, partition)) if shards.get(&id).is_some_and(|shard| shard.is_of(&partition, epoch)) => {}
             Some((epoch, partition)) => {
                 shards.insert(id, Shard::start(coordinators, partition, epoch));
             }

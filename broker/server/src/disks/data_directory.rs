@@ -51,8 +51,8 @@ pub enum DataDirectoryError {
     )]
     OtherNode { directory: String, found: BrokerId, expected: BrokerId },
     #[error(
-        "cannot parse {directory}/{FILE}: found {line:?}, expected version=1, cluster.id=…, node.id=… or directory.id=…; \
-         correct the file, or restore it from a backup"
+        "cannot parse {directory}/{FILE}: found {line:?}, expected version=1, cluster.id=…, node.id=… or \
+         directory.id=…; correct the file, or restore it from a backup"
     )]
     Malformed { directory: String, line: String },
     #[error(
@@ -73,7 +73,7 @@ pub enum DataDirectoryError {
 /// The data directories that are ours until this is dropped.
 pub(crate) struct DataDirectories {
     pub(crate) cluster_id: ClusterId,
-    /// By which the quorum knows the directory with the metadata; none of a broker that never votes and has one directory.
+    /// The quorum's id for the metadata directory. None for a broker that never votes and has one directory.
     pub(crate) metadata_id: Option<DirectoryId>,
     /// Those of `log.dirs`, in their order.
     pub(crate) logs: Vec<DataDirectory>,
@@ -252,8 +252,8 @@ fn read_meta<D: Disk>(config: &Config, disk: &D, directory: &str) -> Result<Opti
     bytes.map(|bytes| check(config, directory, &String::from_utf8_lossy(&bytes))).transpose()
 }
 
-/// Locks one directory, reads its `meta.properties` and replays its journal. The previous process may have died before its directory entries
-/// were durable, and this one relies on what it finds, so they are synced first unless the shutdown was clean.
+/// Locks one directory, reads its `meta.properties` and replays its journal. Unless the shutdown was clean, it first
+/// syncs the directory entries: this process relies on them, and they may not be durable yet.
 async fn lock_and_read<H: Host>(
     config: &Config,
     host: &H,
@@ -273,8 +273,8 @@ async fn lock_and_read<H: Host>(
 }
 
 /// Checks that no partition is in two directories. Two topics that had the same name may each have one: the metadata
-/// decides which of them was deleted. The copy that a move has made does not count, and nor does a
-/// directory that has missed a run of the broker: the replica may have been fetched again meanwhile (`replication/strays`).
+/// decides which of them was deleted. The copy that a move has made does not count, and nor does a directory that has
+/// missed a run of the broker: the replica may have been fetched again meanwhile (`replication/strays`).
 fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
     if logs.len() < 2 {
         return Ok(());
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn whose_a_directory_is_reads_back_and_another_ones_is_refused() {
+    fn the_owner_of_a_directory_round_trips_and_another_owner_is_refused() {
         let node = config().node_id;
         let text = format!("# ours\nversion=1\ncluster.id=orders\nnode.id={node}\n");
         assert_eq!(check(&config(), "data", &text).unwrap(), (ClusterId("orders".into()), None));
@@ -400,7 +400,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_is_more_than_an_error(text in "((version|cluster.id|node.id|directory.id|#)?=?[ -~\u{0}]{0,6}\n?){0,6}") {
+        fn no_text_makes_the_check_panic(
+            text in "((version|cluster.id|node.id|directory.id|#)?=?[ -~\u{0}]{0,6}\n?){0,6}",
+        ) {
             let _ = check(&config(), "data", &text);
         }
     }

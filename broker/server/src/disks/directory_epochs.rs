@@ -24,7 +24,7 @@ const TAG: i32 = 10_000;
 /// The epoch of a directory without the file: lower than that of any registration.
 const NEVER_USED: BrokerEpoch = BrokerEpoch(-1);
 
-/// The epochs of the usable log directories. One whose file is damaged is left out, since damage is no evidence of a rollback.
+/// The epochs of the usable log directories. One whose file is damaged is skipped: damage is no evidence of a rollback.
 pub(crate) fn read(disk: &impl Disk, directories: &LogDirectories) -> DirectoryEpochs {
     let epochs = files(directories).filter_map(|(number, id, path)| {
         let epoch = read_one(disk, directories.path(number));
@@ -45,7 +45,7 @@ pub(crate) fn read_one(disk: &impl Disk, directory: &str) -> Option<BrokerEpoch>
     unseal(&bytes)?.try_into().ok().map(epoch_from)
 }
 
-/// Writes `epoch` to every usable log directory and updates `epochs`. A directory that cannot be written keeps its older entry.
+/// Writes `epoch` to every usable log directory and updates `epochs`. An unwritable directory keeps its older entry.
 pub(crate) async fn write(
     disk: &impl Disk,
     directories: &LogDirectories,

@@ -121,8 +121,8 @@ impl LogDirectories {
 
     /// The directory for a new replica: the one that the controller assigned, or else the one with the fewest replicas.
     ///
-    /// A replica whose directory is missing goes to one that was empty at this start. If that is only an unmounted disk, a copy on
-    /// another disk would be a second one once it is mounted, and stop the node.
+    /// A replica whose directory is missing goes to one that was empty at this start. If that is only an unmounted
+    /// disk, a copy on another disk would be a second one once it is mounted, and stop the node.
     pub(crate) fn choose_directory(&self, assigned: Option<DirectoryId>) -> Option<usize> {
         let state = self.state.read();
         let online = || (0..self.all.len()).filter(|&one| state.failures[one].is_none());

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_read_back_fit_a_file_system_and_are_no_partitions() {
+    fn names_round_trip_fit_a_file_system_and_differ_from_partition_names() {
         let (id, to) = (PartitionId { topic: TopicId(u128::MAX), index: i32::MAX }, DirectoryId(7));
         for topic in ["a.b-1", &"x".repeat(249)] {
             let (future, moved) = (future_name(topic, id), moved_name(topic, id, to));

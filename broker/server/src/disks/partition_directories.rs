@@ -76,7 +76,8 @@ fn read_claim<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::Resul
         claim.has_valid_checksum != Some(false)
             || model::planted!(planted, "topic-id-unchecked",
                 missing: "A start believes the topic id in `partition.metadata` without a checksum.",
-                had: "Trial's broker", breaks: "one flipped bit deletes the partition, as if its topic had been deleted")
+                had: "Trial's broker",
+                breaks: "one flipped bit deletes the partition, as if its topic had been deleted")
     };
     let invalid = || io::Error::new(io::ErrorKind::InvalidData, format!("{path} has no valid topic id"));
     claim.filter(is_valid).map(Some).ok_or_else(invalid)
@@ -223,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_names_that_a_broker_gives_are_recognized() {
+    fn only_names_that_a_broker_creates_are_recognized() {
         assert_eq!((index_of("orders-0"), index_of("a-b-12")), (Some(0), Some(12)));
         for other in ["orders-0.bak", "orders-00", "orders-+1", "orders", "-0", "orders-0 (copy)-1", "set-aside"] {
             assert_eq!(index_of(other), None, "{other}");

@@ -4,7 +4,7 @@
 //!  set-aside/3/reason       why, for the operator
 //!  set-aside/3/orders-0/    the directory as it was, or the batches that were cut from it
 //! ```
-//! One entry has all that was set aside for one reason. The broker never reads or deletes an entry: `broker set-aside` does.
+//! One entry has all that was set aside for one reason. The broker never reads or deletes it: `broker set-aside` does.
 
 use std::io;
 

@@ -126,8 +126,8 @@ impl Charge {
         self.resize(bytes.saturating_sub(UNCHARGED_BYTES));
     }
 
-    /// The size up to which the fetch response of this charge may grow in memory. One response gets a quarter of what is left of the
-    /// first half of the budget, so that consumers that do not read cannot keep producers waiting.
+    /// The size up to which the fetch response of this charge may grow in memory. One response gets a quarter of what
+    /// is left of the first half of the budget, so that consumers that do not read cannot keep producers waiting.
     pub(crate) fn fetch_bytes_max(&self) -> usize {
         let memory = &self.account.memory;
         if memory.planted.has(Bug::FetchesIgnoreBudget) {

@@ -64,7 +64,7 @@ impl Memory {
         }
     }
 
-    /// A request up to this size is read without waiting. A tiny budget lowers it, so that it still applies to something.
+    /// A request up to this size is read without waiting. A tiny budget lowers it, so it still applies to something.
     pub(crate) fn small_request_bytes(&self) -> usize {
         UNCHARGED_BYTES.min(self.limit / 64)
     }

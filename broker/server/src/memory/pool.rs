@@ -18,7 +18,7 @@ pub(super) enum Class {
     /// Replication and the quorum, which may use the reserve.
     Node,
     Client,
-    /// More than a quarter of the budget. It would keep all others waiting or never fit, so one at a time is served beside the budget.
+    /// Over a quarter of the budget. It would block all others or never fit, so one at a time runs outside the budget.
     Oversized,
 }
 

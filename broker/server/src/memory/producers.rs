@@ -7,17 +7,17 @@ use std::time::Duration;
 use model::{Time, Timestamp};
 use parking_lot::Mutex;
 
-/// Replaces a longer `producer.id.expiration.ms` when the state nears its limit. Well above the time for which clients retry a batch
-/// by default: two minutes in Java, five in librdkafka.
+/// Replaces a longer `producer.id.expiration.ms` when the state nears its limit. Well above the time for which clients
+/// retry a batch by default: two minutes in Java, five in librdkafka.
 const SHORT_EXPIRATION: Duration = Duration::from_secs(15 * 60);
 
 /// How long a refused first batch has to come again before the batches behind it may overtake it.
 const RETRY_TIME: Duration = Duration::from_secs(30);
 
-/// Whether a producer has expired that has been `idle` for at least so long, and whose last record has the timestamp `last`.
+/// Whether a producer has expired, given a lower bound on its `idle` time and the timestamp of its `last` record.
 ///
-/// The timestamp counts too, because a new replica does not know how long the producer was idle before. It does not count
-/// alone, because a producer of old events may still be retrying.
+/// The timestamp counts too, because a new replica does not know how long the producer was idle before. It does not
+/// count alone, because a producer of old events may still be retrying.
 pub(crate) fn has_expired(idle: Duration, last: Timestamp, now: Timestamp, expiration: Duration) -> bool {
     let age = Duration::from_millis(u64::try_from(now.0.saturating_sub(last.0)).unwrap_or(0));
     expiration <= idle || SHORT_EXPIRATION <= idle && expiration <= age

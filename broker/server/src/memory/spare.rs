@@ -15,7 +15,7 @@ const KEPT_BYTES: RangeInclusive<usize> = 128 << 10..=2 << 20;
 /// Sizes are rounded up to this, so that similar requests share buffers.
 const GRAIN_BYTES: usize = 32 << 10;
 
-/// An empty handle to each buffer that was made last, and its capacity. A buffer is free again once all other handles are dropped.
+/// An empty handle to each recent buffer, and its capacity. A buffer is free again once all other handles are dropped.
 #[derive(Default)]
 pub(crate) struct SpareBuffers(Mutex<VecDeque<(usize, BytesMut)>>);
 

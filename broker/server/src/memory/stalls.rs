@@ -8,7 +8,7 @@ use model::Time;
 
 use super::Account;
 
-/// Longer than a garbage collection pause or a few TCP retransmissions, and a third of the clients' default `request.timeout.ms`.
+/// Longer than a GC pause or a few TCP retransmissions, and a third of the clients' default `request.timeout.ms`.
 const STALL_MAX: Duration = Duration::from_secs(10);
 
 /// How often connections are checked while any waits for memory.
@@ -33,8 +33,8 @@ impl Stalls {
             if held == 0 {
                 continue;
             }
-            // A request that waits for more memory is not at fault. It is closed only if the whole queue stands still although the
-            // others were closed, which happens if producer state has grown into the space that it needs.
+            // A request that waits for more memory is not at fault. It is closed only if the whole queue stands still
+            // although the others were closed, which happens if producer state has grown into the space that it needs.
             let is_blocked = held <= account.blocked.load(Ordering::Relaxed);
             let (queue, timeout) = if is_blocked { (grants, 2 * STALL_MAX) } else { (u64::MAX, STALL_MAX) };
             let progress = (account.progress.load(Ordering::Relaxed), queue);

@@ -26,7 +26,7 @@ fn waiting(taken: Result<Charge, Waiting>) -> Waiting {
 }
 
 #[test]
-fn requests_get_memory_in_the_order_in_which_they_asked() {
+fn requests_get_memory_in_arrival_order() {
     let memory = memory();
     let _rest = Account::new(&memory).charge(550);
     let first = Account::new(&memory).charge(100);
@@ -39,7 +39,7 @@ fn requests_get_memory_in_the_order_in_which_they_asked() {
 }
 
 #[test]
-fn a_closed_connection_gives_up_its_place_and_memory_that_it_never_saw() {
+fn a_closed_connection_releases_its_queue_position_and_unclaimed_memory() {
     let memory = memory();
     let full = Account::new(&memory).charge(600);
     let (first, second) = (waiting(take(&memory, 200)), waiting(take(&memory, 100)));

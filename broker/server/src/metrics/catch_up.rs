@@ -21,8 +21,8 @@ use crate::replication::ReplicaManager;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a partition without a leader is waited for. When a whole cluster starts, its leader may be just behind this node; it may also
-/// be gone for good.
+/// How long a partition without a leader is waited for. When a whole cluster starts, its leader may be just behind this
+/// node; it may also be gone for good.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Partitions that a message names; the others are counted.
 const NAMED_MAX: usize = 5;
@@ -59,7 +59,7 @@ impl CatchUp {
         }
     }
 
-    /// Only for a node that serves clients: before that, its metadata may still show the in-sync sets of the previous process.
+    /// Only for a node serving clients: before that, its metadata may still show the previous process's in-sync sets.
     ///
     /// # Errors
     /// What the node waits for.
@@ -120,7 +120,7 @@ fn partitions(image: &Image, id: BrokerId, matches: impl Fn(&Partition) -> bool)
     }
 }
 
-/// Only the leader knows whether it counts this node's log: a voter with another disk has the same id, and is not counted.
+/// Only the leader knows whether it counts this log: a voter with another disk has the same id but does not count.
 async fn describe_quorum<H: Host>(replicas: &ReplicaManager<H>) -> Result<PartitionData, String> {
     let partition = Wanted::default().with_partition_index(PartitionId::METADATA.index);
     let topic = TopicData::default().with_topic_name(topic_name("__cluster_metadata")).with_partitions(vec![partition]);
@@ -134,7 +134,7 @@ async fn describe_quorum<H: Host>(replicas: &ReplicaManager<H>) -> Result<Partit
     described.ok_or_else(|| "the active controller has not confirmed yet that this node has all metadata".into())
 }
 
-/// A voter that has been at the end of the leader's log has a record of the leader's epoch, so it votes even if it began with an empty disk.
+/// A voter that has reached the leader's log end has a record of its epoch, so it votes even if its disk began empty.
 fn metadata_is_in_sync(quorum: &PartitionData, id: BrokerId, uptime: Duration) -> Result<(), String> {
     // The leader's own entry has the time of its response, so the two clocks need not agree.
     let leader = quorum.current_voters.iter().chain(&quorum.observers).filter(|one| one.replica_id == quorum.leader_id);
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_must_have_caught_up_in_this_process_and_as_the_voter_that_it_is() {
+    fn a_controller_must_have_caught_up_since_its_start_and_with_its_current_disk() {
         let replica = |&(id, at): &(i32, i64)| {
             let state = ReplicaState::default().with_replica_id(WireId(id));
             state.with_last_fetch_timestamp(at).with_last_caught_up_timestamp(at)

@@ -113,8 +113,8 @@ fn health<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), String> {
     }
 }
 
-/// Whether clients can use the node: it knows its controller and, as a broker, has recovered its partitions, has free space, and is
-/// registered and not fenced. Its replicas may still be catching up.
+/// Whether clients can use the node: it knows its controller and, as a broker, has recovered its partitions, has free
+/// space, and is registered and not fenced. Its replicas may still be catching up.
 ///
 /// # Errors
 /// What it waits for.

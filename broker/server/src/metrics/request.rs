@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_read_once_its_head_is_whole() {
+    fn a_request_is_parsed_once_its_headers_are_complete() {
         let whole = b"GET /metrics?x=1 HTTP/1.1\r\nHost: here\r\nAccept: */*\r\n\r\n";
         assert_eq!(parse(whole), Some(Request { page: Ok(Page::Metrics), wants_body: true }));
         for cut in 0..whole.len() {
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_else_comes_is_refused_with_a_remedy() {
+    fn other_input_is_refused_with_a_remedy() {
         assert_eq!(status(b"GET /nothing HTTP/1.1\r\n\r\n"), Some("404 Not Found"));
         assert_eq!(status(b"POST /metrics HTTP/1.1\r\n\r\n"), Some("405 Method Not Allowed"));
         // A client of the log: a length and an API key.
@@ -106,7 +106,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_it_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+        fn no_input_makes_the_parser_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
             let _whatever = parse(&bytes);
         }
     }

@@ -343,7 +343,7 @@ fn cleaner<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result 
     page.counter("kafka_log_logcleaner_readbytes", read, &services.counters.cleaner.read_bytes)
 }
 
-/// Replication that is throttled (KIP-73): the limit, what passed under it, and the replicas that it holds back at this moment.
+/// Throttled replication (KIP-73): the limit, what passed under it, and the replicas that it holds back now.
 fn throttles<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
     let (id, now) = (services.config.node_id, services.host.now());
     let limit =

@@ -44,7 +44,7 @@ pub(super) fn encode<H: Host>(page: &mut Page<'_>, replicas: &ReplicaManager<H>,
     gauges("kafka_log_remote_logsizebytes", "bytes of records in the object store", |size| size.remote_bytes)?;
     gauges("kafka_log_remote_logsegments", "segments in the object store", |size| size.remote_segments)?;
     gauges("kafka_log_remote_unexplainedobjects", "objects of another history, which are kept", |size| {
-        size.unexplained.map_or(0, |(count, _)| count)
+        size.unexplained.map_or(0, |objects| objects.count)
     })?;
     gauges("kafka_log_remote_copylagbytes", "bytes that are due to be uploaded", |size| size.lag_bytes)
 }

@@ -140,7 +140,7 @@ async fn send_heartbeats<H: Host>(
     stopping: &mut watch::Receiver<bool>,
 ) {
     let mut failures = replicas.directories.changes();
-    // The controller must see the old epochs of the directories before they are overwritten, and the new ones before this broker leads.
+    // The controller must see the old directory epochs before they are replaced, and the new before this broker leads.
     let mut has_written_epochs = false;
     loop {
         let wants_to_stop = *stopping.borrow_and_update();

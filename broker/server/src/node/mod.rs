@@ -320,8 +320,8 @@ fn refresh_certificates<H: Host>(cluster: &Cluster<H>, Authentication { certific
 
 /// Applies committed metadata to this node's partitions, and then publishes it to the rest of the node.
 ///
-/// Partitions hear nothing from before this process registered: until then metadata may still name it leader of an epoch in which
-/// it has written, and lost with its page cache, other records at the same offsets.
+/// Partitions hear nothing from before this process registered: until then metadata may still name it leader of an
+/// epoch in which it has written, and lost with its page cache, other records at the same offsets.
 async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators: Arc<Coordinators<H>>) {
     let ReplicaManager { config, host, cluster, .. } = &*replicas;
     let mut images = cluster.metadata.images();

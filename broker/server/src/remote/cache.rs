@@ -20,7 +20,7 @@ const INDEXES_MAX: usize = 128;
 /// So many chunks are loaded ahead in one request. A store such as MinIO spends twice the CPU time on single chunks.
 const SPAN_CHUNKS_MAX: usize = 4;
 
-/// A chunk is kept this long for the consumer that asked for it, or many readers would evict each other's chunks unread.
+/// A chunk is kept this long for the consumer that wants it, or many readers would evict each other's chunks unread.
 const UNREAD_TIME_MIN: Duration = Duration::from_secs(2);
 /// A load ahead waits longer, or slow consumers of many partitions would load every chunk many times.
 const UNREAD_TIME_MIN_AHEAD: Duration = Duration::from_secs(15);

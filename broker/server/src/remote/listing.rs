@@ -21,6 +21,20 @@ impl<H: Host> RemoteStore<H> {
         Listing { store: self, partition, after: Some(String::new()) }
     }
 
+    /// The partitions that have a directory.
+    pub(crate) async fn partitions(&self) -> Result<Vec<PartitionId>, RemoteError> {
+        let below = |directory| self.request(self.objects.directories(directory), &self.counts.read_errors);
+        let mut partitions = Vec::new();
+        for topic in below(self.cluster.to_string()).await? {
+            let id = |index: &str| PartitionId::of_remote_name(&format!("{topic}/{index}"));
+            if id("0").is_some() {
+                partitions
+                    .extend(below(format!("{}/{topic}", self.cluster)).await?.iter().filter_map(|index| id(index)));
+            }
+        }
+        Ok(partitions)
+    }
+
     /// The objects that end after `offset`.
     pub(crate) fn list_after(&self, partition: PartitionId, offset: Offset) -> Listing<'_, H> {
         Listing { store: self, partition, after: Some(RemoteObject::name_before(offset)) }

@@ -42,8 +42,13 @@ pub(crate) enum RemoteError {
     NoStore,
     #[error("the object store failed: {0}")]
     Unavailable(String),
-    #[error("the object store has no intact object for offset {0}: check that all brokers use the same store")]
+    #[error("the object store has no intact object for offset {0}")]
     Missing(Offset),
+    #[error(
+        "the object store has no intact object for the offsets {start}..{end}: restore the objects, or delete the \
+         records below offset {end}"
+    )]
+    Gap { start: Offset, end: Offset },
     #[error("the object {name} is damaged: restore it, or delete the records below offset {end}")]
     Damaged { name: String, end: Offset },
     #[error(
@@ -54,13 +59,13 @@ pub(crate) enum RemoteError {
     #[error("the controller has not recorded the id of the object store yet; it must run this release")]
     NotIdentified,
     #[error(
-        "the offsets from {} were uploaded after the restored backup, and the object store lacks them: restore the objects, or \
-         delete the records below offset {}", .0.start, .0.end
+        "the offsets from {} were uploaded after the restored backup, and the object store lacks them: \
+         restore the objects, or delete the records below offset {}", .0.start, .0.end
     )]
     Forgotten(std::ops::Range<Offset>),
     #[error(
-        "a broker outside this cluster uses the same cluster.id in the object store, so nothing is deleted there: stop the \
-         clone, or give it a copy of the store"
+        "a broker outside this cluster uses the same cluster.id in the object store, so nothing is deleted there: stop \
+         the clone, or give it a copy of the store"
     )]
     Shared,
     #[error("waiting three task intervals to see whether a clone of this cluster uses the object store")]
@@ -211,7 +216,7 @@ impl<H: Host> RemoteStore<H> {
         RemoteError::Damaged { name: self.name(partition, &segment.to_string()), end: segment.end }
     }
 
-    fn directory(&self, partition: PartitionId) -> String {
+    pub(crate) fn directory(&self, partition: PartitionId) -> String {
         format!("{}/{}", self.cluster, partition.remote_name())
     }
 

@@ -30,7 +30,7 @@ impl<H: Host> ReplicaManager<H> {
         }
         if storage.is_damage() {
             if self.failed.is_damaged(partition) {
-                return;
+                return self.schedule_repair(partition);
             }
             self.host.witness(match storage {
                 StorageError::Corrupt { .. } => Event::LogDamaged { partition },

@@ -273,9 +273,20 @@ impl<H: Host> ReplicaManager<H> {
         self.failed.add(id, directory, Cause::Damaged { fetched_in });
         let is_corrupt = !matches!(error, StorageError::Unreadable { .. });
         self.failed.known.lock().entry(id).and_modify(|failed| failed.is_corrupt = is_corrupt);
-        if self.needs_repair(&self.cluster.image(), id) {
+        self.schedule_repair(id);
+    }
+
+    pub(super) fn schedule_repair(&self, id: PartitionId) {
+        if self.failed.is_due(id, self.host.now()) && self.needs_repair(&self.cluster.image(), id) {
             self.failed.needs_repair.notify_one();
         }
+    }
+
+    /// For `broker doctor`.
+    pub(crate) fn damaged_logs(&self) -> Vec<String> {
+        let image = self.cluster.image();
+        let name = |(id, _): (PartitionId, usize)| Some(format!("{}/{}", image.topics.get(&id.topic)?.name, id.index));
+        self.failed.damaged().into_iter().filter_map(name).collect()
     }
 
     /// Handles a write to `directory` that failed because the disk is full.

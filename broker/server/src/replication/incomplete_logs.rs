@@ -69,7 +69,8 @@ impl<H: Host> ReplicaManager<H> {
                 }
                 let path = self.closed_log(directory, id, &image.topics[&id.topic].name).path();
                 if let Err(error) = incomplete::unmark(self.host.disk(), &path).await {
-                    tracing::warn!(path, %error, "cannot remove partition.incomplete; the next start will report the log again");
+                    tracing::warn!(path, %error, "cannot remove partition.incomplete; \
+                        the next start will report the log again");
                 }
                 self.failed.set_reported(id);
             }

@@ -103,8 +103,8 @@ async fn on_response<H: Host>(
     response: &AlterPartitionResponse,
 ) {
     if response.error_code != NO_ERROR {
-        // Not the controller, or our registration is not the current one: nothing was changed. A controller that lost its
-        // leadership before it could commit does not know itself what became of it.
+        // Not the controller, or our registration is not the current one: nothing was changed. A controller that lost
+        // its leadership before it could commit does not know itself what became of it.
         let is_in_doubt = response.error_code == ErrorCode::RequestTimedOut.code();
         if is_in_doubt {
             model::reached!("a controller lost its office before it could commit a proposal");

@@ -3,7 +3,7 @@
 //! | the partition has | the log is repaired when | consumers of the lost offsets |
 //! |---|---|---|
 //! | no other replica | it cannot be opened, or a read finds damage | pass over them |
-//! | others that are out of sync | it cannot be opened | get an error until one of those has caught up and leads |
+//! | out-of-sync ones | it cannot be opened, or all need a damaged batch | get errors until one catches up and leads |
 //!
 //! A read error may pass, so it causes only another attempt. `broker log repair` gives up unreadable sectors.
 
@@ -30,6 +30,7 @@ impl<H: Host> ReplicaManager<H> {
     pub(super) fn needs_repair(&self, image: &Image, id: PartitionId) -> bool {
         let own = [self.config.node_id];
         image.partition(id).is_some_and(|state| match self.partition(id) {
+            Some(open) if open.blocks_followers() => true,
             // A coordinator skips damage by itself, and reports which groups or transactions that concerns.
             Some(open) => state.replicas == own && open.internal_topic.is_none() && self.failed.is_corrupt(id),
             // An eligible replica has every committed record, and would truncate its log to the repaired one.

@@ -61,6 +61,8 @@ pub(crate) struct ReplicaManager<H: Host> {
     /// None without tiered storage.
     pub(crate) store: Option<Arc<RemoteStore<H>>>,
     pub(crate) remote_sizes: Mutex<BTreeMap<PartitionId, tiering::Size>>,
+    /// The objects of partitions that had no remote log in the metadata.
+    pub(super) forgotten_objects: Mutex<BTreeMap<PartitionId, tiering::Unexplained>>,
     pub(super) high_watermarks: HighWatermarks,
     pub(super) recent: Arc<RecentBatches>,
     /// Shared while a log is being opened, exclusive during a clean shutdown.
@@ -120,6 +122,7 @@ impl<H: Host> ReplicaManager<H> {
             throttles: Throttles::default(),
             store: objects.map(|objects| Arc::new(RemoteStore::new(host.clone(), objects, cluster.id.clone(), config))),
             remote_sizes: Mutex::default(),
+            forgotten_objects: Mutex::default(),
             high_watermarks: HighWatermarks::default(),
             recent: Arc::new(RecentBatches::new(RECENT_BYTES_MAX.min(config.memory_bytes_max / 8))),
             opening: Arc::default(),

@@ -49,8 +49,8 @@ pub(super) enum Origin {
 }
 
 impl<H: Host> ReplicaManager<H> {
-    /// Opens the logs of all partitions that this broker is to hold and does not yet, some at once; `is_first` if they may have been here
-    /// before this start. Those that are open now.
+    /// Opens the logs of all partitions that this broker is to hold and does not yet, some at once; `is_first` if they
+    /// may have been here before this start. Those that are open now.
     pub(super) async fn open_new(
         self: &Arc<Self>,
         before: &Image,
@@ -132,7 +132,7 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// Takes out those for which this process cannot have the files open: what is served already needs more of them now and then.
+    /// Removes those that would exceed the open file limit: partitions already served need more files at times.
     async fn refuse_too_many(&self, opening: &mut Vec<Opening<'_>>) {
         let Some(first) = opening.first() else { return };
         let disk = self.host.disk().clone();
@@ -217,7 +217,9 @@ impl<H: Host> ReplicaManager<H> {
         match owner? {
             Some(owner) if owner == topic && partition_directories::is_claim_unverified(disk, directory) => {
                 if let Err(error) = partition_directories::claim(disk, directory, topic).await {
-                    tracing::warn!(directory, %error, "cannot add a checksum to partition.metadata; the next start will retry");
+                    tracing::warn!(
+                        directory, %error, "cannot add a checksum to partition.metadata; the next start will retry"
+                    );
                 }
                 Ok(())
             }

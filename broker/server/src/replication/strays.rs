@@ -15,13 +15,14 @@ use super::removing::Leftover;
 use crate::cluster::metadata::CommitMark;
 use crate::disks::{moved_logs, partition_directories, set_aside};
 
-const NO_PROOF: &str = "the cluster's metadata does not assign these partitions to this broker, and nothing proves that they were deleted or moved";
+const NO_PROOF: &str = "the cluster's metadata does not assign these partitions to this broker, and nothing proves \
+    that they were deleted or moved";
 
 const DUPLICATE: &str = "the replica was fetched again while this disk was away, and is now in another log directory";
 
 impl<H: Host> ReplicaManager<H> {
-    /// Leaves one log of each replica that a start finds in several directories: the one that the metadata names, or else
-    /// the one that was used last.
+    /// Leaves one log of each replica that a start finds in several directories: the one that the metadata names, or
+    /// else the one that was used last.
     pub(super) async fn set_duplicates_aside(&self, image: &Image) {
         let (disk, online) = (self.host.disk(), self.directories.online());
         let epochs: BTreeSet<_> =
@@ -56,7 +57,7 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// Cleans up a log directory after a start: finishes deletions, and deals with partitions that are not this broker's.
+    /// Cleans up a log directory after a start: finishes deletions, and handles partitions that are not this broker's.
     pub(super) async fn clear_strays(&self, directory: usize, image: &Image) {
         let log_directory = self.directories.path(directory);
         let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
@@ -122,11 +123,15 @@ impl<H: Host> ReplicaManager<H> {
 
     async fn delete_stray(&self, directory: usize, name: String, topic: TopicId) {
         if buggify!(self.host, "a start could not remove what is left of a partition", 0.5) {
-            return self.retry_deletion_later(Leftover { directory, name, topic });
+            self.retry_deletion_later(Leftover { directory, name: name.clone(), topic });
+        } else {
+            model::reached!("a start found a partition that is not this broker's any more");
+            tracing::info!(
+                directory = name,
+                "deleting a partition that was deleted or moved while this broker was down"
+            );
+            self.delete_directory(directory, &name, topic, Duration::ZERO).await;
         }
-        model::reached!("a start found a partition that is not this broker's any more");
-        tracing::info!(directory = name, "deleting a partition that was deleted or moved while this broker was down");
-        self.delete_directory(directory, &name, topic, Duration::ZERO).await;
         if let Some(index) = partition_directories::index_of(&name) {
             self.host.witness(Event::ReplicaRemoved { partition: PartitionId { topic, index } });
         }
@@ -142,8 +147,8 @@ impl<H: Host> ReplicaManager<H> {
         moved.map(drop)
     }
 
-    /// Writes the current mark to log directories in which partitions are about to be opened. A directory with strays of unknown origin
-    /// gets none, since the next start would take it as proof against them.
+    /// Writes the current mark to log directories in which partitions are about to be opened. A directory with strays
+    /// of unknown origin gets none, since the next start would take it as proof against them.
     pub(super) async fn mark_directories(&self, directories: BTreeSet<usize>) {
         let _turn = self.marking.lock().await;
         let mark = self.cluster.metadata.mark();

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ages_continue_after_a_restart_and_unused_marks_go() {
+    fn ages_continue_after_a_restart_and_unused_marks_are_removed() {
         let (mut times, now) = (WriteTimes::default(), Time::ZERO + Duration::from_secs(1));
         for (end, ms) in [(10, 1_000), (20, 2_000), (30, 7_000), (40, 8_000), (50, 99_000)] {
             times.add(

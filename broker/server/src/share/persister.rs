@@ -1,7 +1,7 @@
 //! The task of a loaded share-partition: reads its state, stores its changes, and expires its locks.
 //!
-//! One write is in flight at a time, and the next one has all changes since. A write is retried until it succeeds or the
-//! leader is fenced.
+//! One write is in flight at a time, and the next one has all changes since. A write is retried until it succeeds or
+//! the leader is fenced.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -31,7 +31,9 @@ pub(super) async fn run<H: Host>(shares: Arc<Shares<H>>, leader: Arc<ShareLeader
         Err(_) => ErrorCode::NotLeaderOrFollower,
         Ok(()) => {
             let reason = store_changes(&shares, &leader).await.err();
-            tracing::debug!(group = &*leader.key.group, partition = %leader.key.partition, ?reason, "share-partition unloaded");
+            tracing::debug!(
+                group = &*leader.key.group, partition = %leader.key.partition, ?reason, "share-partition unloaded"
+            );
             leader.was_reset.store(
                 matches!(reason, Some(ErrorCode::FencedStateEpoch | ErrorCode::InvalidRequest)),
                 Ordering::Release,

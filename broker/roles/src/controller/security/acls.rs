@@ -227,7 +227,8 @@ mod tests {
             std::iter::from_fn(|| list.pop_first()).take(removed).for_each(|acl| assert!(acls.remove(&acl)));
             prop_assert!(acls.iter().eq(&list) && acls.len() == list.len());
 
-            let covering: Vec<_> = list.iter().filter(|acl| acl.resource == ResourceType::Topic && acl.covers(&name)).collect();
+            let covering: Vec<_> =
+                list.iter().filter(|acl| acl.resource == ResourceType::Topic && acl.covers(&name)).collect();
             for operation in [AclOperation::Read, AclOperation::Describe] {
                 let has = |permission, operations: &[AclOperation]| covering.iter().any(|acl| {
                     acl.permission == permission && acl.principal != "User:b" && acl.host != "there"
@@ -236,8 +237,10 @@ mod tests {
                 let implying = if operation == AclOperation::Read { &[operation][..] } else { AclOperation::ALL };
                 let expected = !has(Permission::Deny, &[operation]) && has(Permission::Allow, implying)
                     || covering.is_empty() && allows_unprotected;
-                let authorizer = Authorizer { acls: &acls, super_users: &[], allows_unprotected, planted: Planted::NONE };
-                let action = Action { principal: "User:a", host: "here", operation, resource: ResourceType::Topic, name: &name };
+                let authorizer =
+                    Authorizer { acls: &acls, super_users: &[], allows_unprotected, planted: Planted::NONE };
+                let action =
+                    Action { principal: "User:a", host: "here", operation, resource: ResourceType::Topic, name: &name };
                 prop_assert_eq!(authorizer.decide(action).is_allowed(), expected);
             }
         }

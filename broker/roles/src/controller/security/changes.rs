@@ -112,9 +112,8 @@ fn create_acl(security: &Security, acl: &Acl) -> Changes {
 fn delete_acls(security: &Security, filter: &AclFilter) -> Vec<SecurityRecord> {
     // Tools delete thousands of ACLs with one exact filter each, which must not scan all ACLs each time.
     let exact = || {
-        let AclFilter { resource, pattern: PatternFilter::Only(pattern), name, principal, host, operation, permission } =
-            filter.clone()
-        else {
+        let AclFilter { resource, pattern, name, principal, host, operation, permission } = filter.clone();
+        let PatternFilter::Only(pattern) = pattern else {
             return None;
         };
         let (resource, name, principal, host) = (resource?, name?, principal?, host?);

@@ -16,7 +16,7 @@ fn a_registration_has_the_offset_of_its_record_as_epoch_and_starts_fenced() {
 }
 
 #[test]
-fn the_same_process_may_register_again_and_changes_nothing() {
+fn registering_the_same_process_again_changes_nothing() {
     let mut cluster = Cluster::of(1);
     let epoch = cluster.register(2, 77);
     let end = cluster.end();
@@ -25,7 +25,7 @@ fn the_same_process_may_register_again_and_changes_nothing() {
 }
 
 #[test]
-fn a_broker_is_found_by_the_name_of_the_listener_that_a_client_came_by() {
+fn a_brokers_address_is_looked_up_by_the_clients_listener_name() {
     let mut cluster = Cluster::of(2);
     let place = |name: &str, port| NamedEndpoint { name: name.into(), endpoint: Endpoint::new("node", port) };
     let registrant = Registrant {
@@ -51,7 +51,7 @@ fn a_broker_is_found_by_the_name_of_the_listener_that_a_client_came_by() {
 }
 
 #[test]
-fn a_new_process_voids_what_the_one_before_it_asks() {
+fn a_new_process_invalidates_the_requests_of_its_predecessor() {
     let mut cluster = Cluster::of(1);
     let before = cluster.heartbeat_of(1);
     cluster.register(1, 1 << 100);
@@ -81,14 +81,14 @@ fn a_broker_is_unfenced_once_it_has_applied_its_own_registration() {
 }
 
 #[test]
-fn a_heartbeat_of_somebody_unknown_is_refused() {
+fn a_heartbeat_of_an_unknown_broker_is_refused() {
     let mut cluster = Cluster::of(1);
     let heartbeat = Heartbeat { broker: id(9), ..cluster.heartbeat_of(1) };
     assert_eq!(cluster.heartbeat(heartbeat), Err(Refusal::BrokerIdNotRegistered(id(9))));
 }
 
 #[test]
-fn a_silent_broker_is_fenced_and_one_in_sync_leads_in_its_place() {
+fn a_silent_broker_is_fenced_and_an_in_sync_replica_takes_over() {
     let mut cluster = Cluster::of(3);
     let orders = cluster.orders(&[1, 2, 3]);
     cluster.pass(Duration::from_secs(5));
@@ -123,7 +123,7 @@ fn a_broker_whose_process_is_gone_is_not_waited_for() {
 }
 
 #[test]
-fn who_is_gone_together_stays_in_sync_together() {
+fn brokers_that_are_fenced_together_stay_in_the_in_sync_set() {
     let mut cluster = Cluster::of(2);
     let orders = cluster.orders(&[1, 2]);
     let gone = [1, 2].map(|broker| (id(broker), cluster.heartbeat_of(broker).epoch));
@@ -158,7 +158,7 @@ fn a_new_controller_gives_every_broker_a_whole_session() {
 }
 
 #[test]
-fn the_last_in_sync_replica_stays_in_the_set_and_nobody_else_is_elected() {
+fn the_last_in_sync_replica_stays_in_the_set_and_no_other_is_elected() {
     let mut cluster = Cluster::of(2);
     let orders = cluster.orders(&[1, 2]);
     cluster.fence(2);
@@ -172,7 +172,7 @@ fn the_last_in_sync_replica_stays_in_the_set_and_nobody_else_is_elected() {
 }
 
 #[test]
-fn of_an_in_sync_set_that_fell_silent_together_the_first_to_be_back_leads() {
+fn the_first_in_sync_replica_to_return_after_a_full_outage_leads() {
     let mut cluster = Cluster::of(3);
     let orders = cluster.orders(&[1, 2, 3]);
     let epoch = cluster.partition(orders).leader_epoch;
@@ -187,7 +187,7 @@ fn of_an_in_sync_set_that_fell_silent_together_the_first_to_be_back_leads() {
 }
 
 #[test]
-fn a_process_that_may_have_forgotten_its_answers_is_not_waited_for_while_another_is() {
+fn a_replica_that_may_have_lost_acked_records_leads_only_as_the_last_one() {
     let mut cluster = Cluster::forgetful(2);
     let orders = cluster.orders(&[1, 2]);
     cluster.pass(Duration::from_secs(9));
@@ -200,7 +200,7 @@ fn a_process_that_may_have_forgotten_its_answers_is_not_waited_for_while_another
 }
 
 #[test]
-fn a_process_that_comes_after_an_orderly_stop_is_trusted_and_one_after_an_older_stop_is_not() {
+fn a_restarted_broker_is_trusted_only_if_its_latest_shutdown_was_clean() {
     for (stopped_lately, in_sync) in [(true, ids(&[1])), (false, ids(&[2]))] {
         let mut cluster = Cluster::forgetful(2);
         let before = cluster.heartbeat_of(1).epoch;
@@ -231,7 +231,7 @@ fn each_new_leader_has_a_new_epoch_and_each_change_a_new_partition_epoch() {
 }
 
 #[test]
-fn a_controlled_shutdown_moves_leaders_first_and_then_lets_the_broker_go() {
+fn a_controlled_shutdown_moves_leaders_before_the_broker_may_stop() {
     let mut cluster = Cluster::of(2);
     let orders = cluster.orders(&[1, 2]);
     let goodbye = |cluster: &Cluster| Heartbeat { wants_shut_down: true, ..cluster.heartbeat_of(1) };
@@ -247,7 +247,7 @@ fn a_controlled_shutdown_moves_leaders_first_and_then_lets_the_broker_go() {
 }
 
 #[test]
-fn planted_the_controller_elects_out_of_sync_or_in_an_old_epoch() {
+fn planted_bugs_elect_an_out_of_sync_replica_or_reuse_an_epoch() {
     let mut cluster = Cluster::planted(2, Planted::NONE.with(Bug::ElectOutOfSync));
     let orders = cluster.orders(&[1, 2]);
     cluster.fence(2);

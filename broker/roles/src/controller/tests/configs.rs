@@ -39,7 +39,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
-fn a_topic_says_it_before_the_cluster_and_the_cluster_before_the_default() {
+fn a_topic_setting_overrides_the_cluster_setting_which_overrides_the_default() {
     let mut cluster = cluster();
     assert_eq!(holds(&cluster, "retention.ms"), (Source::Default, "604800000".into()));
     alter(&mut cluster, ConfigResource::Broker(None), set("log.retention.ms", "7")).unwrap();
@@ -51,7 +51,7 @@ fn a_topic_says_it_before_the_cluster_and_the_cluster_before_the_default() {
 }
 
 #[test]
-fn lists_grow_and_shrink_and_nothing_else_does() {
+fn append_and_subtract_work_only_on_lists() {
     let mut cluster = cluster();
     let append = |more: &str| single("cleanup.policy", ConfigOperation::Append(more.into()));
     let subtract = |less: &str| single("cleanup.policy", ConfigOperation::Subtract(less.into()));
@@ -68,7 +68,7 @@ fn lists_grow_and_shrink_and_nothing_else_does() {
 }
 
 #[test]
-fn a_whole_set_takes_back_what_it_leaves_out() {
+fn replacing_all_settings_deletes_the_omitted_ones() {
     let mut cluster = cluster();
     alter(&mut cluster, orders(), set("retention.ms", "5")).unwrap();
     let whole = ConfigChanges::Whole(vec![("segment.ms".into(), Some("9".into()))]);
@@ -78,7 +78,7 @@ fn a_whole_set_takes_back_what_it_leaves_out() {
 }
 
 #[test]
-fn a_throttle_holds_for_one_broker_before_it_holds_for_all() {
+fn a_brokers_throttle_overrides_the_cluster_wide_one() {
     let mut cluster = cluster();
     let rate = |cluster: &Cluster, broker| LEADER_THROTTLE.number(cluster.controller.image(), id(broker));
     let unlimited = Some(i64::MAX.unsigned_abs());
@@ -94,7 +94,7 @@ fn a_throttle_holds_for_one_broker_before_it_holds_for_all() {
 }
 
 #[test]
-fn the_three_throttles_of_a_move_are_taken_back_at_once_whichever_were_set() {
+fn all_three_reassignment_throttles_can_be_deleted_even_if_some_are_unset() {
     let mut cluster = cluster();
     let broker = || ConfigResource::Broker(Some(id(1)));
     let names = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
@@ -108,7 +108,7 @@ fn the_three_throttles_of_a_move_are_taken_back_at_once_whichever_were_set() {
 }
 
 #[test]
-fn replicas_are_added_to_a_throttle_and_taken_from_it() {
+fn throttled_replicas_can_be_added_and_removed() {
     let mut cluster = cluster();
     let name = "leader.replication.throttled.replicas";
     alter(&mut cluster, orders(), set(name, "0:1")).unwrap();
@@ -120,7 +120,7 @@ fn replicas_are_added_to_a_throttle_and_taken_from_it() {
 }
 
 #[test]
-fn what_cannot_change_is_refused_whole_and_says_why() {
+fn an_invalid_change_is_refused_atomically_with_a_reason() {
     let mut cluster = cluster();
     let end = cluster.end();
     let two = ConfigChanges::Single(vec![
@@ -148,7 +148,7 @@ fn what_cannot_change_is_refused_whole_and_says_why() {
 }
 
 #[test]
-fn what_is_only_validated_changes_nothing() {
+fn validate_only_changes_nothing() {
     let mut cluster = cluster();
     let resources = vec![(orders(), set("retention.ms", "5")), (orders(), set("retention.ms", "6"))];
     let decision = cluster.ask(Command::AlterConfigs(AlterConfigs { resources, validate_only: true })).unwrap();

@@ -38,7 +38,7 @@ fn a_directory_that_fails_loses_its_leaders_and_leaves_the_in_sync_sets() {
 }
 
 #[test]
-fn a_replica_that_is_found_on_a_lost_disk_only_later_is_lost_with_it() {
+fn a_replica_later_assigned_to_a_failed_directory_goes_offline() {
     let mut cluster = Cluster::of(2);
     cluster.directories.insert(1, vec![ONE, OTHER]);
     cluster.start(1);
@@ -50,7 +50,7 @@ fn a_replica_that_is_found_on_a_lost_disk_only_later_is_lost_with_it() {
 }
 
 #[test]
-fn a_broker_that_starts_without_a_directory_leads_nothing_that_lies_there_until_it_is_back() {
+fn a_broker_leads_no_partition_of_a_missing_directory_until_it_returns() {
     let (mut cluster, orders) = cluster(&[1]);
     cluster.directories.insert(1, vec![OTHER]);
     cluster.start(1);
@@ -84,7 +84,7 @@ fn a_disk_that_was_replaced_begins_out_of_sync() {
 }
 
 #[test]
-fn a_replica_on_a_new_disk_leaves_the_in_sync_set_to_those_who_have_its_records() {
+fn a_replica_on_a_new_disk_is_removed_from_the_in_sync_set() {
     let (mut cluster, orders) = cluster(&[1, 2]);
     // The last of both sessions ends at once: the set stays as it is.
     cluster.pass(std::time::Duration::from_secs(60));
@@ -100,7 +100,7 @@ fn a_replica_on_a_new_disk_leaves_the_in_sync_set_to_those_who_have_its_records(
 }
 
 #[test]
-fn a_replica_has_its_place_from_the_beginning() {
+fn a_replica_is_assigned_a_directory_when_it_is_created() {
     let mut cluster = Cluster::of(3);
     for broker in 1..=3 {
         cluster.directories.insert(broker, vec![DirectoryId(200 + broker as u128)]);
@@ -119,7 +119,7 @@ fn a_replica_has_its_place_from_the_beginning() {
 }
 
 #[test]
-fn replicas_go_where_the_fewest_are() {
+fn a_new_replica_goes_to_the_directory_with_the_fewest_replicas() {
     let mut cluster = Cluster::of(1);
     cluster.directories.insert(1, vec![ONE, OTHER, NEW]);
     cluster.start(1);
@@ -137,7 +137,7 @@ fn replicas_go_where_the_fewest_are() {
 }
 
 #[test]
-fn only_replicas_of_ones_own_are_assigned() {
+fn a_broker_can_assign_only_its_own_replicas() {
     let (mut cluster, orders) = cluster(&[1, 2]);
     assert_eq!(cluster.assign(3, orders, ONE), Err(Refusal::NotReplica(id(3))));
     let nothing = PartitionId { index: 7, ..orders };

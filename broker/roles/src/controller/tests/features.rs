@@ -43,7 +43,7 @@ fn old(broker: i32, incarnation: u128) -> Command {
 }
 
 #[test]
-fn the_level_rises_when_every_broker_knows_the_next_one_and_then_no_older_one_is_let_in() {
+fn an_upgrade_needs_every_brokers_support_and_then_excludes_older_brokers() {
     let mut cluster = Cluster::of(2);
     cluster.ask(old(3, 5)).unwrap();
     let refused = ask(&mut cluster, update(TWO, LevelChange::Raise)).unwrap_err().to_string();
@@ -58,7 +58,7 @@ fn the_level_rises_when_every_broker_knows_the_next_one_and_then_no_older_one_is
 }
 
 #[test]
-fn a_controller_that_does_not_know_the_level_or_does_not_follow_the_order_is_in_the_way() {
+fn an_outdated_controller_or_an_invalid_level_change_blocks_the_update() {
     let mut cluster = Cluster::of(1);
     let lags =
         UpdateLevel { controllers: vec![(id(9), MetadataVersions::default())], ..update(TWO, LevelChange::Raise) };
@@ -105,7 +105,7 @@ fn the_last_leader_is_recorded_from_level_two_and_an_unclean_election_prefers_it
 }
 
 #[test]
-fn the_way_back_loses_nothing_unless_the_operator_says_so_and_is_closed_once_voters_changed() {
+fn a_lossy_downgrade_must_be_requested_and_none_is_allowed_after_a_voter_change() {
     let mut cluster = Cluster::of(2);
     raise(&mut cluster);
     let orders = cluster.orders(&[2]);
@@ -127,7 +127,7 @@ fn the_way_back_loses_nothing_unless_the_operator_says_so_and_is_closed_once_vot
 }
 
 #[test]
-fn a_snapshot_tells_the_level_first_and_who_led_last() {
+fn a_snapshot_starts_with_the_level_and_includes_last_leaders() {
     let mut cluster = Cluster::of(2);
     raise(&mut cluster);
     let orders = cluster.orders(&[2]);
@@ -142,7 +142,7 @@ fn a_snapshot_tells_the_level_first_and_who_led_last() {
 }
 
 #[test]
-fn planted_the_controller_writes_what_the_level_does_not_have_and_raises_it_unasked() {
+fn planted_bugs_write_too_new_records_or_raise_the_level_too_early() {
     let mut cluster = Cluster::planted(2, Planted::NONE.with(Bug::NewerRecordsBelowLevel));
     cluster.orders(&[2]);
     cluster.fence(2);

@@ -16,7 +16,7 @@ fn cluster() -> (Cluster, PartitionId) {
 }
 
 #[test]
-fn a_leader_takes_a_follower_back() {
+fn a_leader_can_add_a_follower_back_to_the_in_sync_set() {
     let (mut cluster, orders) = cluster();
     let state = cluster.alter(1, cluster.change(orders, &[1, 2, 3])).unwrap();
     assert_eq!((state.in_sync, state.partition_epoch), (ids(&[1, 2, 3]), PartitionEpoch(2)));
@@ -24,7 +24,7 @@ fn a_leader_takes_a_follower_back() {
 }
 
 #[test]
-fn the_same_set_again_voids_proposals_that_are_still_on_their_way() {
+fn proposing_the_same_set_invalidates_proposals_in_flight() {
     let (mut cluster, orders) = cluster();
     let late = cluster.change(orders, &[1, 2, 3]);
     let state = cluster.alter(1, cluster.change(orders, &[1, 2])).unwrap();
@@ -33,7 +33,7 @@ fn the_same_set_again_voids_proposals_that_are_still_on_their_way() {
 }
 
 #[test]
-fn a_change_of_an_older_state_is_refused() {
+fn a_change_based_on_stale_state_is_refused() {
     let (mut cluster, orders) = cluster();
     let stale = InSyncChange { partition_epoch: PartitionEpoch(0), ..cluster.change(orders, &[1]) };
     assert_eq!(cluster.alter(1, stale), Err(Refusal::InvalidUpdateVersion));
@@ -51,14 +51,14 @@ fn a_deposed_leader_is_fenced() {
 }
 
 #[test]
-fn a_controller_that_knows_less_than_the_leader_says_so() {
+fn a_controller_reports_that_it_is_behind_the_leader() {
     let (mut cluster, orders) = cluster();
     let ahead = InSyncChange { leader_epoch: LeaderEpoch(9), ..cluster.change(orders, &[1]) };
     assert_eq!(cluster.alter(1, ahead), Err(Refusal::NotController));
 }
 
 #[test]
-fn nobody_who_is_fenced_or_leaving_comes_into_the_set() {
+fn a_fenced_or_stopping_broker_cannot_join_the_set() {
     let (mut cluster, orders) = cluster();
     cluster.fence(3);
     assert_eq!(cluster.alter(1, cluster.change(orders, &[1, 2, 3])), Err(Refusal::IneligibleReplica(id(3))));
@@ -69,7 +69,7 @@ fn nobody_who_is_fenced_or_leaving_comes_into_the_set() {
 }
 
 #[test]
-fn a_follower_that_restarted_since_the_leader_saw_it_does_not_come_into_the_set() {
+fn a_follower_that_restarted_since_its_fetch_cannot_join_the_set() {
     let (mut cluster, orders) = cluster();
     let seen = cluster.change(orders, &[1, 2, 3]);
     cluster.start(3);
@@ -96,7 +96,7 @@ fn a_leader_that_leaves_the_set_has_a_successor_in_it() {
 }
 
 #[test]
-fn what_a_replica_fetched_before_it_left_does_not_bring_it_back() {
+fn a_fetch_from_before_a_replica_left_does_not_add_it_back() {
     let (mut cluster, orders) = cluster();
     let seen_before = cluster.change(orders, &[1, 2]);
     let state = cluster.alter(2, cluster.change(orders, &[1])).unwrap();
@@ -108,7 +108,7 @@ fn what_a_replica_fetched_before_it_left_does_not_bring_it_back() {
 }
 
 #[test]
-fn nobody_leaves_whom_nobody_could_follow_or_takes_others_along() {
+fn a_replica_can_remove_only_itself_and_not_if_it_is_the_last() {
     let (mut cluster, orders) = cluster();
     assert!(matches!(cluster.alter(1, cluster.change(orders, &[2, 3])), Err(Refusal::InvalidRequest(_))));
     assert!(matches!(cluster.alter(3, cluster.change(orders, &[1])), Err(Refusal::InvalidRequest(_))));

@@ -46,7 +46,7 @@ fn the_preferred_leader_leads_again_once_it_is_in_sync() {
 }
 
 #[test]
-fn leaders_are_given_back_when_it_is_looked_and_not_before() {
+fn preferred_leaders_are_restored_only_at_the_periodic_check() {
     let (mut cluster, orders) = led_by_another();
     cluster.alter(2, cluster.change(orders, &[1, 2, 3])).unwrap();
     cluster.balance_every(Duration::from_secs(3));
@@ -59,7 +59,7 @@ fn leaders_are_given_back_when_it_is_looked_and_not_before() {
 }
 
 #[test]
-fn only_an_order_or_the_topics_own_word_elects_who_was_not_in_sync() {
+fn an_unclean_election_needs_a_request_or_the_topic_setting() {
     let mut cluster = Cluster::of(2);
     let orders = cluster.orders(&[1, 2]);
     cluster.fence(2);
@@ -83,7 +83,7 @@ fn only_an_order_or_the_topics_own_word_elects_who_was_not_in_sync() {
 }
 
 #[test]
-fn a_partition_moves_once_all_who_come_are_in_sync() {
+fn a_reassignment_completes_when_all_added_replicas_are_in_sync() {
     let mut cluster = Cluster::of(5);
     let orders = cluster.orders(&[1, 2, 3]);
     reassign(&mut cluster, Some(&[4, 5, 3])).unwrap();
@@ -113,7 +113,7 @@ fn a_lower_replication_factor_waits_for_the_replicas_that_stay() {
 }
 
 #[test]
-fn a_move_that_only_changes_the_order_is_over_at_once() {
+fn a_reassignment_that_only_reorders_replicas_completes_at_once() {
     let mut cluster = Cluster::of(3);
     let orders = cluster.orders(&[1, 2, 3]);
     reassign(&mut cluster, Some(&[3, 1, 2])).unwrap();
@@ -123,7 +123,7 @@ fn a_move_that_only_changes_the_order_is_over_at_once() {
 }
 
 #[test]
-fn a_cancelled_move_leaves_who_was_there_before() {
+fn a_cancelled_reassignment_restores_the_original_replicas() {
     let mut cluster = Cluster::of(5);
     let orders = cluster.orders(&[1, 2, 3]);
     assert_eq!(reassign(&mut cluster, None), Err(Refusal::NoReassignmentInProgress));
@@ -137,7 +137,7 @@ fn a_cancelled_move_leaves_who_was_there_before() {
 }
 
 #[test]
-fn a_move_to_no_brokers_to_unregistered_ones_or_to_more_than_there_were_is_refused() {
+fn a_reassignment_to_invalid_brokers_or_to_more_replicas_is_refused() {
     let mut cluster = Cluster::of(4);
     cluster.orders(&[1, 2]);
     for senseless in [&[][..], &[1, 1], &[1, 9]] {
@@ -149,7 +149,7 @@ fn a_move_to_no_brokers_to_unregistered_ones_or_to_more_than_there_were_is_refus
 }
 
 #[test]
-fn a_broker_that_leaves_for_good_leads_nothing_and_is_not_known_any_more() {
+fn an_unregistered_broker_leads_nothing_and_is_forgotten() {
     let mut cluster = Cluster::of(2);
     let orders = cluster.orders(&[1, 2]);
     let last_word = cluster.heartbeat_of(1);

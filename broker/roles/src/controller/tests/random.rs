@@ -133,8 +133,8 @@ fn promises_hold(before: &Image, after: &Image) {
             let is_same = Partition { last_leader: partition.last_leader, ..earlier.clone() } == *partition;
             assert_eq!(is_same, earlier.partition_epoch == partition.partition_epoch);
             assert!(earlier.partition_epoch <= partition.partition_epoch);
-            // A replica that joins the in-sync set in the change that ends a move may become leader in that change.
-            // That may be a replica that stays, if it started out of sync: only the old leader's proposal adds it to the set.
+            // A replica that joins the in-sync set in the change that ends a move may lead at once. That may be a
+            // replica that stays, if it started out of sync: only the old leader's proposal adds it to the set.
             let left = earlier.leader.filter(|leader| earlier.removing.contains(leader));
             let ended_move = left.is_some_and(|leader| after.is_online(earlier, leader)) && !partition.is_moving();
             let may_lead = |leader| earlier.in_sync.contains(&leader) || earlier.adding.contains(&leader) || ended_move;
@@ -147,7 +147,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_commands_keep_the_promises_and_their_records_rebuild_the_image(
+    fn random_commands_keep_the_invariants_and_their_records_rebuild_the_image(
         steps in prop::collection::vec((0u8..20, 1..=BROKERS, any::<u64>()), 1..200)
     ) {
         let mut cluster = Cluster::of(BROKERS);
@@ -163,7 +163,9 @@ proptest! {
         }
         prop_assert_eq!(&replica, cluster.controller.image());
         let written = replica.records(Planted::NONE);
-        let read: Vec<Record> = written.iter().map(|record| Record::decode(&record.encode(), MetadataVersion::NEWEST).unwrap()).collect();
+        let read: Vec<Record> = written.iter()
+            .map(|record| Record::decode(&record.encode(), MetadataVersion::NEWEST).unwrap())
+            .collect();
         let rebuilt = Image::from_records(&read, replica.end);
         prop_assert_eq!(&rebuilt, &replica, "a snapshot stands for all that made it");
         prop_assert_eq!(rebuilt.records(Planted::NONE), written, "the same image makes the same snapshot");

@@ -8,7 +8,7 @@ fn topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
 }
 
 #[test]
-fn a_topic_is_there_with_its_partitions_leaders_and_settings() {
+fn a_created_topic_has_its_partitions_leaders_and_settings() {
     let mut cluster = Cluster::of(3);
     let mut orders = topic("orders", 3, 2);
     orders.configs = vec![("min.insync.replicas".into(), Some("2".into()))];
@@ -32,7 +32,7 @@ fn delete(cluster: &mut Cluster, topics: &[TopicReference]) -> Vec<Result<(model
 }
 
 #[test]
-fn a_topic_that_was_deleted_and_made_again_is_another_one() {
+fn a_recreated_topic_is_a_different_topic() {
     let mut cluster = Cluster::of(3);
     let first = cluster.create(topic("orders", 1, 2)).unwrap().id.unwrap();
     let by_name = TopicReference::Name("orders".into());
@@ -46,7 +46,7 @@ fn a_topic_that_was_deleted_and_made_again_is_another_one() {
 }
 
 #[test]
-fn a_topic_that_is_named_twice_stays() {
+fn a_topic_that_is_listed_twice_is_not_deleted() {
     let mut cluster = Cluster::of(1);
     let id = cluster.create(topic("orders", 1, 1)).unwrap().id.unwrap();
     let twice = delete(&mut cluster, &[TopicReference::Name("orders".into()), TopicReference::Id(id)]);
@@ -63,7 +63,7 @@ fn more(cluster: &mut Cluster, count: i32, assignments: Option<Vec<Vec<model::Br
 }
 
 #[test]
-fn partitions_are_added_and_never_taken_away() {
+fn the_partition_count_can_only_increase() {
     let mut cluster = Cluster::of(3);
     assert_eq!(more(&mut cluster, 2, None), Err(Refusal::UnknownTopicOrPartition));
     cluster.create(topic("orders", 2, 3)).unwrap();
@@ -78,7 +78,7 @@ fn partitions_are_added_and_never_taken_away() {
 }
 
 #[test]
-fn added_partitions_may_be_assigned_by_hand_if_that_makes_sense() {
+fn added_partitions_accept_only_a_valid_manual_assignment() {
     let mut cluster = Cluster::of(3);
     cluster.create(topic("orders", 1, 2)).unwrap();
     for wrong in [vec![], vec![ids(&[1, 2]), ids(&[2, 3])], vec![ids(&[1])], vec![ids(&[1, 1])], vec![ids(&[1, 9])]] {
@@ -132,7 +132,7 @@ fn minus_one_takes_the_defaults() {
 }
 
 #[test]
-fn a_name_is_fit_for_directories_and_metrics_or_refused() {
+fn a_name_that_is_unsafe_for_directories_or_metrics_is_refused() {
     let mut cluster = Cluster::of(1);
     let long = "a".repeat(250);
     for name in ["", ".", "..", "a/b", "naïve", long.as_str()] {
@@ -158,7 +158,7 @@ fn more_replicas_than_registered_brokers_or_no_partitions_are_refused() {
 }
 
 #[test]
-fn replicas_may_be_assigned_by_hand_if_they_make_sense() {
+fn a_new_topic_accepts_only_a_valid_manual_assignment() {
     let mut cluster = Cluster::of(3);
     cluster.fence(3);
     let by_hand = |assignments: &[(i32, &[i32])]| {
@@ -186,7 +186,7 @@ fn replicas_may_be_assigned_by_hand_if_they_make_sense() {
 }
 
 #[test]
-fn validation_alone_changes_nothing() {
+fn validate_only_changes_nothing() {
     let mut cluster = Cluster::of(1);
     let request = CreateTopics { topics: vec![topic("orders", 4, 1)], validate_only: true };
     let decision = cluster.ask(Command::CreateTopics(request)).unwrap();

@@ -1,6 +1,6 @@
 //! Share groups (KIP-932) in the group coordinator: their members, and which partitions have state.
 //!
-//! A partition is assigned once the share coordinator has state for it. Creating, resetting and deleting that state is a
+//! A partition is assigned once the share coordinator has its state. Creating, resetting and deleting that state is a
 //! [`StateChange`]: it is logged, then performed, and repeated by the next coordinator if it was not completed. A group
 //! has one at a time. Its epoch is higher than that of all earlier ones, so a delayed copy has no effect.
 

@@ -1,7 +1,7 @@
 //! The sticky assignor of tasks.
 //!
-//! The members' numbers of active tasks differ by at most one. Within that limit a task stays with its member, or else goes
-//! to a process that has its state. No process gets a task twice, so with too few processes there are fewer standby tasks.
+//! Members' active task counts differ by at most one. Within that limit a task stays with its member, or else goes to a
+//! process that has its state. No process gets a task twice, so too few processes mean fewer standby tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

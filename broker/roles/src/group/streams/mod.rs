@@ -1,12 +1,12 @@
-//! A streams group (KIP-1071): the members of a Kafka Streams application send its topology, and the coordinator assigns
-//! tasks.
+//! A streams group (KIP-1071): the members of a Kafka Streams application send its topology, and the coordinator
+//! assigns tasks.
 //!
 //! ```text
 //!   topology and topics ──▶ tasks ──┐
-//!   members ────────────────────────┴─ change ──▶ group epoch ── assignor ──▶ target ── heartbeat ──▶ what each member has
+//!   members ────────────────────────┴─ change ──▶ group epoch ── assignor ──▶ target ── heartbeat ──▶ assignments
 //! ```
-//! Members are reconciled as in a consumer group. An active task has one owner at a time, and a process never has a task
-//! twice, because its threads share the task's state directory.
+//! Members are reconciled as in a consumer group. An active task has one owner at a time, and a process never has a
+//! task twice, because its threads share the task's state directory.
 
 mod assignor;
 mod footprint;
@@ -27,7 +27,7 @@ pub use self::messages::{
     StreamsRequest, StreamsResponse, StreamsState,
 };
 use self::topics::Configured;
-use super::{ExtendedOutput, ExtendedRecord, Name, OffsetCommit, Progress, Refusal, Step};
+use super::{GroupOutput, GroupRecord, Name, OffsetCommit, Progress, Refusal, Step};
 use crate::controller::{
     GROUP_SETTINGS, Image, STREAMS_HEARTBEAT_INTERVAL, STREAMS_INITIAL_DELAY, STREAMS_SESSION_TIMEOUT,
     STREAMS_STANDBY_REPLICAS,
@@ -186,7 +186,7 @@ impl StreamsGroup {
     /// Applies and appends a record, so that the state matches the log.
     fn append(&mut self, step: &mut Step<'_>, record: StreamsRecord) {
         self.apply(record.clone(), step.moment.clock);
-        step.out.0.push(ExtendedOutput::Append(ExtendedRecord::Streams { group: step.group.clone(), record }));
+        step.out.0.push(GroupOutput::Append(GroupRecord::Streams { group: step.group.clone(), record }));
     }
 
     /// Starts the sessions after a replay, and removes the members of which a damaged log has lost a part.
@@ -265,8 +265,8 @@ impl StreamsGroup {
         }
     }
 
-    /// As in Kafka, the first is 2, because members wait for it in epoch 1. After damage to the log, the other epochs may
-    /// be ahead of the group's.
+    /// As in Kafka, the first is 2, because members wait for it in epoch 1. After damage to the log, the other epochs
+    /// may be ahead of the group's.
     fn next_epoch(&self) -> i32 {
         let of_members = self.logged.current.values().map(|current| current.epoch);
         of_members.fold(self.epoch().epoch.max(self.target_epoch()).max(1), i32::max).saturating_add(1)

@@ -1,6 +1,6 @@
 //! Routes requests to streams groups, and keeps them apart from the other types.
 //!
-//! As in Kafka, only a group without members changes its type, and only from or to a classic group. It keeps its offsets.
+//! As in Kafka, only an empty group changes its type, and only from or to a classic group. It keeps its offsets.
 
 use model::Timestamp;
 

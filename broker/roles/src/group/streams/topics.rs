@@ -1,7 +1,7 @@
 //! Derives a topology's tasks, and the partition counts of its internal topics, from the topics that exist.
 //!
-//! The counts are those that Kafka Streams chooses under the classic protocol, so an application keeps its internal topics
-//! when it changes protocol.
+//! The counts are those that Kafka Streams chooses under the classic protocol, so an application keeps its internal
+//! topics when it changes protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 

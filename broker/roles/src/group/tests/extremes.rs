@@ -29,7 +29,7 @@ fn a_member_id_fits_its_record_however_long_the_client_id_is() {
 }
 
 #[test]
-fn what_no_record_can_hold_is_refused_and_leaves_nothing() {
+fn a_request_too_large_for_a_record_is_refused_and_leaves_no_state() {
     let mut world = World::new();
     let mut many = commit_for(&"x".repeat(NAME_BYTES_MAX));
     many.partitions = vec![many.partitions[0].clone(); 2_000];

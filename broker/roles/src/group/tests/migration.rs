@@ -70,7 +70,7 @@ fn state(world: &mut World) -> State {
 }
 
 #[test]
-fn a_classic_group_goes_over_with_the_first_member_that_speaks_the_other_protocol_and_back_after_the_last() {
+fn a_group_upgrades_with_its_first_consumer_member_and_downgrades_after_the_last() {
     let mut world = World { cluster: cluster(&[(1, "orders", 3)]), ..World::new() };
     let mut eager = [Eager::default(), Eager::default()];
     let act = |world: &mut World, eager: &mut [Eager; 2], times| {
@@ -98,7 +98,7 @@ fn a_classic_group_goes_over_with_the_first_member_that_speaks_the_other_protoco
 }
 
 #[test]
-fn a_policy_keeps_a_group_as_it_is() {
+fn the_migration_policy_can_forbid_an_upgrade() {
     let mut world = World { cluster: cluster(&[(1, "orders", 3)]), ..World::new() };
     let migration = Migration { to_consumer: false, to_classic: false };
     world.groups = Groups::new(Settings { migration, ..settings() }, Time::ZERO);
@@ -117,6 +117,7 @@ proptest! {
         let mut members: [Option<Follower>; 2] = [None, None];
         let quiet = (0..80).flat_map(|_| (0..4).map(|member| ((member, 0), Duration::from_millis(200))));
         let acts = acts.into_iter().map(|act| (act, Duration::from_millis(50)));
+        let mut rebuilt = (0, world.next_coordinator());
         for ((number, act), pause) in acts.chain(quiet) {
             match (act, number) {
                 (11, _) => {
@@ -154,7 +155,10 @@ proptest! {
             for partition in eager.iter().flat_map(|one| one.has.clone()).chain(of_consumers) {
                 prop_assert!(owned.insert(partition), "two have {:?}", partition);
             }
-            prop_assert!(world.groups.is_as_told(&world.next_coordinator()));
+            if rebuilt.0 != world.log.len() {
+                rebuilt = (world.log.len(), world.next_coordinator());
+            }
+            prop_assert!(world.groups.is_as_told(&rebuilt.1));
         }
         let read = eager.iter().map(|one| one.has.len()).sum::<usize>()
             + members.iter().flatten().map(|follower| partitions(&follower.has).len()).sum::<usize>();

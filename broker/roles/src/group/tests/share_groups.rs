@@ -53,7 +53,7 @@ fn the_next_coordinator_repeats_a_pending_change() {
 }
 
 #[test]
-fn a_group_is_deleted_after_its_state_and_the_next_of_its_name_has_a_higher_state_epoch() {
+fn a_group_is_deleted_after_its_state_and_recreated_with_a_higher_state_epoch() {
     let mut world = world(1);
     heartbeat(&mut world, "a", 0).unwrap();
     complete_change(&mut world);

@@ -9,7 +9,7 @@ use crate::group::streams::*;
 /// A coordinator with the group `app`, and its log.
 struct Streams {
     groups: Groups,
-    log: Vec<ExtendedRecord>,
+    log: Vec<GroupRecord>,
     cluster: Arc<Image>,
     now: Time,
     topology: Topology,
@@ -51,23 +51,23 @@ impl Streams {
     fn step(
         &mut self,
         act: impl FnOnce(&mut Groups, Moment<'_>, &mut Outputs),
-    ) -> Option<Result<ExtendedAnswer, Refusal>> {
+    ) -> Option<Result<GroupResponse, Refusal>> {
         let clock = Timestamp((self.now - Time::ZERO).as_millis() as i64);
         let (mut out, mut response) = (Outputs::default(), None);
         act(&mut self.groups, Moment { now: self.now, clock, chance: 4_000, cluster: &self.cluster }, &mut out);
         for output in out.0 {
             match output {
-                ExtendedOutput::Append(record) => self.log.push(record),
-                ExtendedOutput::Base(Output::Append(record)) => self.log.push(ExtendedRecord::Base(record)),
-                ExtendedOutput::Reply { answer, .. } => response = Some(answer),
-                ExtendedOutput::Base(Output::Reply { answer, .. }) => response = Some(answer.map(ExtendedAnswer::Base)),
-                ExtendedOutput::Base(other) => panic!("{other:?}"),
+                GroupOutput::Append(record) => self.log.push(record),
+                GroupOutput::Base(Output::Append(record)) => self.log.push(GroupRecord::Base(record)),
+                GroupOutput::Reply { answer, .. } => response = Some(answer),
+                GroupOutput::Base(Output::Reply { answer, .. }) => response = Some(answer.map(GroupResponse::Base)),
+                GroupOutput::Base(other) => panic!("{other:?}"),
             }
         }
         response
     }
 
-    fn send(&mut self, request: impl Into<ExtendedAsk>) -> Result<ExtendedAnswer, Refusal> {
+    fn send(&mut self, request: impl Into<GroupRequest>) -> Result<GroupResponse, Refusal> {
         let response = self.step(|groups, moment, out| groups.on_request(moment, Ticket(0), request.into(), out));
         assert!(self.groups.is_as_told(&self.replayed()), "the log has the state");
         response.unwrap()
@@ -75,7 +75,7 @@ impl Streams {
 
     fn replayed(&self) -> Groups {
         let mut next = coordinator(self.now);
-        self.log.iter().for_each(|record| next.replay_extended(record.clone(), Timestamp(0)));
+        self.log.iter().for_each(|record| next.replay_record(record.clone(), Timestamp(0)));
         next.begin(self.now, &self.cluster);
         next
     }
@@ -101,7 +101,7 @@ impl Streams {
 
     fn heartbeat(&mut self, heartbeat: StreamsHeartbeat) -> Result<StreamsAssignment, Refusal> {
         match self.send(heartbeat)? {
-            ExtendedAnswer::Streams(StreamsResponse::Assignment(assignment)) => Ok(*assignment),
+            GroupResponse::Streams(StreamsResponse::Assignment(assignment)) => Ok(*assignment),
             other => panic!("{other:?}"),
         }
     }
@@ -136,16 +136,16 @@ impl Streams {
     }
 
     fn state(&mut self) -> Option<StreamsState> {
-        match self.send(ExtendedAsk::Streams(StreamsRequest::Describe { group: name("app") })) {
-            Ok(ExtendedAnswer::Streams(StreamsResponse::Described(description))) => Some(description.state),
+        match self.send(GroupRequest::Streams(StreamsRequest::Describe { group: name("app") })) {
+            Ok(GroupResponse::Streams(StreamsResponse::Described(description))) => Some(description.state),
             _ => None,
         }
     }
 }
 
-impl From<StreamsHeartbeat> for ExtendedAsk {
-    fn from(heartbeat: StreamsHeartbeat) -> ExtendedAsk {
-        ExtendedAsk::Streams(StreamsRequest::Heartbeat(Box::new(heartbeat)))
+impl From<StreamsHeartbeat> for GroupRequest {
+    fn from(heartbeat: StreamsHeartbeat) -> GroupRequest {
+        GroupRequest::Streams(StreamsRequest::Heartbeat(Box::new(heartbeat)))
     }
 }
 
@@ -262,7 +262,7 @@ fn an_invalid_topology_leaves_no_group() {
     ] {
         let mut app = Streams::of(subtopologies, &[(1, "orders", 1_000)]);
         let response = app.send(app.joining("a", "one"));
-        assert!(matches!(response, Ok(ExtendedAnswer::Streams(StreamsResponse::InvalidTopology(_)))), "{response:?}");
+        assert!(matches!(response, Ok(GroupResponse::Streams(StreamsResponse::InvalidTopology(_)))), "{response:?}");
         assert_eq!((app.log.len(), app.groups.footprint()), (0, Default::default()));
     }
 }
@@ -310,7 +310,7 @@ fn the_group_recovers_from_the_loss_of_any_run_of_records() {
 #[test]
 fn an_abandoned_group_expires_with_its_offsets() {
     let mut app = Streams::new();
-    let reserved = app.groups.extended_growth(&app.cluster, &app.joining("a", "one").into()).new;
+    let reserved = app.groups.request_growth(&app.cluster, &app.joining("a", "one").into()).new;
     app.join("a", "one");
     for kind in [StateKind::Groups, StateKind::Members] {
         assert!(app.groups.footprint()[kind] < 2 * reserved[kind], "{kind:?}");
@@ -328,7 +328,7 @@ fn a_group_that_an_earlier_release_has_used_meanwhile_keeps_that_type() {
     let mut app = Streams::new();
     app.join("a", "one");
     let epoch = Some(GroupEpoch { epoch: 1, topics_hash: 0 });
-    app.log.push(ExtendedRecord::Base(Record::Epoch { group: name("app"), epoch }));
+    app.log.push(GroupRecord::Base(Record::Epoch { group: name("app"), epoch }));
     app.fail_over();
     assert_eq!((app.state(), app.heartbeat(app.joining("a", "one"))), (None, Err(Refusal::GroupIdNotFound)));
 }

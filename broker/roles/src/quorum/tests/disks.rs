@@ -1,8 +1,8 @@
-//! A second model of the quorum, which knows no messages and no roles: what the disks of the voters prove, by Raft's definitions.
+//! A second model of the quorum, without messages or roles: what the disks of the voters prove, by Raft's definitions.
 //!
-//! A node may lead an epoch when a majority of voters has a vote for it on disk. A record of a leader's own epoch is committed, and all
-//! before it, when a majority of voters has had it on disk at its place. Whatever the machines do, they may claim no more than this;
-//! and when all is quiet, no less.
+//! A node may lead an epoch when a majority of voters has a vote for it on disk. A record of a leader's own epoch is
+//! committed, and all before it, when a majority of voters has had it on disk at its place. Whatever the machines do,
+//! they may claim no more than this; and when all is quiet, no less.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,7 +35,7 @@ impl Disks {
         assert!(*first == candidate || gives_none, "one vote an epoch is ever on one disk");
     }
 
-    /// A voter has an empty disk from now on: what it had voted counts, and what it writes down now does not contradict that.
+    /// Empties a voter's disk. Its earlier votes still count, and what it stores from now on does not contradict them.
     pub(super) fn lose(&mut self, id: BrokerId) {
         self.lost.insert(id);
     }

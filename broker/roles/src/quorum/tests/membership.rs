@@ -37,7 +37,7 @@ fn an_observer_that_has_caught_up_is_added_and_counts() {
 }
 
 #[test]
-fn an_observer_that_lags_is_not_added_and_a_voter_not_twice() {
+fn a_lagging_observer_or_an_existing_voter_cannot_be_added() {
     let (mut world, leader) = quiet(3, 1);
     world.cut_off(BrokerId(4));
     world.settle(Duration::from_secs(3));
@@ -55,7 +55,7 @@ fn an_observer_that_lags_is_not_added_and_a_voter_not_twice() {
 }
 
 #[test]
-fn a_leader_that_is_removed_commits_that_without_itself_and_goes() {
+fn a_removed_leader_commits_the_change_without_counting_itself_and_resigns() {
     let (mut world, leader) = quiet(3, 0);
     let others: Vec<BrokerId> = world.ids().into_iter().filter(|id| *id != leader).collect();
     world.change_voters(leader, leader);
@@ -70,7 +70,7 @@ fn a_leader_that_is_removed_commits_that_without_itself_and_goes() {
 }
 
 #[test]
-fn the_last_voter_stays_and_so_does_one_without_whom_there_is_no_majority() {
+fn the_last_voter_or_one_that_the_majority_needs_cannot_be_removed() {
     let (mut world, leader) = quiet(1, 0);
     world.change_voters(leader, leader);
     assert_eq!(voters(&world, leader), [1]);
@@ -86,7 +86,7 @@ fn the_last_voter_stays_and_so_does_one_without_whom_there_is_no_majority() {
 }
 
 #[test]
-fn a_change_that_is_cut_never_was() {
+fn a_truncated_voter_change_is_reverted() {
     let (mut world, leader) = quiet(3, 1);
     let epoch = world.node(leader.0).quorum.epoch();
     world.cut_off(leader);
@@ -98,8 +98,8 @@ fn a_change_that_is_cut_never_was() {
     assert_eq!((voters(&world, leader), world.changed), (vec![1, 2, 3], 0));
 }
 
-/// Ongaro's counterexample to changes by a leader that has committed nothing (raft-dev, 2015): two leaders in turn each change the same
-/// four voters, and the majorities of what they make of them need not meet.
+/// Ongaro's counterexample to changes by a leader that has committed nothing (raft-dev, 2015): two leaders in turn each
+/// change the same four voters, and the majorities of what they make of them need not meet.
 fn two_leaders_change_in_turn(planted: Planted) {
     let mut world = World::of(4, 0, planted);
     world.minds_changes = false;

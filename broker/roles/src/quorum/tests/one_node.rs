@@ -145,7 +145,7 @@ fn follower() -> (Quorum, RequestId) {
 }
 
 #[test]
-fn no_vote_leaves_before_it_is_on_disk() {
+fn no_vote_is_sent_before_it_is_on_disk() {
     let mut quorum = voter();
     let out = step(&mut quorum, 10, vote(4, 2, 10, false));
     assert_eq!(body(&out), None);
@@ -156,7 +156,7 @@ fn no_vote_leaves_before_it_is_on_disk() {
 }
 
 #[test]
-fn one_vote_an_epoch() {
+fn a_node_votes_once_per_epoch() {
     let mut quorum = voter();
     let mut out = step(&mut quorum, 10, vote(4, 2, 10, false));
     let input = persisted(&out);
@@ -175,7 +175,7 @@ fn a_vote_outlives_a_restart() {
 }
 
 #[test]
-fn a_log_that_is_behind_gets_no_vote_and_the_last_epoch_counts_before_the_length() {
+fn votes_compare_logs_by_last_epoch_and_then_by_length() {
     for (last_epoch, log_end, granted) in [(2, 10, true), (2, 9, false), (1, 500, false), (3, 1, true)] {
         let mut quorum = voter();
         let out = step(&mut quorum, 10, vote(3, last_epoch, log_end, true));
@@ -184,7 +184,7 @@ fn a_log_that_is_behind_gets_no_vote_and_the_last_epoch_counts_before_the_length
 }
 
 #[test]
-fn a_pre_vote_costs_neither_an_epoch_nor_a_vote() {
+fn a_pre_vote_changes_neither_the_epoch_nor_the_vote() {
     let mut quorum = voter();
     let out = step(&mut quorum, 10, vote(3, 2, 10, true));
     assert_eq!(body(&out), Some(&Body::Vote { granted: true }));
@@ -192,7 +192,7 @@ fn a_pre_vote_costs_neither_an_epoch_nor_a_vote() {
 }
 
 #[test]
-fn a_follower_that_hears_its_leader_lets_nobody_stand() {
+fn a_follower_with_a_live_leader_rejects_pre_votes() {
     let (mut quorum, id) = follower();
     assert_eq!(body(&step(&mut quorum, 20, vote(5, 2, 10, true))), Some(&Body::Vote { granted: true }));
     let nothing = Body::Records { high_watermark: Offset(0), spans: Vec::new(), records: Default::default() };
@@ -201,7 +201,7 @@ fn a_follower_that_hears_its_leader_lets_nobody_stand() {
 }
 
 #[test]
-fn a_follower_whose_leaders_process_is_gone_stands_soon_and_once_an_epoch() {
+fn a_follower_of_a_dead_leader_starts_an_early_election_once_per_epoch() {
     let (mut quorum, id) = follower();
     let nothing = Body::Records { high_watermark: Offset(0), spans: Vec::new(), records: Default::default() };
     let out = step(&mut quorum, 20, answer(id, TWO, 5, Some(TWO), nothing));
@@ -227,7 +227,7 @@ fn a_follower_whose_leaders_process_is_gone_stands_soon_and_once_an_epoch() {
 }
 
 #[test]
-fn a_follower_whose_leader_is_back_and_leads_nothing_stands_soon_whatever_others_still_believe() {
+fn a_not_leader_response_starts_an_early_election_despite_stale_peers() {
     let (mut quorum, id) = follower();
     // Drawn from an eighth of the election timeout.
     let mut out = Vec::new();
@@ -271,7 +271,7 @@ fn a_majority_yields_to_a_longer_log_but_not_for_ever() {
 }
 
 #[test]
-fn an_election_that_cannot_be_won_is_followed_by_another_soon_but_not_without_an_end() {
+fn a_lost_election_is_retried_early_a_limited_number_of_times() {
     let mut quorum = voter();
     let mut now = 3_000;
     let mut pauses = Vec::new();
@@ -341,7 +341,7 @@ fn an_observers_fetch_commits_nothing() {
 }
 
 #[test]
-fn a_voter_that_comes_back_with_another_disk_counts_for_nothing() {
+fn a_voter_that_returns_with_another_disk_is_not_counted() {
     let state = QuorumState { epoch: LeaderEpoch(3), voted_for: None, ..QuorumState::default() };
     let recovered = Recovered { state, log: Positions::default(), voters: added() };
     let mut quorum = Quorum::new(config(), recovered, Time(1), 0);
@@ -390,7 +390,7 @@ fn a_fetch_from_another_history_learns_where_the_logs_diverge() {
 }
 
 #[test]
-fn a_fetch_that_finds_nothing_new_waits_until_there_is() {
+fn a_fetch_at_the_log_end_waits_for_new_records() {
     let mut quorum = leader();
     step(&mut quorum, 3010, Input::LogSynced { end: Offset(11) });
     step(&mut quorum, 3011, fetch(TWO, 4, 11, 4));
@@ -401,7 +401,7 @@ fn a_fetch_that_finds_nothing_new_waits_until_there_is() {
 }
 
 #[test]
-fn a_fetch_of_an_epoch_that_has_passed_is_fenced() {
+fn a_fetch_with_a_stale_epoch_is_fenced() {
     let mut quorum = leader();
     let out = step(&mut quorum, 3010, fetch(TWO, 3, 10, 2));
     assert_eq!(body(&out), Some(&Body::Refused(Refusal::FencedLeaderEpoch)));
@@ -419,7 +419,7 @@ fn a_leader_that_no_majority_fetches_from_resigns() {
 }
 
 #[test]
-fn a_follower_fetches_only_what_follows_its_synced_end() {
+fn a_follower_fetches_only_from_its_synced_end() {
     let (mut quorum, id) = follower();
     let spans = vec![Span { epoch: LeaderEpoch(5), start: Offset(10), end: Offset(12), voters: None }];
     let body = Body::Records { high_watermark: Offset(10), spans, records: Default::default() };
@@ -434,7 +434,7 @@ fn a_follower_fetches_only_what_follows_its_synced_end() {
 }
 
 #[test]
-fn a_follower_cuts_its_log_to_where_the_epochs_agree() {
+fn a_follower_truncates_to_where_the_epochs_agree() {
     let (mut quorum, id) = follower();
     let body = Body::Diverging { epoch: LeaderEpoch(1), end: Offset(6) };
     let out = step(&mut quorum, 20, answer(id, TWO, 5, Some(TWO), body));
@@ -442,7 +442,7 @@ fn a_follower_cuts_its_log_to_where_the_epochs_agree() {
 }
 
 #[test]
-fn a_committed_record_is_never_cut() {
+fn a_committed_record_is_never_truncated() {
     let (mut quorum, id) = follower();
     let nothing = Body::Records { high_watermark: Offset(8), spans: Vec::new(), records: Default::default() };
     let out = step(&mut quorum, 20, answer(id, TWO, 5, Some(TWO), nothing));
@@ -454,7 +454,7 @@ fn a_committed_record_is_never_cut() {
 }
 
 #[test]
-fn an_answer_to_a_fetch_of_an_earlier_epoch_cuts_nothing() {
+fn a_fetch_response_from_an_earlier_epoch_truncates_nothing() {
     let (mut quorum, id) = follower();
     let request = Request::BeginEpoch(BeginEpochRequest { epoch: LeaderEpoch(6), leader: THREE });
     step(&mut quorum, 20, Input::Request { ticket: Ticket(9), request });
@@ -464,7 +464,7 @@ fn an_answer_to_a_fetch_of_an_earlier_epoch_cuts_nothing() {
 }
 
 #[test]
-fn records_that_leave_a_gap_or_come_from_the_future_are_not_taken() {
+fn records_with_a_wrong_offset_or_epoch_are_refused() {
     for (epoch, start) in [(5, 11), (5, 9), (6, 10), (1, 10)] {
         let (mut quorum, id) = follower();
         let spans = vec![Span { epoch: LeaderEpoch(epoch), start: Offset(start), end: Offset(20), voters: None }];
@@ -536,7 +536,7 @@ fn a_log_that_was_cut_at_a_batch_is_counted_from_there() {
     assert_eq!(quorum.log_end(), end.plus(-3));
 }
 
-/// Node 1 of three with an empty disk, after it has asked the other two twice, and they have responded with `respond` in epoch 5.
+/// Node 1 of three with an empty disk, after two requests to the other two, which responded with `respond` in epoch 5.
 fn after_asking(respond: impl Fn(BrokerId) -> (Option<BrokerId>, Body)) -> Vec<Output> {
     let mut quorum = Quorum::new(config(), recovered(QuorumState::default(), Positions::default()), Time(1), 0);
     let mut all = step(&mut quorum, 0, Input::Tick);

@@ -1,4 +1,4 @@
-//! Random lives of quorums: whatever is lost, late, repeated or forgotten, the promises of the world hold, and it recovers.
+//! Random quorum runs: whatever is lost, late, repeated or forgotten, the invariants hold and the quorum recovers.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -56,35 +56,35 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn three_voters_keep_their_promises_and_recover(events in events()) {
+    fn three_voters_keep_the_invariants_and_recover(events in events()) {
         let mut world = World::new(3, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
     }
 
     #[test]
-    fn five_voters_keep_their_promises_and_recover(events in events()) {
+    fn five_voters_keep_the_invariants_and_recover(events in events()) {
         let mut world = World::new(5, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
     }
 
     #[test]
-    fn three_voters_that_lose_one_disk_after_the_other_keep_their_promises_and_recover(events in events()) {
+    fn three_voters_that_lose_disks_in_turn_keep_the_invariants_and_recover(events in events()) {
         let mut world = World::of_passing_disks(3, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
     }
 
     #[test]
-    fn five_voters_that_lose_one_disk_after_the_other_keep_their_promises_and_recover(events in events()) {
+    fn five_voters_that_lose_disks_in_turn_keep_the_invariants_and_recover(events in events()) {
         let mut world = World::of_passing_disks(5, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
     }
 
     #[test]
-    fn three_voters_that_change_keep_their_promises_and_recover(events in events_with_changes()) {
+    fn three_voters_keep_the_invariants_and_recover_across_voter_changes(events in events_with_changes()) {
         let mut world = World::of(3, 2, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
@@ -92,7 +92,7 @@ proptest! {
     }
 
     #[test]
-    fn a_voter_that_gets_company_keeps_its_promises_and_recovers(events in events_with_changes()) {
+    fn a_quorum_that_grows_from_one_voter_keeps_the_invariants_and_recovers(events in events_with_changes()) {
         let mut world = World::of(1, 3, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
@@ -100,7 +100,7 @@ proptest! {
     }
 
     #[test]
-    fn one_voter_keeps_its_promises_and_recovers(events in events()) {
+    fn one_voter_keeps_the_invariants_and_recovers(events in events()) {
         let mut world = World::new(1, Planted::NONE);
         live(&mut world, &events);
         world.must_make_progress();
@@ -112,8 +112,8 @@ fn grief(bug: Bug) -> Option<String> {
     griefs(400, 100, || World::new(3, Planted::NONE.with(bug))).next()
 }
 
-/// Whether a quorum with `bug` that changes its voters comes to this grief within some random lives. `minds_changes` stops at a change
-/// that should not be, rather than at what comes of it.
+/// Whether a quorum with `bug` that changes its voters comes to this grief within some random lives. `minds_changes`
+/// stops at a change that should not be, rather than at what comes of it.
 fn comes_to(grief: &str, bug: Bug, minds_changes: bool) -> bool {
     let world = || {
         let mut world = World::of(4, 2, Planted::NONE.with(bug));
@@ -149,7 +149,7 @@ fn a_voter_that_does_not_compare_logs_elects_a_leader_without_committed_records(
 }
 
 #[test]
-fn a_voter_that_votes_at_once_with_an_empty_disk_breaks_a_promise() {
+fn a_voter_that_votes_at_once_with_an_empty_disk_violates_an_invariant() {
     let world = || {
         let mut world = World::of_passing_disks(3, Planted::NONE);
         world.trusts_empty_disks = true;
@@ -165,7 +165,7 @@ fn a_voter_that_votes_at_once_with_an_empty_disk_breaks_a_promise() {
 }
 
 #[test]
-fn a_voter_that_forgets_its_vote_breaks_a_promise() {
+fn a_voter_that_forgets_its_vote_violates_an_invariant() {
     let grief = grief(Bug::UnsyncedVote).unwrap();
     let expected =
         ["one leader an epoch", "epochs never fall", "epoch must not decrease", "the votes of a majority of disks"];
@@ -173,13 +173,13 @@ fn a_voter_that_forgets_its_vote_breaks_a_promise() {
 }
 
 #[test]
-fn a_leader_that_does_not_sort_commits_what_no_majority_has() {
+fn a_leader_that_does_not_sort_offsets_commits_without_a_majority() {
     let grief = grief(Bug::CommitUnsorted).unwrap();
     assert!(grief.contains("on a majority of disks"), "{grief}");
 }
 
 #[test]
-fn a_leader_that_commits_by_an_earlier_epoch_claims_what_the_disks_do_not_prove() {
+fn a_leader_that_commits_by_an_earlier_epoch_is_detected() {
     let grief = grief(Bug::CommitEarlierEpoch).unwrap();
     assert!(grief.contains("on a majority of disks"), "{grief}");
 }
@@ -191,7 +191,7 @@ fn a_quorum_that_never_elects_again_stays_without_a_leader() {
 }
 
 #[test]
-fn a_leader_that_changes_voters_before_it_has_committed_is_seen() {
+fn a_leader_that_changes_voters_before_its_first_commit_is_detected() {
     assert!(comes_to("voters change only by a leader that has committed", Bug::VotersBeforeCommit, true));
 }
 
@@ -202,12 +202,12 @@ fn a_leader_that_changes_voters_twice_at_once_loses_what_was_committed() {
 }
 
 #[test]
-fn a_leader_that_counts_the_voters_of_before_commits_what_no_majority_has() {
+fn a_leader_that_counts_the_old_voters_commits_without_a_majority() {
     assert!(comes_to("what is committed is on a majority of disks", Bug::VotersCountedAsBefore, true));
 }
 
 #[test]
-fn a_voter_that_comes_back_too_late_for_the_log_gets_the_snapshot() {
+fn a_voter_that_returns_behind_the_log_start_gets_the_snapshot() {
     let mut world = World::new(3, Planted::NONE);
     world.settle(Duration::from_secs(5));
     let leader = world.leader().unwrap();
@@ -224,7 +224,7 @@ fn a_voter_that_comes_back_too_late_for_the_log_gets_the_snapshot() {
 }
 
 #[test]
-fn a_random_life_commits_something() {
+fn a_random_run_commits_records() {
     let mut world = World::new(3, Planted::NONE);
     world.settle(Duration::from_secs(5));
     for _ in 0..5 {

@@ -1,4 +1,4 @@
-//! A small world of quorums: wires that lose and reorder, disks that forget what was not synced, and the promises watched at every step.
+//! A quorum simulator: links lose and reorder, disks lose unsynced data, and invariants are checked at every step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -53,7 +53,8 @@ pub(super) struct Node {
     to_install: Option<SnapshotId>,
     synced: usize,
     on_disk: QuorumState,
-    to_persist: Option<(u64, QuorumState)>,
+    /// Only the last one is written.
+    to_persist: Vec<(u64, QuorumState)>,
     /// Who waits for which answer; None if the one who asked is gone.
     asked: BTreeMap<Ticket, Option<(BrokerId, RequestId)>>,
     changing: BTreeSet<Ticket>,
@@ -117,7 +118,7 @@ impl World {
                 to_install: None,
                 synced: 0,
                 on_disk: QuorumState::default(),
-                to_persist: None,
+                to_persist: Vec::new(),
                 asked: BTreeMap::new(),
                 changing: BTreeSet::new(),
                 spoke_of: LeaderEpoch(0),
@@ -198,7 +199,7 @@ impl World {
         let voters = self.voters_of(&self.nodes[&id].log);
         let node = self.nodes.get_mut(&id).unwrap();
         match output {
-            Output::PersistState { version, state } => node.to_persist = Some((version, state)),
+            Output::PersistState { version, state } => node.to_persist.push((version, state)),
             Output::Send { id: request_id, to, request } => {
                 // Who found nothing asks in the epoch of whom it asks.
                 if node.quorum.beginning.is_none() {
@@ -337,7 +338,10 @@ impl World {
 
     pub(super) fn persist(&mut self, id: BrokerId) {
         let node = self.nodes.get_mut(&id).unwrap();
-        if let Some((version, state)) = node.to_persist.take() {
+        if let Some((version, state)) = node.to_persist.pop() {
+            // With a later epoch on disk, the node can never vote again in these.
+            let skipped = node.to_persist.drain(..).filter(|(_, earlier)| earlier.epoch < state.epoch);
+            skipped.for_each(|(_, earlier)| self.disks.keep_state(id, earlier));
             node.on_disk = state;
             self.disks.keep_state(id, state);
             self.step(id, Input::StatePersisted { version });
@@ -473,7 +477,7 @@ impl World {
         let unsynced = node.log.len() - node.synced;
         node.log.truncate(node.synced + (kept % (unsynced as u64 + 1)) as usize);
         node.synced = node.log.len();
-        node.to_persist = None;
+        node.to_persist.clear();
         node.changing.clear();
         (node.to_install, node.received) = (None, Vec::new());
         // A follower may know more to be committed than it has synced: then its snapshot is all that it has.

@@ -19,14 +19,14 @@ fn refusal(outputs: &[Output]) -> Option<Refusal> {
 }
 
 #[test]
-fn who_needs_what_was_deleted_is_out_of_range_whatever_its_epochs() {
+fn a_fetch_below_the_log_start_is_out_of_range_in_any_epoch() {
     for last_epoch in [-1, 0, 1, 2, 3] {
         assert_eq!(refusal(&leader().fetched_by(FOLLOWER, 5, last_epoch)), Some(Refusal::OffsetOutOfRange));
     }
 }
 
 #[test]
-fn who_stands_at_the_start_with_an_epoch_of_which_nothing_is_left_lets_go_what_is_deleted_first() {
+fn a_follower_at_the_log_start_in_a_deleted_epoch_must_advance_its_start_first() {
     let mut empty = leader();
     empty.start = 10;
     for (mut leader, offset) in [(leader(), 6), (empty, 10)] {
@@ -45,7 +45,7 @@ fn who_stands_at_the_start_with_an_epoch_of_which_nothing_is_left_lets_go_what_i
 }
 
 #[test]
-fn who_went_on_in_an_epoch_of_which_nothing_is_left_cuts_back_to_the_first_record_that_is() {
+fn a_follower_that_continued_a_deleted_epoch_truncates_to_the_leaders_start() {
     let (epoch, end) = (LeaderEpoch(1), Offset(6));
     assert_eq!(refusal(&leader().fetched_by(FOLLOWER, 8, 1)), Some(Refusal::Diverging { epoch, end }));
 
@@ -87,7 +87,7 @@ fn only_a_tail_of_an_earlier_epoch_is_unconfirmed() {
 }
 
 #[test]
-fn a_follower_follows_its_leaders_start_no_further_than_what_is_committed() {
+fn a_follower_advances_its_log_start_only_up_to_the_high_watermark() {
     let mut follower = Bench::new(FOLLOWER);
     follower.records = vec![1; 5];
     follower.safe = 5;
@@ -132,14 +132,14 @@ fn a_deletion_is_done_when_no_in_sync_replica_has_the_records() {
 }
 
 #[test]
-fn a_new_leader_that_does_not_know_what_is_committed_has_who_deletes_it_ask_again() {
+fn a_deletion_gets_a_retriable_error_until_a_new_leader_knows_the_high_watermark() {
     let leader = leader();
     assert_eq!(leader.replica.admit_deletion(Offset(8)), Err(Refusal::OffsetNotAvailable));
     assert_eq!(leader.replica.admit_deletion(Offset(11)), Err(Refusal::OffsetOutOfRange));
 }
 
 #[test]
-fn what_lies_below_a_log_start_was_committed() {
+fn offsets_below_the_log_start_count_as_committed() {
     let mut follower = Bench::new(FOLLOWER);
     follower.assign(LEADER, 4, 1, &[LEADER, FOLLOWER]);
     follower.records = vec![1; 6];
@@ -166,7 +166,7 @@ fn given_up(outputs: &[Output]) -> Option<i64> {
 }
 
 #[test]
-fn a_follower_whose_log_begins_past_where_it_parts_from_its_leaders_gives_it_up() {
+fn a_follower_resets_a_log_that_starts_after_the_point_of_divergence() {
     let parts = |follower: &mut Bench, leader_epoch, end, leader_start: Option<i64>| {
         let (leader_epoch, leader_start) = (LeaderEpoch(leader_epoch), leader_start.map(Offset));
         follower.step(Input::Diverging { leader_epoch, epoch: LeaderEpoch(1), end: Offset(end), leader_start })
@@ -208,7 +208,7 @@ fn a_follower_whose_log_begins_past_where_it_parts_from_its_leaders_gives_it_up(
 }
 
 #[test]
-fn a_follower_with_nothing_goes_back_to_a_leader_that_ends_before_it_begins() {
+fn an_empty_follower_that_starts_past_the_leaders_end_resets_its_log() {
     let past = |follower: &mut Bench, leader_epoch, offset, leader_start| {
         let (leader_epoch, offset) = (LeaderEpoch(leader_epoch), Offset(offset));
         given_up(&follower.step(Input::PastLeader { leader_epoch, offset, leader_start: Offset(leader_start) }))

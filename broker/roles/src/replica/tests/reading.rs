@@ -35,7 +35,7 @@ fn a_follower_serves_what_it_knows_to_be_committed() {
 }
 
 #[test]
-fn a_follower_that_is_behind_a_reader_says_so_and_never_that_there_is_no_such_offset() {
+fn a_follower_behind_a_consumer_reports_lag_instead_of_out_of_range() {
     let bench = follower(Planted::NONE);
     assert_eq!(read(&bench, 1, 4, 3), Err(Refusal::OffsetNotAvailable), "it may be committed, and nobody here knows");
     assert_eq!(read(&bench, 1, 8, 9), Err(Refusal::OffsetNotAvailable), "committed by the leader's word, and not here");
@@ -43,7 +43,7 @@ fn a_follower_that_is_behind_a_reader_says_so_and_never_that_there_is_no_such_of
 }
 
 #[test]
-fn a_follower_fences_readers_of_another_epoch() {
+fn a_follower_fences_consumers_of_another_epoch() {
     let mut bench = follower(Planted::NONE);
     assert_eq!(read(&bench, 0, 0, 3), Err(Refusal::FencedLeaderEpoch));
     assert_eq!(read(&bench, 2, 0, 3), Err(Refusal::UnknownLeaderEpoch));
@@ -70,7 +70,7 @@ fn a_consumer_learns_where_the_leaders_log_diverges_from_what_it_has_read() {
 }
 
 #[test]
-fn a_follower_that_is_behind_a_reader_has_not_parted_from_it() {
+fn a_follower_behind_a_consumer_reports_no_divergence() {
     let mut bench = follower(Planted::NONE);
     assert_eq!(go_on(&bench, 1, 5), Err(Refusal::OffsetNotAvailable));
     assert_eq!(go_on(&bench, 1, 3), Ok(Offset(3)));
@@ -80,7 +80,7 @@ fn a_follower_that_is_behind_a_reader_has_not_parted_from_it() {
 }
 
 #[test]
-fn a_leader_names_the_follower_in_sync_that_has_most() {
+fn a_leader_prefers_the_most_caught_up_in_sync_follower() {
     let mut bench = Bench::new(LEADER);
     bench.assign(LEADER, 1, 1, &[LEADER, FOLLOWER, OTHER]);
     bench.produce(4, Acks::All).unwrap();
@@ -96,7 +96,7 @@ fn a_leader_names_the_follower_in_sync_that_has_most() {
 }
 
 #[test]
-fn the_current_epoch_ends_with_the_log_even_without_records_and_a_later_one_has_no_end() {
+fn the_current_epoch_ends_at_the_log_end_even_if_empty_and_a_later_one_has_no_end() {
     let mut bench = Bench::new(LEADER);
     (bench.records, bench.safe) = (vec![1; 3], 3);
     bench.assign(LEADER, 4, 1, &[LEADER]);

@@ -94,7 +94,7 @@ fn an_unclean_election_is_not_undone_by_a_handover() {
 }
 
 #[test]
-fn nothing_new_is_committed_during_a_handover_and_it_ends_when_the_successor_is_silent() {
+fn a_handover_blocks_commits_and_ends_when_the_successor_is_silent() {
     let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
     leader.assign(LEADER, 5, 1, &[LEADER, OTHER]);
     leader.produce(1, Acks::All).unwrap();

@@ -55,7 +55,7 @@ fn after_a_timeout_a_producer_can_initialize_again_unless_it_has_a_successor() {
 }
 
 #[test]
-fn a_producer_gets_a_new_epoch_in_an_open_transaction_and_may_retry_at_the_next_coordinator() {
+fn an_epoch_bump_in_an_open_transaction_can_be_retried_at_the_next_coordinator() {
     let (mut world, writer) = World::open_at(4);
     assert_eq!(world.init_again(&writer), Some(Err(Refusal::Concurrent)));
     assert_eq!(world.init_again(&writer), None);

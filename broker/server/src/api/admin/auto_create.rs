@@ -9,8 +9,9 @@ use std::sync::Arc;
 use host::Host;
 use model::QuotaKey;
 use parking_lot::Mutex;
+use protocol::envelope;
 use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrBytes, TopicName, string, topic_name};
-use protocol::{ExtendedResponse, envelope};
+use protocol::wire::Response;
 
 use super::create_topics::{VERSION, create_as_node, with_defaults};
 use crate::api::{Dispatcher, Outcome, RequestContext, Services, Session};
@@ -116,7 +117,7 @@ impl Requester {
             Outcome::Pending(reply) => reply.await,
             Outcome::NoResponse | Outcome::Close => return None,
         };
-        if let ExtendedResponse::CreateTopics(response) = reply.response { Some(response) } else { None }
+        if let Response::CreateTopics(response) = reply.response { Some(response) } else { None }
     }
 }
 

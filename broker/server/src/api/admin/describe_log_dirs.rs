@@ -37,6 +37,7 @@ impl Handler for DescribeLogDirsRequest {
             (client::REMOTE_PROBLEMS_TAG, tiering::problems(&services.replicas)),
             (client::UNEXPLAINED_OBJECTS_TAG, tiering::unexplained_objects(&services.replicas)),
             (client::NEAR_LIMITS_TAG, services.nearly_reached_limits()),
+            (client::DAMAGED_LOGS_TAG, services.replicas.damaged_logs()),
         ] {
             // Only flexible versions have tagged fields.
             if !lines.is_empty() && 2 <= context.version {
@@ -52,7 +53,7 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
     result.with_total_bytes(bytes(space.total)).with_usable_bytes(bytes(space.free))
 }
 
-/// The requested logs in one directory, and the copies that moves are making there. A null list of topics requests all of them.
+/// The requested logs in one directory, and the copies that moves are making there. A null topic list means all.
 fn topics<H: Host>(
     services: &Services<H>,
     replicas: &[(usize, Arc<Partition<H>>)],

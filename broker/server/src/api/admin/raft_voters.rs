@@ -7,8 +7,8 @@ use host::Host;
 use model::{BrokerId, Bug, Endpoint, LeaderEpoch};
 use protocol::messages::update_raft_voter_response::CurrentLeader;
 use protocol::messages::{
-    AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse, RequestMessage,
-    StrBytes, UpdateRaftVoterRequest, UpdateRaftVoterResponse, directory_id, string,
+    AddRaftVoterRequest, AddRaftVoterResponse, AnyRequest, RemoveRaftVoterRequest, RemoveRaftVoterResponse, StrBytes,
+    UpdateRaftVoterRequest, UpdateRaftVoterResponse, directory_id, string,
 };
 use protocol::{ErrorCode, NO_ERROR};
 use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange};
@@ -131,7 +131,7 @@ async fn update<H: Host>(
 }
 
 /// Returns `None` once the change is committed, or the leader's response if the request was forwarded.
-async fn change<H: Host, R: RequestMessage + Sync>(
+async fn change<H: Host, R: AnyRequest + Sync>(
     context: &RequestContext<H>,
     cluster_id: Option<&StrBytes>,
     request: &R,

@@ -7,7 +7,8 @@ use host::Host;
 use model::{Acl, Planted, Time};
 use protocol::Operation::{self, *};
 use protocol::messages::{Uuid, topic_id};
-use protocol::{ErrorCode, ExtendedApi, ExtendedKey, Resource};
+use protocol::wire::{Api, Key};
+use protocol::{ErrorCode, Resource};
 use roles::controller::{Action, Authorizer, Image};
 use roles::group::Viewer;
 
@@ -23,7 +24,7 @@ pub(crate) const OMITTED: i32 = i32::MIN;
 pub(crate) struct Access(Option<Arc<Enforced>>);
 
 struct Enforced {
-    api: &'static ExtendedApi,
+    api: &'static Api,
     version: i16,
     config: Arc<Config>,
     session: Arc<Session>,
@@ -56,7 +57,7 @@ impl Access {
     pub(crate) fn new<H: Host>(
         services: &Services<H>,
         session: &Arc<Session>,
-        api: &'static ExtendedApi,
+        api: &'static Api,
         version: i16,
     ) -> Access {
         Access((services.config.security.has_authorizer && services.unchecked_api != Some(api.key)).then(|| {
@@ -108,7 +109,7 @@ impl Access {
     /// For listings and alternatives, where "no" is not worth a line in the audit log.
     pub(in crate::api) fn permits(&self, operation: Operation, resource: Resource, name: &str) -> bool {
         self.0.as_ref().is_none_or(|enforced| {
-            let ExtendedApi { key, permissions, .. } = enforced.api;
+            let Api { key, permissions, .. } = enforced.api;
             assert!(
                 permissions.contains(&(operation, resource)),
                 "{key:?} does not declare {operation:?} on {resource:?}"
@@ -169,7 +170,7 @@ impl Access {
 }
 
 /// For planted bugs: the API that this process serves without authorization.
-pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ExtendedKey> {
+pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<Key> {
     if model::planted!(
         host.planted(),
         "offset-commit-unauthorized",
@@ -177,7 +178,7 @@ pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ExtendedKey> {
         had: "a mutant of Trial's broker",
         breaks: "any user can move the offsets of any group",
     ) {
-        return Some(ExtendedKey::OffsetCommit);
+        return Some(Key::OffsetCommit);
     }
     model::planted!(
         host.planted(),

@@ -51,7 +51,8 @@ of_the_cluster! {
         DeleteAclsResponse::default().with_filter_results(vec![result; request.filters.len()])
     };
     DescribeAclsRequest;
-    DescribeClientQuotasRequest => |_, code| DescribeClientQuotasResponse::default().with_error_code(code).with_entries(None);
+    DescribeClientQuotasRequest => |_, code|
+        DescribeClientQuotasResponse::default().with_error_code(code).with_entries(None);
     DescribeLogDirsRequest;
     DescribeQuorumRequest;
     DescribeUserScramCredentialsRequest => |request, code| {

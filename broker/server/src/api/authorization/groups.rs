@@ -31,7 +31,9 @@ macro_rules! of_one_group {
     ($($request:ident),+) => {
         $(impl Guarded for $request {
             fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
-                Guard::unless(access.denial(Group, &self.group_id), |code| Self::Response::default().with_error_code(code))
+                Guard::unless(access.denial(Group, &self.group_id), |code| {
+                    Self::Response::default().with_error_code(code)
+                })
             }
         })+
     };

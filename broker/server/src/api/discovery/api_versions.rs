@@ -5,7 +5,8 @@ use host::Host;
 use model::{Endpoint, MetadataVersion, MetadataVersions};
 use protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, string};
-use protocol::{ErrorCode, api_versions_response, extended_api};
+use protocol::wire::api;
+use protocol::{ErrorCode, api_versions_response};
 
 use super::kafka_levels;
 use crate::api::{Handler, RequestContext};
@@ -37,9 +38,9 @@ impl Handler for ApiVersionsRequest {
         let (cluster, version) = (&context.services.cluster, context.version);
         let newest = cluster.config.metadata_version_max;
         let mut served = api_versions_response(newest);
-        served.api_keys.retain(|entry| {
-            extended_api(entry.api_key).is_some_and(|api| context.session.listener.serves(api.listeners))
-        });
+        served
+            .api_keys
+            .retain(|entry| api(entry.api_key).is_some_and(|api| context.session.listener.serves(api.listeners)));
         if version < FEATURES_VERSION {
             return served;
         }

@@ -7,7 +7,7 @@ use protocol::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, topic_id, uuid};
 use roles::controller::{CONSUMER_HEARTBEAT_INTERVAL, GROUP_SETTINGS};
-use roles::group::{Answer, Ask, Assignor, ConsumerHeartbeat, ExtendedAsk, Groups, Name, Partitions, Refusal};
+use roles::group::{Answer, Ask, Assignor, ConsumerHeartbeat, GroupRequest, Groups, Name, Partitions, Refusal};
 
 use super::join_group::duration;
 use super::{name, name_or_none, wire};
@@ -68,7 +68,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
         let is_leaving = heartbeat.epoch < 0;
         let interval =
             if is_leaving { Duration::ZERO } else { own.unwrap_or(services.config.groups.consumer_heartbeat_interval) };
-        let request = ExtendedAsk::Base(Ask::Guide(heartbeat), context.access.viewer());
+        let request = GroupRequest::Base(Ask::Guide(heartbeat), context.access.viewer());
         match base(services.coordinators.send::<Groups>(request).await) {
             Ok(Answer::Guided(guided)) => ConsumerGroupHeartbeatResponse::default()
                 .with_member_id(Some(wire(&guided.member)))

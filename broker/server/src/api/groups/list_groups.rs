@@ -5,7 +5,7 @@ use host::Host;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::{ListGroupsRequest, ListGroupsResponse, StrBytes, group_id, string};
 use roles::group::streams::{StreamsRequest, StreamsResponse, StreamsState};
-use roles::group::{Answer, Ask, ExtendedAnswer, ExtendedAsk, Groups, Kind, State};
+use roles::group::{Answer, Ask, GroupRequest, GroupResponse, Groups, Kind, State};
 
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
@@ -16,7 +16,7 @@ const STREAMS: &str = "streams";
 impl Handler for ListGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListGroupsResponse {
         let services = &context.services;
-        let requests = [Ask::List.into(), ExtendedAsk::Streams(StreamsRequest::List)];
+        let requests = [Ask::List.into(), GroupRequest::Streams(StreamsRequest::List)];
         let replies = requests.each_ref().map(|request| services.coordinators.send_to_all::<Groups>(request));
         let listed = |group: &str, protocol_type: &str, state: &str, kind: &str| {
             ListedGroup::default()
@@ -28,10 +28,10 @@ impl Handler for ListGroupsRequest {
         let (mut groups, mut error_code) = (Vec::new(), protocol::NO_ERROR);
         for reply in join_all(replies.into_iter().flatten()).await {
             match reply {
-                Ok(ExtendedAnswer::Base(Answer::Listed(all))) => groups.extend(
+                Ok(GroupResponse::Base(Answer::Listed(all))) => groups.extend(
                     all.iter().map(|one| listed(&one.group, &one.protocol_type, state(one.state), kind(one.kind))),
                 ),
-                Ok(ExtendedAnswer::Streams(StreamsResponse::Listed(all))) => {
+                Ok(GroupResponse::Streams(StreamsResponse::Listed(all))) => {
                     groups.extend(all.iter().map(|(group, state)| listed(group, STREAMS, state.name(), STREAMS)));
                 }
                 // The next coordinator lists those groups.

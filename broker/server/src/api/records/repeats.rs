@@ -1,7 +1,7 @@
 //! Merges the entries of a request that name the same topic or partition. As in Kafka, the response has one for each.
 
-/// Returns each topic that has partitions once, and each of its partitions once, in sorted order. `merge` gets the entry
-/// that is kept and each later one for the same partition; with `std::mem::swap` the last one counts.
+/// Returns each topic that has partitions once, and each of its partitions once, in sorted order. `merge` gets the
+/// entry that is kept and each later one for the same partition; with `std::mem::swap` the last one counts.
 pub(in crate::api) fn merge_repeats<K: Ord, P>(
     topics: impl Iterator<Item = (K, Vec<P>)>,
     index: impl Fn(&P) -> i32,

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::Host;
 use protocol::messages::{ApiKey, EnvelopeRequest, EnvelopeResponse};
-use protocol::{ErrorCode, encode_extended_response, envelope};
+use protocol::wire::encode_response;
+use protocol::{ErrorCode, envelope};
 
 use crate::api::{Dispatcher, Handler, Outcome, RequestContext, Started};
 
@@ -55,6 +56,6 @@ async fn serve<H: Host>(context: &RequestContext<H>, request: EnvelopeRequest) -
         Outcome::Pending(reply) => reply.await,
         Outcome::NoResponse | Outcome::Close => unreachable!("only Produce has no response, and it is not forwarded"),
     };
-    let frame = encode_extended_response(&header, &reply.response).map_err(|_| ErrorCode::UnknownServerError)?;
+    let frame = encode_response(&header, &reply.response).map_err(|_| ErrorCode::UnknownServerError)?;
     Ok(Bytes::from(frame.concat()).slice(size_of::<i32>()..))
 }

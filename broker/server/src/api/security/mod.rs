@@ -9,7 +9,7 @@ pub(super) mod users;
 use std::time::Duration;
 
 use host::Host;
-use protocol::messages::{RequestMessage, StrBytes, error_message};
+use protocol::messages::{AnyRequest, StrBytes, error_message};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{AlterSecurity, Command, Refusal, Reply, SecurityRecord};
 
@@ -25,7 +25,7 @@ type Changed = Result<Vec<SecurityRecord>, ApiError>;
 
 /// Has the controller decide about the items of `request`, and logs the changes. `items` has an error for each one that
 /// is malformed, and `respond` gets a result for each.
-async fn alter<H: Host, R: RequestMessage + Sync, T>(
+async fn alter<H: Host, R: AnyRequest + Sync, T>(
     context: &RequestContext<H>,
     request: &R,
     items: Vec<Result<T, ApiError>>,

@@ -86,8 +86,8 @@ fn advance_session<H: Host>(
         }
     }
     let mut view = sessions.advance(&session.member, epoch, added, &forgotten)?;
-    // Otherwise a backlog in the first partition would starve the others. The epoch will not do for this: it can advance
-    // by the number of partitions between two fetches.
+    // Otherwise a backlog in the first partition would starve the others. The epoch will not do for this: it can
+    // advance by the number of partitions between two fetches.
     let first = context.services.host.entropy() as usize % view.partitions.len().max(1);
     view.partitions.rotate_left(first);
     Ok(view)

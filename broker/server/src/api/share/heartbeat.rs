@@ -14,7 +14,7 @@ use crate::api::groups::{name, name_or_none};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
-/// The interval while partitions are being initialized, so that a new group need not wait seconds for its first records.
+/// The interval while partitions initialize, so that a new group need not wait seconds for its first records.
 const INITIALIZING_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Handler for ShareGroupHeartbeatRequest {

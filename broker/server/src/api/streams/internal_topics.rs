@@ -1,4 +1,4 @@
-//! Creates the repartition and changelog topics of a streams group, on behalf of the member whose heartbeat found them missing.
+//! Creates the repartition and changelog topics of a streams group, for the member whose heartbeat found them missing.
 
 use std::time::Duration;
 

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use host::Host;
 use roles::group::streams::{StreamsRequest, StreamsResponse};
-use roles::group::{ExtendedAsk, Groups};
+use roles::group::{GroupRequest, Groups};
 
 use super::Services;
 use crate::coordinator::{CoordinatorError, group};
 
 async fn send<H: Host>(services: &Services<H>, request: StreamsRequest) -> Result<StreamsResponse, CoordinatorError> {
-    group::streams(services.coordinators.send::<Groups>(ExtendedAsk::Streams(request)).await)
+    group::streams(services.coordinators.send::<Groups>(GroupRequest::Streams(request)).await)
 }
 
 fn message(error: &CoordinatorError) -> Option<Arc<str>> {

@@ -21,11 +21,11 @@ const FILE: &str = "quorum-checkpoint";
 /// The checkpoint is written at most this often.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// After a restart, producer ids continue at the wall clock in milliseconds times this. No cluster hands them out faster, so they are
-/// above all that were handed out before, even if the metadata that recorded those is lost.
+/// After a restart, producer ids continue at the wall clock in milliseconds times this. No cluster hands them out
+/// faster, so they are above all that were handed out before, even if the metadata that recorded those is lost.
 const PRODUCER_IDS_PER_MS: i64 = 1_000;
 
-/// After a restore, leader epochs continue at the seconds since this time, 2026-01-01, so that restoring one backup twice repeats none.
+/// After a restore, leader epochs continue at the seconds since 2026-01-01, so restoring a backup twice repeats none.
 const LEADER_EPOCH_ORIGIN_MS: i64 = 1_767_225_600_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -148,7 +148,7 @@ impl<H: Host> History<H> {
         self.is_dirty.then_some(self.write_not_before)
     }
 
-    /// Writes the checkpoint. A failure only leaves the older one in place, and a disk that has failed is noticed by the log.
+    /// Writes the checkpoint. A failure only leaves the older one in place, and the log notices a failed disk.
     pub(super) fn write(&mut self) -> impl Future<Output = ()> + Send + use<H> {
         (self.is_dirty, self.write_not_before) = (false, self.host.now() + WRITE_INTERVAL);
         let (disk, path, checkpoint) = (self.host.disk().clone(), self.path.clone(), self.checkpoint.clone());

@@ -137,7 +137,7 @@ impl<H: Host> MetadataLog<H> {
         self.append_fetched(&batch)
     }
 
-    /// Appends the record that says who votes from here on: a control batch, so that it is found without reading every other.
+    /// Appends the record of the new voters: a control batch, so that it is found without reading all other batches.
     pub(super) fn append_voters(&mut self, epoch: LeaderEpoch, voters: VoterSet) -> Result<(), StorageError> {
         let mut batch = BytesMut::from(encode(&[Record::Voters(voters)], self.host.wall_clock()));
         patch_batch(&mut batch, self.log.end(), epoch);
@@ -145,8 +145,8 @@ impl<H: Host> MetadataLog<H> {
         self.append_fetched(&batch)
     }
 
-    /// What the log says of who votes, from `from` on: each record's offset, and the voters. It reads, and so verifies, all batches from
-    /// `read_from` on.
+    /// What the log says of who votes, from `from` on: each record's offset, and the voters. It reads, and so verifies,
+    /// all batches from `read_from` on.
     pub(super) fn voters_from(&self, from: Offset, read_from: Offset) -> Result<Vec<(Offset, VoterSet)>, ReadError> {
         if read_from < self.log.start() {
             self.log.verify_below_start()?;
@@ -168,7 +168,7 @@ impl<H: Host> MetadataLog<H> {
         Ok(changes)
     }
 
-    /// Does this log have the batch of `mark`? `history` is that of its image, and stands for the part that only snapshots have.
+    /// Does this log have the batch of `mark`? `history` is its image's, and stands for what only snapshots have.
     pub(super) fn contains(&self, mark: CommitMark, history: Option<u64>) -> Result<bool, StorageError> {
         if self.host.planted().has(Bug::ForeignMetadataAccepted) {
             return Ok(true);

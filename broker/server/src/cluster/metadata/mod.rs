@@ -219,8 +219,8 @@ impl<H: Host> Metadata<H> {
         }
     }
 
-    /// The answer to DescribeQuorum, if this node leads the quorum or the request asks for something else; None if the leader must
-    /// be asked.
+    /// The answer to DescribeQuorum, if this node leads the quorum or the request asks for something else; None if the
+    /// leader must be asked.
     pub(crate) async fn describe(&self, request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
         if !describe::is_for_metadata_log(request) {
             return Some(describe::unknown(request));

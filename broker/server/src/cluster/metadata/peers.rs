@@ -13,7 +13,7 @@ use std::time::Duration;
 use client::{CallError, Channel};
 use host::{Host, Task, buggify, spawn};
 use model::{BrokerId, Bug, Endpoint, MetadataVersion};
-use protocol::messages::{RequestMessage, StrBytes};
+use protocol::messages::{AnyRequest, StrBytes};
 use roles::controller::RecordError;
 use roles::quorum::{Request, RequestId, VoterSet};
 use tokio::sync::{mpsc, watch};
@@ -191,7 +191,7 @@ struct Call<'a, H: Host> {
 }
 
 impl<H: Host> Call<'_, H> {
-    async fn send<R: RequestMessage + Sync>(self, version: i16, request: &R) -> Result<R::Response, CallError> {
+    async fn send<R: AnyRequest + Sync>(self, version: i16, request: &R) -> Result<R::Response, CallError> {
         if buggify!(self.dialer.host, "a request to a voter arrived after its retry", 0.02) {
             self.dialer.send_late(Purpose::Quorum, self.endpoint.clone(), version, request);
             return Err(CallError::Closed);
@@ -228,7 +228,7 @@ impl<H: Host> Peer<H> {
     async fn call(&mut self, level: MetadataVersion, request: PeerRequest) -> Outcome {
         // Taken out, so that a call that is overtaken leaves no channel with an answer still to come.
         let open = self.channel.take().and_then(|mut channel| channel.is_open().then_some(channel));
-        // Until this one has responded, the next call is for the other address: this call may be overtaken while it connects.
+        // Until this one responds, the next call uses the other address: this call may be overtaken while it connects.
         let endpoint = self.endpoints[0].clone();
         self.endpoints.rotate_left(1);
         let channel = match open {

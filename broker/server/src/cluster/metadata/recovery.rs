@@ -262,8 +262,8 @@ pub(super) async fn open_stored<H: Host>(
     Ok(Stored { log, recovery, snapshots, snapshot, voter_records })
 }
 
-/// Sets the metadata log aside, and returns where it is now. A voter abstains until it has caught up, like one with an empty disk, and
-/// continues in a later epoch, in which no leader counts on what it had.
+/// Sets the metadata log aside, and returns where it is now. A voter abstains until it has caught up, like one with an
+/// empty disk, and continues in a later epoch, in which no leader counts on what it had.
 pub(super) async fn set_log_aside<D: Disk>(
     config: &Config,
     disk: &D,
@@ -315,7 +315,7 @@ fn check_no_partitions<D: Disk>(config: &Config, disk: &D) -> Result<(), OpenErr
     Err(OpenError::MetadataMissing { metadata: config.metadata_directory().into(), data: data.clone() })
 }
 
-/// Until a voter record exists, the configured list decides who votes. A voter with a shorter list could be elected beside the leader.
+/// Until a voter record exists, the configured list decides. A voter with a shorter list could become a second leader.
 fn check_listed_voters(config: &Config, first: &VoterSet) -> Result<(), OpenError> {
     let configured = configured_voters(config);
     if !config.is_controller() && !first.contains(config.node_id) {

@@ -15,7 +15,7 @@ use super::recovery::{self, OpenError, Stored};
 use super::state_file;
 use crate::disks::free_space::FreeSpace;
 
-/// A recovered quorum continues this many epochs later, so that a lost voter that returns cannot win an election against it.
+/// A recovered quorum continues this many epochs later, so a returning lost voter cannot win an election against it.
 const RECOVERY_EPOCH_STEP: i32 = 1_000;
 
 /// The voters as this node last knew them.
@@ -91,7 +91,7 @@ pub(crate) async fn set_log_aside<D: Disk>(config: &Config, disk: &D, reason: &s
     recovery::set_log_aside(config, disk, state, &voters, reason).await.map(drop)
 }
 
-/// Makes the node accept any metadata. Without marks it has no proof of any deletion, so it sets unknown partitions aside.
+/// Makes the node accept any metadata. Without marks it has no proof of deletion, so it sets unknown partitions aside.
 pub(crate) async fn forget_history<D: Disk>(config: &Config, disk: &D) -> Result<(), StorageError> {
     for directory in &config.log_directories {
         CommitMark::remove(disk, directory).await.map_err(|error| StorageError::of(directory, &error))?;

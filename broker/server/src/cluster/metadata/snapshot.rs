@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_reads_back_whatever_its_size() {
+    fn a_snapshot_of_any_size_round_trips() {
         for topics in [0, 1, 999, 1000, 2500] {
             let content = read(&encoded(topics), SNAPSHOT).unwrap();
             assert_eq!((content.image, content.latest), (image(topics), LATEST));
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_cut_or_changed_anywhere_or_is_another_is_refused() {
+    fn a_truncated_corrupted_or_mismatched_snapshot_is_refused() {
         let whole = encoded(3);
         for at in 0..whole.len() {
             assert!(read(&whole.slice(..at), SNAPSHOT).is_err(), "cut at {at}");
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_of_a_later_level_is_no_damaged_one() {
+    fn a_snapshot_of_a_newer_level_is_not_reported_as_damaged() {
         let records = [Record::FeatureLevel(FeatureLevel::of(MetadataVersion(2)))];
         let bytes = encode(&Image::from_records(&records, SNAPSHOT.end), SNAPSHOT, LATEST, Planted::NONE);
         assert_eq!(read(&bytes, SNAPSHOT).unwrap().image.metadata_version(), MetadataVersion(2));

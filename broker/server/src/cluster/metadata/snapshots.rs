@@ -70,7 +70,7 @@ pub(super) enum Done {
 }
 
 impl<H: Host> Snapshots<H> {
-    /// Finds what an earlier life left, and brings the log in step with it: the image of the newest snapshot, if there is one.
+    /// Finds the snapshots of an earlier process and aligns the log with them. Returns the newest one's image, if any.
     pub(super) async fn open(
         config: &Config,
         host: &H,
@@ -119,7 +119,7 @@ impl<H: Host> Snapshots<H> {
         Ok((snapshots, newest.map(|(content, _)| content)))
     }
 
-    /// Reads what is on disk; what is not whole is passed over. The newest one's content, with the checksum of its bytes.
+    /// Reads the snapshots on disk and skips incomplete ones. Returns the newest one's content and checksum.
     fn find(&mut self) -> Result<Option<(Content, u32)>, OpenError> {
         let disk = self.host.disk();
         let failed = |error: io::Error| StorageError::of(&self.directory, &error);

@@ -292,7 +292,7 @@ impl<H: Host> MetadataTask<H> {
             }
             Outcome::Failed => self.step(Input::Failed { id }),
             Outcome::Refused => self.step(Input::Refused { id }),
-            // It can neither keep that record nor say that it has what comes behind it: sooner than hold the others up, it says why.
+            // It can neither store that record nor claim later ones, so it reports why instead of blocking the others.
             Outcome::TooNew(record) => Err(ReadError::Record(record).into()),
         }
     }

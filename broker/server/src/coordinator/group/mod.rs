@@ -20,8 +20,8 @@ use roles::footprint::{Footprint, Growth};
 use roles::group::share::{ShareSettings, StateChange};
 use roles::group::streams::StreamsResponse;
 use roles::group::{
-    self, Answer, Ask, ExtendedAnswer, ExtendedAsk, ExtendedOutput, ExtendedRecord, Groups, Input, Name, Output,
-    Outputs, Refusal,
+    self, Answer, Ask, GroupOutput, GroupRecord, GroupRequest, GroupResponse, Groups, Input, Name, Output, Outputs,
+    Refusal,
 };
 use roles::replica::Ticket;
 
@@ -29,17 +29,17 @@ use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
 use super::{CoordinatorError, Coordinators, GROUPS_TOPIC};
 
 /// The outcome of an [`Ask`].
-pub(crate) fn base(outcome: Result<ExtendedAnswer, CoordinatorError>) -> Result<Answer, CoordinatorError> {
+pub(crate) fn base(outcome: Result<GroupResponse, CoordinatorError>) -> Result<Answer, CoordinatorError> {
     match outcome? {
-        ExtendedAnswer::Base(answer) => Ok(answer),
+        GroupResponse::Base(answer) => Ok(answer),
         _ => Err(CoordinatorError::Unavailable),
     }
 }
 
 /// The outcome of a [`StreamsRequest`](roles::group::streams::StreamsRequest).
-pub(crate) fn streams(outcome: Result<ExtendedAnswer, CoordinatorError>) -> Result<StreamsResponse, CoordinatorError> {
+pub(crate) fn streams(outcome: Result<GroupResponse, CoordinatorError>) -> Result<StreamsResponse, CoordinatorError> {
     match outcome? {
-        ExtendedAnswer::Streams(response) => Ok(response),
+        GroupResponse::Streams(response) => Ok(response),
         _ => Err(CoordinatorError::Unavailable),
     }
 }
@@ -61,8 +61,8 @@ impl Role for Groups {
         },
     };
 
-    type Request = ExtendedAsk;
-    type Response = ExtendedAnswer;
+    type Request = GroupRequest;
+    type Response = GroupResponse;
     type Error = Refusal;
     type Event = Input;
     /// A share group, and the change to its state.
@@ -77,7 +77,7 @@ impl Role for Groups {
         if config.security.has_authorizer { groups.with_authorizer() } else { groups }
     }
 
-    fn key(request: &ExtendedAsk) -> Option<&str> {
+    fn key(request: &GroupRequest) -> Option<&str> {
         request.group().map(|group| &**group)
     }
 
@@ -87,10 +87,10 @@ impl Role for Groups {
 
     fn replay(&mut self, batch: &BatchHeader, record: &Record, names: &mut records::Names) -> Result<(), String> {
         match records::decode(record, names)? {
-            Some(ExtendedRecord::Base(record)) if batch.is_transactional() => {
+            Some(GroupRecord::Base(record)) if batch.is_transactional() => {
                 self.replay_staged(ProducerId(batch.producer_id), record)
             }
-            Some(decoded) => self.replay_extended(decoded, record.timestamp),
+            Some(decoded) => self.replay_record(decoded, record.timestamp),
             None => {}
         }
         Ok(())
@@ -119,11 +119,11 @@ impl Role for Groups {
         Some(self.deadline())
     }
 
-    fn may_write(request: &ExtendedAsk) -> bool {
+    fn may_write(request: &GroupRequest) -> bool {
         request.may_write()
     }
 
-    fn needs_confirmation(request: &ExtendedAsk) -> ResultFilter<Self> {
+    fn needs_confirmation(request: &GroupRequest) -> ResultFilter<Self> {
         stale::needs_confirmation(request)
     }
 
@@ -131,7 +131,7 @@ impl Role for Groups {
         &mut self,
         moment: Moment<'_>,
         ticket: Ticket,
-        request: Box<ExtendedAsk>,
+        request: Box<GroupRequest>,
         out: &mut Vec<Decision<Groups>>,
     ) {
         decide(moment, out, |moment, outputs| self.on_request(moment, ticket, *request, outputs));
@@ -153,8 +153,8 @@ impl Role for Groups {
         self.footprint()
     }
 
-    fn growth(&self, cluster: &Image, request: &ExtendedAsk) -> Growth {
-        self.extended_growth(cluster, request)
+    fn growth(&self, cluster: &Image, request: &GroupRequest) -> Growth {
+        self.request_growth(cluster, request)
     }
 
     fn fields(&self) -> StateFields {
@@ -185,23 +185,23 @@ fn decide(moment: Moment<'_>, out: &mut Vec<Decision<Groups>>, act: impl FnOnce(
     let Moment { now, clock, chance, cluster } = moment;
     let mut outputs = Outputs::default();
     act(group::Moment { now, clock, chance, cluster }, &mut outputs);
-    let append = |record: ExtendedRecord, writer| Decision::Append {
+    let append = |record: GroupRecord, writer| Decision::Append {
         of: record.group().clone(),
         record: records::encode(&record, clock),
         writer,
     };
     out.extend(outputs.0.into_iter().map(|output| match output {
-        ExtendedOutput::Append(record) => append(record, None),
-        ExtendedOutput::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
-        ExtendedOutput::Base(output) => match output {
-            Output::Append(record) => append(ExtendedRecord::Base(record), None),
-            Output::Stage { producer, epoch, record } => append(ExtendedRecord::Base(record), Some((producer, epoch))),
+        GroupOutput::Append(record) => append(record, None),
+        GroupOutput::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
+        GroupOutput::Base(output) => match output {
+            Output::Append(record) => append(GroupRecord::Base(record), None),
+            Output::Stage { producer, epoch, record } => append(GroupRecord::Base(record), Some((producer, epoch))),
             Output::End { marker, groups } => Decision::End { of: groups, marker },
             Output::ChangeShareState { group, change } => {
                 Decision::Perform { of: group.clone(), effect: (group, change) }
             }
             Output::Reply { ticket, answer, of } => {
-                Decision::Reply { ticket, response: answer.map(ExtendedAnswer::Base), of }
+                Decision::Reply { ticket, response: answer.map(GroupResponse::Base), of }
             }
         },
     }));

@@ -22,7 +22,7 @@ use bytes::{Buf, BufMut, Bytes, TryGetError};
 use model::{LeaderEpoch, Timestamp};
 use protocol::consumer_protocol::Subscription;
 use protocol::records::Record;
-use roles::group::{self, ClassicMember, ClassicState, Committed, ExtendedRecord, Name};
+use roles::group::{self, ClassicMember, ClassicState, Committed, GroupRecord, Name};
 use roles::limits::NAME_BYTES_MAX;
 
 use super::{consumer_records, share_records, streams_records};
@@ -40,11 +40,11 @@ const OFFSET_WITH_EXPIRY: i16 = 1;
 const OFFSET_VALUE: i16 = 3;
 const CLASSIC_VALUE: i16 = 3;
 
-pub(crate) fn encode(record: &ExtendedRecord, clock: Timestamp) -> Record {
+pub(crate) fn encode(record: &GroupRecord, clock: Timestamp) -> Record {
     let (mut key, mut value) = (Vec::new(), Vec::new());
     let has_value = match record {
-        ExtendedRecord::Base(record) => encode_base(record, &mut key, &mut value),
-        ExtendedRecord::Streams { group, record } => streams_records::encode(group, record, &mut key, &mut value),
+        GroupRecord::Base(record) => encode_base(record, &mut key, &mut value),
+        GroupRecord::Streams { group, record } => streams_records::encode(group, record, &mut key, &mut value),
         _ => unreachable!("every record has a format"),
     };
     Record { timestamp: clock, key: Some(key.into()), value: has_value.map(|()| value.into()), headers: Vec::new() }
@@ -104,11 +104,11 @@ fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
 }
 
 /// Returns `None` for a record type that this broker does not use.
-pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<ExtendedRecord>, String> {
+pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<GroupRecord>, String> {
     let (mut key, value) = (record.key.clone().unwrap_or_default(), record.value.clone());
     match key.try_get_i16().map_err(|error| error.to_string())? {
         kind if streams_records::KINDS.contains(&kind) => streams_records::decode(kind, key, value).map(Some),
-        kind => Ok(decode_base(kind, key, value, names)?.map(ExtendedRecord::Base)),
+        kind => Ok(decode_base(kind, key, value, names)?.map(GroupRecord::Base)),
     }
 }
 

@@ -6,7 +6,7 @@
 //!   11 group epoch               group           Kafka's
 //!   14 current assignment        group, member   Kafka's
 //!   15 initialized partitions    group           Kafka's, with every topic in its list of initialized ones, and
-//!                                                tag 10000: metadata offset i64; then, if a change is pending, its kind
+//!                                                tag 10000: metadata offset i64; then a pending change's kind
 //!                                                i8, state epoch i32 and a list of topic id, partition, start offset
 //!   10000 last state epoch       none            i32
 //! ```
@@ -178,7 +178,7 @@ mod tests {
             names: [(topic, "jobs".into())].into(),
             metadata_end: Offset(40),
         };
-        let record = roles::group::ExtendedRecord::Base(Record::Share {
+        let record = roles::group::GroupRecord::Base(Record::Share {
             group: "workers".into(),
             record: ShareRecord::Topics(Some(topics)),
         });

@@ -2,12 +2,12 @@
 
 use model::streams::Status;
 use roles::group::streams::StreamsResponse;
-use roles::group::{Answer, Ask, ExtendedAnswer, ExtendedAsk, Groups, Refusal};
+use roles::group::{Answer, Ask, GroupRequest, GroupResponse, Groups, Refusal};
 
 use crate::coordinator::role::ResultFilter;
 
-pub(super) fn needs_confirmation(request: &ExtendedAsk) -> ResultFilter<Groups> {
-    let ExtendedAsk::Base(request, _) = request else {
+pub(super) fn needs_confirmation(request: &GroupRequest) -> ResultFilter<Groups> {
+    let GroupRequest::Base(request, _) = request else {
         return if request.may_write() { ends_streams_thread } else { |_| false };
     };
     match request {
@@ -21,7 +21,7 @@ pub(super) fn needs_confirmation(request: &ExtendedAsk) -> ResultFilter<Groups> 
         // Descriptions stay available while too few replicas are in sync.
         request if !request.may_write() => |result| result == Err(&Refusal::FencedInstanceId),
         _ => |result| match result {
-            Ok(ExtendedAnswer::Base(Answer::Left(each) | Answer::OffsetsDeleted(each))) => {
+            Ok(GroupResponse::Base(Answer::Left(each) | Answer::OffsetsDeleted(each))) => {
                 each.iter().any(|one| one.as_ref().is_err_and(is_fatal))
             }
             result => result.is_err_and(is_fatal),
@@ -30,10 +30,10 @@ pub(super) fn needs_confirmation(request: &ExtendedAsk) -> ResultFilter<Groups> 
 }
 
 /// The group's topology and tasks are state too, and so are the topics behind a status.
-fn ends_streams_thread(result: Result<&ExtendedAnswer, &Refusal>) -> bool {
+fn ends_streams_thread(result: Result<&GroupResponse, &Refusal>) -> bool {
     let fatal = [Status::MISSING_SOURCE_TOPICS, Status::INCORRECTLY_PARTITIONED_TOPICS];
     match result {
-        Ok(ExtendedAnswer::Streams(StreamsResponse::Assignment(assignment))) => {
+        Ok(GroupResponse::Streams(StreamsResponse::Assignment(assignment))) => {
             assignment.statuses.iter().any(|status| fatal.contains(&status.code))
         }
         Ok(_) => false,

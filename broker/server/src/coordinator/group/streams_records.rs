@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes};
 use model::streams::{KeyValue, TaskSet, Tasks, UserEndpoint};
 use roles::group::streams::{CurrentTasks, StreamsEpoch, StreamsMember, StreamsRecord};
-use roles::group::{ExtendedRecord, Name, Progress};
+use roles::group::{GroupRecord, Name, Progress};
 
 use super::records::{put_key, text as key_text};
 use crate::coordinator::flexible::{
@@ -78,7 +78,7 @@ pub(super) fn encode(group: &Name, record: &StreamsRecord, key: &mut Vec<u8>, ou
 }
 
 /// `kind` is one of [`KINDS`].
-pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Result<ExtendedRecord, String> {
+pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Result<GroupRecord, String> {
     let group = key_text(&mut key)?;
     value.as_mut().map(check_version).transpose()?;
     let value = value.as_mut();
@@ -93,7 +93,7 @@ pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Res
             value.map(protocol::streams::topology).transpose().map_err(|error| error.to_string())?,
         ),
     };
-    Ok(ExtendedRecord::Streams { group, record })
+    Ok(GroupRecord::Streams { group, record })
 }
 
 fn put_epoch(out: &mut Vec<u8>, epoch: &StreamsEpoch) {
@@ -256,7 +256,7 @@ mod tests {
             StreamsRecord::Current(member.clone(), Some(current)),
             StreamsRecord::Current(member, None),
         ] {
-            let record = ExtendedRecord::Streams { group: "app".into(), record };
+            let record = GroupRecord::Streams { group: "app".into(), record };
             let mut encoded = records::encode(&record, Timestamp(0));
             assert_eq!(records::decode(&encoded, &mut Default::default()), Ok(Some(record)));
             // The last byte counts tagged fields, which most values do not read.

@@ -238,7 +238,9 @@ impl<H: Host, R: Role> Coordinator<H, R> {
                 replay.open.entry(ProducerId(header.producer_id)).or_insert(offset);
             }
             if let Err(error) = replay.role.replay(header, &stored.record, &mut replay.state) {
-                tracing::warn!(partition = %self.partition.id, %offset, error, "skipped a record that cannot be decoded");
+                tracing::warn!(
+                    partition = %self.partition.id, %offset, error, "skipped a record that cannot be decoded"
+                );
             }
         }
     }

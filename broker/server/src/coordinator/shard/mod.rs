@@ -13,8 +13,8 @@ mod loading;
 use std::collections::{BTreeMap, VecDeque};
 use std::marker::PhantomData;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -54,6 +54,7 @@ enum Call<R: Role> {
 
 /// The handle of a running coordinator. Dropping it stops the task.
 pub(super) struct Shard<R: Role> {
+    partition: Weak<dyn Send + Sync>,
     epoch: LeaderEpoch,
     calls: mpsc::Sender<Call<R>>,
     is_ready: Arc<AtomicBool>,
@@ -69,6 +70,7 @@ impl<R: Role> Shard<R> {
         let Coordinators { host, config, .. } = &**coordinators;
         let (calls, called) = mpsc::channel(CALLS_MAX);
         let is_ready = Arc::new(AtomicBool::new(false));
+        let weak = Arc::downgrade(&partition);
         let coordinator = Coordinator {
             coordinators: coordinators.clone(),
             host: host.clone(),
@@ -79,11 +81,16 @@ impl<R: Role> Shard<R> {
             role: PhantomData::<fn() -> R>,
             is_ready: is_ready.clone(),
         };
-        Shard { epoch, calls, is_ready, _task: spawn(host, coordinator.run(called)) }
+        Shard { partition: weak, epoch, calls, is_ready, _task: spawn(host, coordinator.run(called)) }
     }
 
     pub(super) fn epoch(&self) -> LeaderEpoch {
         self.epoch
+    }
+
+    /// A repair replaces the partition within one leader epoch.
+    pub(super) fn is_of<H: Host>(&self, partition: &Arc<Partition<H>>, epoch: LeaderEpoch) -> bool {
+        self.epoch == epoch && std::ptr::addr_eq(self.partition.as_ptr(), Arc::as_ptr(partition))
     }
 
     /// Queues a request, and returns the receiver of its response.
@@ -122,7 +129,7 @@ struct Coordinator<H: Host, R> {
 
 /// Why a coordinator stops serving requests.
 enum Interruption {
-    /// This broker no longer leads the partition in this epoch.
+    /// This broker no longer leads the partition in this epoch, or is handing it over.
     NotLeader,
     /// The state in memory may differ from the log, and must be loaded from it again.
     Reload,
@@ -142,19 +149,33 @@ impl<H: Host, R: Role> Coordinator<H, R> {
                 }
                 Err(interruption) => interruption,
             };
-            if let Interruption::NotLeader = interruption {
-                // The leadership change will drop the shard. Until then, new requests must fail instead of waiting.
-                calls.close();
+            let is_refused = matches!(interruption, Interruption::NotLeader);
+            // A change of leader drops the shard. A refusal proves none: a handover may be abandoned in the same epoch.
+            if calls.is_closed() || is_refused && self.ends_at_refusal() {
                 return;
             }
-            model::reached!("a coordinator began again with what its log has");
+            if !is_refused {
+                model::reached!("a coordinator began again with what its log has");
+            }
             while let Ok(call) = calls.try_recv() {
-                if let Call::Request(_, _, reply) = call {
+                if let Call::Request(_, _, reply) = call
+                    && !is_refused
+                {
                     let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
                 }
             }
             self.host.sleep(RETRY_BACKOFF).await;
         }
+    }
+
+    fn ends_at_refusal(&self) -> bool {
+        model::planted!(
+            self.host.planted(),
+            "coordinator-ends-with-handover",
+            missing: "A coordinator loads its log again if its broker abandons a handover and remains the leader.",
+            had: "Trial's broker",
+            breaks: "its groups or transactions get COORDINATOR_LOAD_IN_PROGRESS until the next election",
+        )
     }
 
     /// Classifies a log error and reports it to the replica manager. Nothing else would report it if only coordinators
@@ -260,7 +281,8 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
                     Some(call) => self.on_calls(call, calls),
                     None => return Interruption::NotLeader,
                 },
-                () = self.coordinator.host.sleep_until(measure_at.unwrap_or_default()), if measure_at.is_some() => continue,
+                () = self.coordinator.host.sleep_until(measure_at.unwrap_or_default()),
+                    if measure_at.is_some() => continue,
                 () = self.coordinator.host.sleep_until(deadline.unwrap_or_default()), if deadline.is_some() => {
                     match self.coordinator.partition.check_can_append(self.coordinator.epoch) {
                         Ok(()) => {

@@ -69,8 +69,8 @@ fn leader_epochs(image: &Image, topic: &str) -> Epochs {
 }
 
 impl<H: Host> Coordinators<H> {
-    /// Checks the state that one group coordinator expects at the share coordinators in `due`, and returns those of them
-    /// that have it now. `None` if the group coordinator is unavailable.
+    /// Checks the state that one group coordinator expects at the share coordinators in `due`, and returns those of
+    /// them that have it now. `None` if the group coordinator is unavailable.
     async fn check_share_groups(&self, image: &Image, shard: PartitionId, mut due: Epochs) -> Option<Epochs> {
         let Answer::Listed(groups) =
             group::base(self.send_to::<Groups>(Some(shard), Ask::List.into(), None).await).ok()?

@@ -2,20 +2,20 @@
 
 use model::{DeliveryState, LeaderEpoch, Offset, PartitionId, ShareProgress, StateBatch};
 use protocol::messages::{
-    DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
-    ReadShareGroupStateSummaryRequest, RequestMessage, WriteShareGroupStateRequest,
-    delete_share_group_state_request as delete, delete_share_group_state_response as deleted,
-    initialize_share_group_state_request as initialize, initialize_share_group_state_response as initialized,
-    read_share_group_state_request as read, read_share_group_state_response as read_result,
-    read_share_group_state_summary_request as summarize, read_share_group_state_summary_response as summary, string,
-    topic_id, uuid, write_share_group_state_request as write, write_share_group_state_response as written,
+    AnyRequest, DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest, delete_share_group_state_request as delete,
+    delete_share_group_state_response as deleted, initialize_share_group_state_request as initialize,
+    initialize_share_group_state_response as initialized, read_share_group_state_request as read,
+    read_share_group_state_response as read_result, read_share_group_state_summary_request as summarize,
+    read_share_group_state_summary_response as summary, string, topic_id, uuid,
+    write_share_group_state_request as write, write_share_group_state_response as written,
 };
 use protocol::share::{FINISHED_COUNT, STATE_EPOCH};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
 use roles::share::{Operation, ShareKey, StoredState};
 
-pub(crate) trait StateApi: RequestMessage<Response: Send> {
+pub(crate) trait StateApi: AnyRequest<Response: Send> {
     type Partition;
     type Result;
 

@@ -70,7 +70,7 @@ pub(super) async fn establish<H: Host>(
         Box::pin(gate.limit(&services.host, authenticate(dispatcher, authentication, connection))).await?
     };
     wait_for_acls(dispatcher).await?;
-    let may_be_node = protocol::extended_api(ApiKey::Vote as i16)
+    let may_be_node = protocol::wire::api(ApiKey::Vote as i16)
         .is_some_and(|api| Access::new(services, session, api, 0).permits_on_cluster(ClusterAction));
     session.identity.get().map(|identity| identity.may_be_node.set(may_be_node));
     link.inbox.authenticated(services.config.request_bytes_max, may_be_node);

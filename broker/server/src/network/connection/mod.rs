@@ -18,7 +18,8 @@ use futures_util::FutureExt;
 use host::{Connection, Host, buggify};
 use model::{Bug, Time};
 use protocol::messages::ApiKey;
-use protocol::{ExtendedResponse, FrameError, Header};
+use protocol::wire::Response;
+use protocol::{FrameError, Header};
 use thiserror::Error;
 
 use self::inbox::{Frame, Inbox};
@@ -124,7 +125,7 @@ impl<H: Host> Link<H> {
         &mut self,
         services: &Services<H>,
         header: &Header,
-        response: ExtendedResponse,
+        response: Response,
     ) -> Result<(), CloseReason> {
         self.outbox.push(services, header.api_key, services.host.now(), Encoded::new(header, response.into())?).await?;
         self.outbox.flush(services).await
@@ -213,7 +214,8 @@ pub(super) async fn serve<H: Host>(
                 tokio::select! {
                     biased;
                     ready = in_flight.next() => ready,
-                    () = async { host.sleep_until(muted_until.unwrap_or_default()).await }, if muted_until.is_some() => continue,
+                    () = async { host.sleep_until(muted_until.unwrap_or_default()).await },
+                        if muted_until.is_some() => continue,
                     filled = link.inbox.fill(&mut link.reader), if needs_input => {
                         filled?;
                         activity.touch(services.host.now());

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::{Connection, FileRange, Host, Writer};
 use model::Time;
-use protocol::{EncodeError, Header, Piece, encode_extended_response_around};
+use protocol::wire::encode_response_around;
+use protocol::{EncodeError, Header, Piece};
 
 use super::CloseReason;
 use super::inbox::PROGRESS_BYTES;
@@ -28,7 +29,7 @@ pub(super) struct Encoded {
 impl Encoded {
     pub(super) fn new(header: &Header, mut reply: Reply) -> Result<Encoded, EncodeError> {
         let lengths: Vec<_> = reply.in_files.iter().map(|range| range.as_ref().map_or(0, FileRange::length)).collect();
-        let pieces = encode_extended_response_around(header, &reply.response, &lengths)?;
+        let pieces = encode_response_around(header, &reply.response, &lengths)?;
         Ok(Encoded { pieces, charge: reply.charge.take(), reply: (!lengths.is_empty()).then_some(reply) })
     }
 

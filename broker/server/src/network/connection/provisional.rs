@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use host::{Host, Tls, timeout};
 use model::{ScramCredential, ScramMechanism, Secret};
-use protocol::{ExtendedRequest, Listeners};
+use protocol::Listeners;
+use protocol::wire::Request;
 use security::scram;
 
 use super::CloseReason;
@@ -87,14 +88,14 @@ impl Provisional {
     pub(super) fn holds_back<H: Host>(&self, services: &Services<H>, request: &Accepted) -> bool {
         let metadata = &services.cluster.metadata;
         let forms_quorum = || match &request.request {
-            Some(ExtendedRequest::Fetch(fetch)) => metadata.is_metadata_fetch(request.header.version, fetch),
+            Some(Request::Fetch(fetch)) => metadata.is_metadata_fetch(request.header.version, fetch),
             Some(
-                ExtendedRequest::Vote(_)
-                | ExtendedRequest::BeginQuorumEpoch(_)
-                | ExtendedRequest::EndQuorumEpoch(_)
-                | ExtendedRequest::FetchSnapshot(_),
+                Request::Vote(_)
+                | Request::BeginQuorumEpoch(_)
+                | Request::EndQuorumEpoch(_)
+                | Request::FetchSnapshot(_),
             )
-            | Some(ExtendedRequest::ApiVersions(_) | ExtendedRequest::SaslHandshake(_))
+            | Some(Request::ApiVersions(_) | Request::SaslHandshake(_))
             | None => true,
             Some(_) => false,
         };

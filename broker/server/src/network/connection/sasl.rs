@@ -12,7 +12,8 @@ use config::security::SaslMechanism;
 use host::Host;
 use model::{Bug, Time};
 use protocol::messages::{ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse, error_message, string};
-use protocol::{ErrorCode, ExtendedRequest, ExtendedResponse, Header};
+use protocol::wire::{Request, Response};
+use protocol::{ErrorCode, Header};
 use security::{Accounts, Exchange, Login, LoginError, Mechanism, Step};
 
 use super::provisional::EarlyPassword;
@@ -39,8 +40,8 @@ fn unauthenticated(why: impl ToString) -> CloseReason {
 }
 
 fn unexpected(accepted: &Accepted) -> CloseReason {
-    let api = protocol::extended_api(accepted.header.api_key)
-        .map_or_else(|| "a request".into(), |api| format!("{:?}", api.key));
+    let api =
+        protocol::wire::api(accepted.header.api_key).map_or_else(|| "a request".into(), |api| format!("{:?}", api.key));
     unauthenticated(format!("the client sent {api} before it had logged in; check its security.protocol"))
 }
 
@@ -55,13 +56,13 @@ pub(super) async fn log_in<H: Host>(
         Some((previous, handshake)) => (Some(previous), handshake),
         None => (None, until_handshake(dispatcher, link).await?),
     };
-    let Some(ExtendedRequest::SaslHandshake(request)) = &handshake.request else { return Err(unexpected(&handshake)) };
+    let Some(Request::SaslHandshake(request)) = &handshake.request else { return Err(unexpected(&handshake)) };
     let name = |(one, _): &(SaslMechanism, _)| one.mechanism.name();
     let offered = authentication.mechanisms.iter().map(|one| string(name(one))).collect();
     let response = SaslHandshakeResponse::default().with_mechanisms(offered);
     let Some((settings, keys)) = authentication.mechanisms.iter().find(|one| name(one) == &*request.mechanism) else {
         let response = response.with_error_code(ErrorCode::UnsupportedSaslMechanism.code());
-        link.respond(services, &handshake.header, ExtendedResponse::SaslHandshake(response)).await?;
+        link.respond(services, &handshake.header, Response::SaslHandshake(response)).await?;
         let why = request
             .mechanism
             .parse::<Mechanism>()
@@ -69,7 +70,7 @@ pub(super) async fn log_in<H: Host>(
             .unwrap_or_else(|| "it is not in sasl.enabled.mechanisms".into());
         return Err(unauthenticated(format!("the client asked for {:?}: {why}", request.mechanism.as_str())));
     };
-    link.respond(services, &handshake.header, ExtendedResponse::SaslHandshake(response)).await?;
+    link.respond(services, &handshake.header, Response::SaslHandshake(response)).await?;
 
     let is_bare = handshake.header.version == 0;
     let mut conversation = Conversation { dispatcher, settings, keys, previous, is_bare, early: None };
@@ -137,7 +138,7 @@ impl<H: Host> Conversation<'_, H> {
             return Ok((None, frame));
         }
         let accepted = self.dispatcher.accept(frame)?;
-        if let Some(ExtendedRequest::SaslAuthenticate(request)) = &accepted.request {
+        if let Some(Request::SaslAuthenticate(request)) = &accepted.request {
             return Ok((Some(accepted.header.clone()), request.auth_bytes.clone()));
         }
         let closed = unexpected(&accepted);
@@ -201,19 +202,19 @@ impl<H: Host> Conversation<'_, H> {
         let response = SaslAuthenticateResponse::default()
             .with_auth_bytes(message.into())
             .with_session_lifetime_ms(lifetime_ms.try_into().unwrap_or(i64::MAX));
-        link.respond(&self.dispatcher.services, &header, ExtendedResponse::SaslAuthenticate(response)).await
+        link.respond(&self.dispatcher.services, &header, Response::SaslAuthenticate(response)).await
     }
 
     async fn fail(&self, link: &mut Link<H>, header: Option<Header>, error: &LoginError) -> CloseReason {
         let (services, mechanism) = (&self.dispatcher.services, self.settings.mechanism);
         model::reached!("a client failed to log in");
         services.host.sleep(services.config.security.failed_login_delay).await;
-        // The client may have a newer password than this node. It retries after a closed connection, but not after an error.
+        // The client may have a newer password than this node. It retries after a disconnect, but not after an error.
         if let Some(header) = header.filter(|_| self.early.is_none()) {
             let response = SaslAuthenticateResponse::default()
                 .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
                 .with_error_message(Some(error_message(&error.response(mechanism))));
-            let _closed_anyway = link.respond(services, &header, ExtendedResponse::SaslAuthenticate(response)).await;
+            let _closed_anyway = link.respond(services, &header, Response::SaslAuthenticate(response)).await;
         }
         unauthenticated(format!("{}: {error}", mechanism.name()))
     }

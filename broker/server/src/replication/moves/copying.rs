@@ -128,7 +128,8 @@ impl<H: Host> ReplicaManager<H> {
     pub(super) async fn sync_copy(&self, copy: &mut LogCopy<H::Disk>) -> Result<(), CopyError> {
         if model::planted!(self.host.planted(), "moved-log-not-synced",
             missing: "A replica that moves to another log directory switches to its copy without syncing it.",
-            had: "any program that copies a file and deletes the original", breaks: "a power loss after the move loses acknowledged records")
+            had: "any program that copies a file and deletes the original",
+            breaks: "a power loss after the move loses acknowledged records")
         {
             return Ok(());
         }

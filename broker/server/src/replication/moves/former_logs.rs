@@ -1,6 +1,6 @@
-//! The logs that moves have replaced. Each stays until the metadata has the replica's new directory: until then only its
-//! name tells a start where the replica is. Without it, a start that lacks the destination's disk would create an empty
-//! log where the metadata expects one, and that would count as in sync.
+//! The logs that moves have replaced. Each stays until the metadata has the replica's new directory: until then only
+//! its name tells a start where the replica is. Without it, a start that lacks the destination's disk would create an
+//! empty log where the metadata expects one, and that would count as in sync.
 
 use host::{Disk, Host, on_disk};
 use model::{DirectoryId, PartitionId};

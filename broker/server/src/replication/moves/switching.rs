@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 1. the copy is sealed and synced | the log |
 //! | 2. it gets the partition's name, still marked as a copy | the log |
-//! | 3. the last appends are copied, and the log's directory is renamed to `…-moved` | the copy, if that rename is durable |
+//! | 3. the last appends are copied; the log's directory is renamed `…-moved` | the copy, if that rename is durable |
 //! | 4. the mark is removed | the copy |
 
 use std::io;

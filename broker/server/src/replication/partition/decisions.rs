@@ -49,8 +49,8 @@ impl<H: Host> Partition<H> {
         Ok(state.log.salvage(from)?)
     }
 
-    /// Whether the producer's transaction that wrote at `offset` was committed; none if it is still open at `end`. The log's producer
-    /// state knows this without the marker.
+    /// Whether the producer's transaction that wrote at `offset` was committed; none if it is still open at `end`. The
+    /// log's producer state knows this without the marker.
     pub(crate) fn outcome(&self, producer: ProducerId, offset: Offset, end: Offset) -> Option<bool> {
         let state = self.state.lock();
         let known = state.log.producers().transactions();
@@ -91,8 +91,8 @@ impl<H: Host> Partition<H> {
         Some((self.id, self.state.lock().replica.admit(Acks::All).ok()?))
     }
 
-    /// Resolves once it is confirmed that no leader had followed that of `epoch` at the time of the call, so this log was
-    /// complete.
+    /// Resolves once it is confirmed that no leader had followed that of `epoch` at the time of the call, so this log
+    /// was complete.
     pub(crate) fn confirm_leadership(&self, epoch: LeaderEpoch) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
         state.replica.check_leads(epoch)?;

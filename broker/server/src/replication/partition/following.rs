@@ -101,7 +101,7 @@ impl<H: Host> Partition<H> {
                 return Ok(());
             }
             if has_unconfirmed_tail {
-                // Deleting the records would keep their producer state, such as a transaction that the leader's log ends.
+                // Deleting the records would keep their producer state, like a transaction that the leader's log ends.
                 model::reached!("a follower discarded the producer state of a tail that may have diverged");
                 self.begin_reset(&mut state, to);
                 return Ok(());

@@ -171,6 +171,8 @@ struct State<H: Host> {
     is_removed: bool,
     /// The log is damaged or the disk is full.
     is_fetching_paused: bool,
+    /// In this leader epoch no follower could get past a damaged batch.
+    blocked_followers_in: Option<LeaderEpoch>,
     /// Up to where its leader had committed when it was last heard.
     leader_high_watermark: Offset,
     /// Where the log is about to begin, and why.
@@ -230,6 +232,7 @@ impl<H: Host> Partition<H> {
             is_checkpoint_queued: false,
             is_removed: false,
             is_fetching_paused: false,
+            blocked_followers_in: None,
             leader_high_watermark: Offset::ZERO,
             next_start: None,
             is_deleting_segments: false,
@@ -464,7 +467,7 @@ impl<H: Host> Partition<H> {
         self.step(&mut self.state.lock(), Input::InSyncInDoubt { partition_epoch }).map(|_| ())
     }
 
-    /// The registration of this process is void, so any leadership has ended. Waiting clients are sent to the new leader.
+    /// This process's registration is void, so any leadership has ended. Waiting clients are sent to the new leader.
     pub(crate) fn resign(&self) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
         state.deferred = None;
@@ -539,7 +542,11 @@ impl<H: Host> Partition<H> {
                 epoch: header.leader_epoch,
                 base: header.base_offset,
                 end: header.end_offset(),
-                crc: if header.record_count == 0 { 0 } else { header.crc },
+                crc: if header.record_count == 0 || storage::repair::is_restored_marker(&header) {
+                    0
+                } else {
+                    header.crc
+                },
             });
             if let Some(stamp) = header.stamp() {
                 self.host.witness(Event::ProducerAppended {

@@ -158,6 +158,13 @@ impl<H: Host> Partition<H> {
         self.state.lock().log.withheld()
     }
 
+    /// True if every follower needs a batch that is damaged here. A leader that reopens its log forgets its proposals,
+    /// so none may be outstanding.
+    pub(crate) fn blocks_followers(&self) -> bool {
+        let state = self.state.lock();
+        state.blocked_followers_in.is_some_and(|epoch| state.replica.leads_alone(epoch))
+    }
+
     /// The partition's offsets, without records.
     pub(crate) fn offsets(&self) -> Read {
         found(&self.state.lock(), Records::default())
@@ -242,7 +249,8 @@ fn end_for_follower<H: Host>(state: &State<H>, offset: Offset, planted: Planted)
         Err(_)
             if model::planted!(planted, "placeholder-replicated",
             missing: "A follower gets the placeholders of a repair only if no other replica may have their records.",
-            had: "Trial's broker", breaks: "in-sync replicas differ, and consumers skip records that one of them has") =>
+            had: "Trial's broker",
+            breaks: "in-sync replicas differ, and consumers skip records that one of them has") =>
         {
             Ok(end)
         }
@@ -262,7 +270,16 @@ fn read_to_end<H: Host>(
 ) -> Result<Read, PartitionError> {
     let end = end_for_follower(state, offset, planted)?;
     let is_there = offset < end && 0 < limits.bytes_max;
-    let records = if is_there { state.log.read_to_send_within(offset, end, limits)? } else { Records::default() };
+    let records = if is_there { state.log.read_to_send_within(offset, end, limits) } else { Ok(Records::default()) };
+    if matches!(records, Err(StorageError::Corrupt { .. }))
+        && state.replica.do_followers_end_by(offset)
+        && !model::planted!(planted, "damage-blocks-followers",
+            missing: "The last in-sync replica repairs a damaged batch that none of its followers has.",
+            had: "Trial's broker", breaks: "followers and consumers never get past that batch")
+    {
+        state.blocked_followers_in = Some(state.replica.leader_epoch());
+    }
+    let records = records?;
     let is_new = offset == log_start && Offset::ZERO < offset && state.is_tiered();
     let producers = if is_new { state.log.sequences_at(offset)?.map(Bytes::from) } else { None };
     let read = Read { log_start: state.log.start(), producers, ..found(state, records) };

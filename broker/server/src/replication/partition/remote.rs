@@ -45,15 +45,15 @@ pub(crate) fn is_restore_between(earlier: LeaderEpoch, later: LeaderEpoch) -> bo
 }
 
 impl<H: Host> State<H> {
-    /// True if restored metadata ends before the local log starts. Until the leader has listed the store, the log start is unknown.
+    /// True if restored metadata ends before the local log. The start is unknown until the leader lists the store.
     pub(super) fn has_forgotten_uploads(&self) -> bool {
         self.enabled_remote().is_some_and(|remote| {
             remote.end < self.log.start() && is_restore_between(remote.leader_epoch, self.replica.leader_epoch())
         })
     }
 
-    /// A follower may keep segments that its leader has deleted. The remote log then tells whether the two logs agree, and
-    /// the metadata has the log start offset, so a handover to that follower brings no deleted record back.
+    /// A follower may keep segments that its leader has deleted. The remote log then tells whether the two logs agree,
+    /// and the metadata has the log start offset, so a handover to that follower brings no deleted record back.
     pub(super) fn compare_with_remote(&self, mut fetch: FollowerFetch) -> FollowerFetch {
         let start = self.log.start();
         let Some(remote) = self.enabled_remote().filter(|_| fetch.log_start < start) else { return fetch };
@@ -160,7 +160,8 @@ impl<H: Host> Partition<H> {
             && remote.start < state.log.start()
             && model::planted!(self.host.planted(), "local-start-as-log-start",
                 missing: "After a restart, a tiered partition starts where its local log does.",
-                had: "Kafka 3.6 (KAFKA-15351, KAFKA-16146)", breaks: "the records in the object store are skipped, and then deleted");
+                had: "Kafka 3.6 (KAFKA-15351, KAFKA-16146)",
+                breaks: "the records in the object store are skipped, and then deleted");
         state.remote = Some(if forgets { Arc::new(remote.starting_at(state.log.start())) } else { remote.clone() });
         if state.seen_copy.is_awaited() {
             self.wake_tiering(&state);
@@ -176,7 +177,8 @@ impl<H: Host> Partition<H> {
             && state.enabled_remote().is_some_and(|remote| state.lacks_remote_end(remote))
             && !model::planted!(self.host.planted(), "remote-log-not-compared",
                 missing: "A new leader does not check that its log has the records that were uploaded.",
-                had: "Kafka before 3.6 (KAFKA-15241)", breaks: "after an unclean election, the two tiers have different records at the same offsets")
+                had: "Kafka before 3.6 (KAFKA-15241)",
+                breaks: "after an unclean election, the two tiers have different records at the same offsets")
     }
 
     /// Restarts the log at the end of the remote log, if an election waits for that. It is retried on each tick.
@@ -282,6 +284,21 @@ impl<H: Host> Partition<H> {
 
     pub(super) fn store(&self) -> Result<&Arc<RemoteStore<H>>, RemoteError> {
         self.store.as_ref().ok_or(RemoteError::NoStore)
+    }
+
+    /// True if a repair has replaced some of these records. It holds the lock for one segment at a time.
+    pub(crate) fn has_placeholders(&self, Range { mut start, end }: Range<Offset>) -> bool {
+        loop {
+            let log = &self.state.lock().log;
+            start = start.max(log.start());
+            if end.min(log.end()) <= start {
+                return false;
+            }
+            if log.first_gap(start, end, usize::MAX).is_some() {
+                return true;
+            }
+            start = log.end_of_segment(start);
+        }
     }
 
     pub(crate) fn local_start(&self) -> Offset {

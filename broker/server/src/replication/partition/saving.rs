@@ -75,9 +75,15 @@ impl<H: Host> Partition<H> {
         let log = self.state.lock().log.directory().to_owned();
         let name = log.rsplit('/').next().unwrap_or_default();
         let Tail { leader_epoch, from, end } = tail;
+        let is_tiered = self.state.lock().is_tiered();
+        let earlier = if is_tiered && from <= self.local_start() {
+            ". Earlier ones may be only in the object store: see `broker doctor`"
+        } else {
+            ""
+        };
         let reason = format!(
             "offsets {from}..{end} of {name} were truncated and may have been committed: the leader of epoch \
-             {leader_epoch} lacks them, as after an unclean election or a restore of its disk"
+             {leader_epoch} lacks them, as after an unclean election or a restore of its disk{earlier}"
         );
         let (disk, log_directory) = (self.host.disk(), replicas.directories.path(self.directory()));
         let error = match set_aside::create(disk, log_directory, name, self.id.topic, &reason).await {
@@ -147,8 +153,8 @@ impl<H: Host> Partition<H> {
     }
 }
 
-/// True if this node crashed and `leader` has restarted since. The checkpoint of the high watermarks is then seconds behind, and the
-/// leader's disk may have been restored from a snapshot meanwhile, so any record in the log may be committed.
+/// True if this node crashed and `leader` has restarted since. The high watermark checkpoint is then seconds behind,
+/// and the leader's disk may have been restored from a snapshot meanwhile, so any record may be committed.
 fn were_both_down<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> bool {
     // A broker epoch is the offset of its registration.
     let registered_at = replicas.cluster.image().brokers.get(&leader).map(|registration| Offset(registration.epoch.0));

@@ -78,7 +78,8 @@ impl Transaction {
                     "marker-after-verification-ignored",
                     missing: "A leader refuses a batch if a marker of its producer has arrived since its verification.",
                     had: "prevented by the verification guard of KIP-890",
-                    breaks: "records follow their own abort marker, and leave a transaction open that blocks the next one",
+                    breaks: "records follow their own abort marker, \
+                             and leave a transaction open that blocks the next one",
                 );
                 return if is_ignored { Ok(()) } else { Err(PartitionError::VerificationOutdated) };
             }
@@ -165,8 +166,8 @@ impl<H: Host> Partition<H> {
         if self.host.planted().has(Bug::UndecidedServed) { high_watermark } else { log.stable_end(high_watermark) }
     }
 
-    /// Records from the offsets `range`, and the aborted transactions among them. The list counts as memory of the response, so there
-    /// are fewer records if it would be too long.
+    /// Records from the offsets `range`, and the aborted transactions among them. The list counts as memory of the
+    /// response, so there are fewer records if it would be too long.
     pub(super) fn read_with_aborted(
         &self,
         log: &Log<H::Disk>,
@@ -191,7 +192,7 @@ impl<H: Host> Partition<H> {
         }
     }
 
-    /// The aborted transactions that overlap `records`, which were read from the offsets `range`: producer and first offset.
+    /// The aborted transactions that overlap `records`, read from the offsets `range`: producer and first offset.
     fn aborted_in(
         &self,
         log: &Log<H::Disk>,

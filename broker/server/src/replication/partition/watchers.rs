@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn an_append_that_wakes_nobody_is_read_by_the_next_fetch() {
+    fn an_append_that_wakes_no_fetch_is_read_by_the_next_one() {
         let (mut fetches, changes) = (Fetches::default(), Arc::default());
         fetches.watch(watcher(&changes, 3), Change::End);
         fetches.notify(Change::SilentEnd);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_kept_who_stopped_waiting() {
+    fn watchers_that_stopped_waiting_are_removed() {
         let (mut fetches, mut watchers) = (Fetches::default(), Vec::new());
         for _ in 0..100 {
             fetches.watch(watcher(&Arc::default(), 0), Change::End);
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fetch_is_called_by_what_it_waits_for_and_looks_at_all_that_changed() {
+    fn a_fetch_wakes_for_the_change_that_it_awaits_and_sees_all_changes() {
         let changes = Arc::default();
         let mut partitions: [Fetches; 3] = Default::default();
         for (number, fetches) in partitions.iter_mut().enumerate() {
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fetch_that_awaits_commits_is_called_by_them() {
+    fn a_commit_wakes_a_fetch_that_awaits_commits() {
         let (consumer, follower) = (Arc::default(), Arc::default());
         let mut fetches = Fetches::default();
         fetches.watch(watcher(&consumer, 0), Change::Commit);

@@ -11,6 +11,7 @@ mod leader;
 mod ownership;
 mod recovery;
 mod survey;
+mod unexplained;
 mod upload;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use self::commit::{command_of, delete_below};
 use self::leader::Leader;
+pub(crate) use self::unexplained::{Unexplained, unexplained_objects};
 use super::ReplicaManager;
 use super::partition::{Partition, PartitionError};
 use crate::remote::{Activity, RemoteError, RemoteStore};
@@ -67,8 +69,7 @@ pub(crate) struct Size {
     pub(crate) remote_bytes: u64,
     pub(crate) remote_segments: u64,
     pub(crate) lag_bytes: u64,
-    /// How many objects the metadata cannot explain, and the first of them.
-    pub(crate) unexplained: Option<(u64, model::remote::RemoteSegment)>,
+    pub(crate) unexplained: Option<Unexplained>,
 }
 
 /// What the work on all partitions shares.
@@ -93,8 +94,8 @@ struct Tiering<H: Host> {
 struct Schedule {
     listed_at: Time,
     intervals: u32,
-    /// The requests of the last listing, besides the first. Each makes the pause longer, so that the rate of requests does not
-    /// grow with the partition.
+    /// The requests of the last listing, besides the first. Each makes the pause longer, so that the rate of requests
+    /// does not grow with the partition.
     more_pages: u32,
 }
 
@@ -132,7 +133,11 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
         is_only_user: Mutex::new(false),
     });
     let mut tasks: BTreeMap<PartitionId, (Arc<Notify>, Task)> = BTreeMap::new();
-    let _others = [host::spawn(&host, tiering.clone().probe()), host::spawn(&host, tiering.clone().clean_up())];
+    let _others = [
+        host::spawn(&host, tiering.clone().probe()),
+        host::spawn(&host, tiering.clone().clean_up()),
+        host::spawn(&host, tiering.clone().find_forgotten()),
+    ];
     loop {
         let due = std::mem::take(&mut *store.due.lock());
         for id in due {
@@ -195,8 +200,7 @@ impl<H: Host> Tiering<H> {
         let log = partition.remote().unwrap_or_default();
         let offsets = partition.local_start().max(log.start)..end;
         if !offsets.is_empty() {
-            self.check_store().await?;
-            self.store.check_has(partition.id, &log, offsets).await?;
+            self.check_copy(partition.id, &log, offsets).await?;
             partition.saw_copy(end);
         }
         Ok(())
@@ -291,16 +295,5 @@ pub(crate) fn problems<H: Host>(replicas: &ReplicaManager<H>) -> Vec<String> {
         Some((topic, index)) => format!("{}/{index}: {error}", topic.name),
         None => error,
     };
-    store.health.problems().into_iter().map(describe).collect()
-}
-
-/// One sentence for each partition that has some.
-pub(crate) fn unexplained_objects<H: Host>(replicas: &ReplicaManager<H>) -> Vec<String> {
-    let image = replicas.cluster.image();
-    let describe = |(id, size): (&PartitionId, &Size)| {
-        let ((count, first), topic) = (size.unexplained?, image.topics.get(&id.topic)?);
-        let name = replicas.store.as_ref()?.name(*id, &first.to_string());
-        Some(format!("{}/{}: {count} object(s), such as {name}", topic.name, id.index))
-    };
-    replicas.remote_sizes.lock().iter().filter_map(describe).collect()
+    store.health.problems().into_iter().map(describe).chain(unexplained::unserved_records(replicas)).collect()
 }

@@ -1,19 +1,20 @@
 //! Whether the store is this cluster's, and whether a clone uses it too.
 //!
-//! An unmounted directory or a wrong bucket lists as empty, so a listing means something only beside the store's id, which the
-//! metadata records. A clone has the same ids and knows the same objects, so neither side may delete any.
+//! An unmounted directory or a wrong bucket lists as empty, so a listing means something only beside the store's id,
+//! which the metadata records. A clone has the same ids and knows the same objects, so neither side may delete any.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use host::{Host, timeout};
-use model::PartitionId;
-use model::remote::RemoteObject;
+use model::remote::{RemoteLog, RemoteObject};
+use model::{Offset, PartitionId};
 use roles::controller::STORE_ID;
 
 use super::{Tiering, commit};
 use crate::remote::{Activity, RemoteError, UserMark, Users};
 
-/// So many partitions are searched for an object before a store of release 85fcbc68 is refused.
+/// So many partitions are searched for an object before a store of release 0.1.3 is refused.
 const SEARCHED_PARTITIONS_MAX: usize = 100;
 
 impl<H: Host> Tiering<H> {
@@ -26,7 +27,8 @@ impl<H: Host> Tiering<H> {
         if self.store.ids().await?.contains(&id)
             || model::planted!(self.replicas.host.planted(), "store-id-unchecked",
                 missing: "A broker uses an object store only if it has the id that the metadata records.",
-                had: "Trial's broker", breaks: "records are uploaded to an empty mount point, and deleted from the disks")
+                had: "Trial's broker",
+                breaks: "records are uploaded to an empty mount point, and deleted from the disks")
         {
             return Ok(());
         }
@@ -34,7 +36,19 @@ impl<H: Host> Tiering<H> {
         Err(RemoteError::WrongStore(self.store.id_name(&id)))
     }
 
-    fn recorded_id(&self) -> Option<String> {
+    /// Checks that the cluster's store has these records. It can be swapped or swapped back between any two requests.
+    pub(super) async fn check_copy(
+        &self,
+        id: PartitionId,
+        log: &RemoteLog,
+        offsets: Range<Offset>,
+    ) -> Result<(), RemoteError> {
+        self.check_store().await?;
+        self.store.check_has(id, log, offsets).await?;
+        self.check_store().await
+    }
+
+    pub(super) fn recorded_id(&self) -> Option<String> {
         self.replicas.cluster.image().store_id().map(str::to_owned)
     }
 

@@ -29,7 +29,8 @@ impl<H: Host> Leader<H> {
             model::reached!("the object store had a later start offset than the metadata");
             return Some(log.starting_at(deleted_below));
         }
-        (local_start < last.end).then(|| {
+        // An upload with placeholders would hide the loss, and the object if it is restored.
+        (local_start < last.end && !self.partition.has_placeholders(last.start.max(local_start)..last.end)).then(|| {
             let mut shorter = log.clone();
             shorter.end = last.start.max(local_start);
             tracing::warn!(%partition, from = %shorter.end, "objects are missing from the store; uploading them again");
@@ -39,8 +40,8 @@ impl<H: Host> Leader<H> {
     }
 
     /// Extends the remote log to the start of the local one, with the objects that restored metadata has forgotten.
-    /// Without a restore, offsets that no object has were deleted by a replica that had not yet heard of tiering. It is one commit, so
-    /// that after a failure the next leader still sees that the state is from a backup.
+    /// Without a restore, offsets that no object has were deleted by a replica that had not yet heard of tiering. It is
+    /// one commit, so that after a failure the next leader still sees that the state is from a backup.
     pub(super) async fn close_gap(&self, tiering: &Tiering<H>) -> Result<(), TieringError> {
         // Only then is it known which of the objects that reach into the local log are committed.
         self.partition.look_up(Lookup::Latest, Requester::Consumer(Isolation::ReadUncommitted), self.epoch).await?;

@@ -11,6 +11,7 @@ use model::remote::{RemoteLog, RemoteObject, RemoteSegment, UploadId};
 use model::{LeaderEpoch, Offset, PartitionId, Planted};
 
 use super::Tiering;
+use super::unexplained::Unexplained;
 use crate::remote::RemoteError;
 use crate::replication::partition::is_restore_between;
 
@@ -28,8 +29,8 @@ pub(super) struct Survey {
     pub(super) segments: u64,
     /// The first segments, so that retention needs no listing.
     pub(super) oldest: VecDeque<RemoteSegment>,
-    /// How many objects are of another history, and the first of them.
-    pub(super) unexplained: Option<(u64, RemoteSegment)>,
+    /// The objects of another history.
+    pub(super) unexplained: Option<Unexplained>,
     /// The first offsets that no object has, and the last ones.
     pub(super) gaps: Vec<Range<Offset>>,
     /// The highest start offset that an object records.
@@ -133,7 +134,10 @@ impl Survey {
     }
 
     pub(super) fn problem(&self) -> Option<RemoteError> {
-        self.gaps.first().map(|gap| RemoteError::Missing(gap.start)).or_else(|| self.deletion_error.clone())
+        self.gaps
+            .first()
+            .map(|gap| RemoteError::Gap { start: gap.start, end: gap.end })
+            .or_else(|| self.deletion_error.clone())
     }
 
     pub(super) fn is_of(&self, log: &RemoteLog) -> bool {
@@ -173,7 +177,7 @@ impl Pass<'_> {
         match object {
             RemoteObject::Segment(segment) if self.is_of_another_history(&segment) => {
                 model::reached!("an object of another history was kept");
-                self.survey.unexplained.get_or_insert((0, segment)).0 += 1;
+                Unexplained::add(&mut self.survey.unexplained, &segment);
             }
             RemoteObject::Segment(segment) if self.epoch < segment.upload.leader_epoch => {}
             _ if is_below(&object, log.start) => self.garbage.push(object),
@@ -288,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_deleted_covered_or_never_committed_is_garbage() {
+    fn only_deleted_covered_or_uncommitted_objects_are_garbage() {
         let objects = [
             "100_0_1_1",   // below the start
             "150_100_1_1", // covered by the next
@@ -315,7 +319,7 @@ mod tests {
     fn the_start_passes_an_object_from_before_a_restore_only_within_the_shared_history() {
         let kept = |log| {
             let (survey, garbage) = survey(log, 10_005, &["200_100_1_1", "200_100_20009_20009"]);
-            (survey.unexplained.map(|(count, _)| count), garbage.len())
+            (survey.unexplained.map(|objects| objects.count), garbage.len())
         };
         assert_eq!(kept("1 9 true 300 500 0 0 0 1@300"), (Some(1), 1));
         assert_eq!(kept("1 9 true 300 500 0 0 0 10002@300"), (Some(2), 0));

@@ -67,8 +67,7 @@ impl<H: Host> Leader<H> {
         };
         let Some(log) = extended(&self.remote()) else { return Ok(()) };
         // The store may have been unmounted for some of them.
-        tiering.check_store().await?;
-        tiering.store.check_has(self.partition.id, &log, from..log.end).await?;
+        tiering.check_copy(self.partition.id, &log, from..log.end).await?;
         model::reached!("an upload was about to be committed");
         self.commit(tiering, extended).await
     }

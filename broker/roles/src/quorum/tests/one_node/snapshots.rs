@@ -29,7 +29,7 @@ fn installing() -> Quorum {
 }
 
 #[test]
-fn a_snapshot_takes_the_place_of_the_log_and_the_next_fetch_goes_on_behind_it() {
+fn a_snapshot_replaces_the_log_and_fetching_continues_after_it() {
     let mut quorum = installing();
     let out = step(&mut quorum, 30, Input::SnapshotInstalled { snapshot: SNAPSHOT, end: SNAPSHOT.end, voters: None });
     assert!(out.contains(&Output::HighWatermark { to: Offset(40) }));
@@ -39,7 +39,7 @@ fn a_snapshot_takes_the_place_of_the_log_and_the_next_fetch_goes_on_behind_it() 
 }
 
 #[test]
-fn who_installs_a_snapshot_asks_for_nothing_and_does_not_stand() {
+fn a_node_that_installs_a_snapshot_neither_fetches_nor_starts_an_election() {
     let mut quorum = installing();
     for at_ms in [3_000, 6_000, 9_000, 12_000] {
         let out = step(&mut quorum, at_ms, Input::Tick);
@@ -54,7 +54,7 @@ fn who_installs_a_snapshot_asks_for_nothing_and_does_not_stand() {
 }
 
 #[test]
-fn a_piece_that_is_not_the_next_one_is_refused_and_all_is_asked_for_again() {
+fn an_out_of_order_chunk_is_refused_and_the_download_restarts() {
     for wrong in [
         piece(3, b"012"),
         piece(0, b""),
@@ -75,7 +75,7 @@ fn a_piece_that_is_not_the_next_one_is_refused_and_all_is_asked_for_again() {
 }
 
 #[test]
-fn a_snapshot_that_ends_below_what_is_committed_here_is_not_taken() {
+fn a_snapshot_below_the_local_high_watermark_is_refused() {
     let (mut quorum, id) = follower();
     let spans = vec![Span { epoch: LeaderEpoch(2), start: Offset(10), end: Offset(50), voters: None }];
     let records = Body::Records { high_watermark: Offset(50), spans, records: Bytes::new() };
@@ -87,7 +87,7 @@ fn a_snapshot_that_ends_below_what_is_committed_here_is_not_taken() {
 }
 
 #[test]
-fn a_leader_offers_its_newest_snapshot_for_deleted_records_and_counts_fetches_of_it_as_contact() {
+fn a_leader_offers_its_newest_snapshot_and_counts_snapshot_fetches_as_contact() {
     let mut quorum = leader();
     let first = SnapshotId { end: Offset(8), epoch: LeaderEpoch(2) };
     step(&mut quorum, 3010, Input::SnapshotTaken { snapshot: first });

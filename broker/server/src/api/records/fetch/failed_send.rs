@@ -2,8 +2,8 @@
 
 use host::{FileRange, Host, on_disk};
 use model::PartitionId;
-use protocol::ExtendedResponse;
 use protocol::messages::topic_id;
+use protocol::wire::Response;
 use storage::StorageError;
 
 use crate::api::Services;
@@ -12,11 +12,11 @@ use crate::api::Services;
 /// again and reports a disk error to the replica manager, or else the client would retry forever.
 pub(crate) async fn check_failed_send<H: Host>(
     services: &Services<H>,
-    response: &ExtendedResponse,
+    response: &Response,
     position: usize,
     range: &FileRange,
 ) {
-    let ExtendedResponse::Fetch(response) = response else { return };
+    let Response::Fetch(response) = response else { return };
     let unsent = response
         .responses
         .iter()

@@ -42,8 +42,8 @@ const EVICTION_AGE: Duration = Duration::from_secs(120);
 /// Partitions in all sessions together. This bounds their memory to about 60 MB.
 const PARTITIONS_MAX: usize = 200_000;
 
-/// A follower's first fetch after this time reads all its partitions, even if none changed. The value is Kafka's default
-/// for `replica.fetch.wait.max.ms`.
+/// A follower's first fetch after this time reads all its partitions, even if none changed. The value is Kafka's
+/// default for `replica.fetch.wait.max.ms`.
 const SCAN_INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// They are also read at least this many times within `replica.lag.time.max.ms`, so an idle follower stays in sync.
 const SCANS_BEFORE_LAG: u32 = 8;

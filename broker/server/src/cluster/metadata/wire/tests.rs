@@ -24,7 +24,7 @@ fn response(high_watermark: i64) -> FetchResponse {
 }
 
 #[test]
-fn a_record_of_voters_that_a_program_does_not_know_is_named_committed_or_not() {
+fn an_unsupported_voters_record_is_reported_whether_committed_or_not() {
     for high_watermark in [7, 8] {
         match parse_fetch_response(response(high_watermark), MetadataVersion::NEWEST).unwrap().response.body {
             Body::Records { spans, .. } => assert_eq!(spans[0].voters.as_ref().map(VoterSet::len), Some(2)),

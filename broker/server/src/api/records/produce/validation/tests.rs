@@ -10,8 +10,8 @@ const NOW: i64 = 1_700_000_000_000;
 const HOUR: i64 = 3_600_000;
 const NEVER: &str = "9223372036854775807";
 
-/// Validates a batch with these record timestamps and `max` in its header. Returns the maximum timestamp that is stored,
-/// or the positions of the refused records. Compression must not change the result.
+/// Validates a batch with these record timestamps and `max` in its header. Returns the maximum timestamp that is
+/// stored, or the positions of the refused records. Compression must not change the result.
 fn check(times: &[i64], max: i64, before_max: &str) -> Result<i64, Vec<i32>> {
     let key = "message.timestamp.before.max.ms".to_owned();
     let topic = Topic { configs: [(key, before_max.to_owned())].into(), ..Topic::default() };
