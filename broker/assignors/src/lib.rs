@@ -1,8 +1,8 @@
-//! Who reads what in a group: the coordinator of a consumer group asks it, and so does the leader of a classic one, which is a client.
+//! Partition assignors, used by the coordinator of a consumer group and by the client that leads a classic group.
 //!
-//! `uniform` gives everybody as many partitions as the others have, or one more, and moves as few as it must. `range` gives the first members
-//! the first partitions of each topic, so that partitions of one number lie together wherever topics are as large. `round_robin` deals all
-//! partitions out in turn.
+//! `uniform` gives everybody as many partitions as the others have, or one more, and moves as few as it must. `range`
+//! gives the first members the first partitions of each topic, so that partitions of one number lie together wherever
+//! topics are as large. `round_robin` deals all partitions out in turn.
 //!
 //! Absent from here: everything but members, topics and numbers.
 //!
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn range_keeps_partitions_of_one_number_together() {
+    fn range_assigns_equally_numbered_partitions_to_the_same_member() {
         let topics = BTreeMap::from([(1, 3), (2, 3)]);
         let assigned = range(&members(&[vec![1, 2], vec![1, 2]]), &topics);
         let first = Partitions::from([(1, [0, 1].into()), (2, [0, 1].into())]);
@@ -189,17 +189,17 @@ mod tests {
     }
 
     #[test]
-    fn round_robin_deals_in_turn_and_passes_over_who_does_not_want() {
+    fn round_robin_skips_members_that_are_not_subscribed() {
         let assigned = round_robin(&members(&[vec![1, 2], vec![1]]), &BTreeMap::from([(1, 3), (2, 2)]));
         assert_eq!(assigned[&0], Partitions::from([(1, [0, 2].into()), (2, [0, 1].into())]));
         assert_eq!(assigned[&1], Partitions::from([(1, [1].into())]));
     }
 
     proptest! {
-        /// Each partition that anybody wants has one reader who wants it; nobody has two more than another could take from it; and where
-        /// nothing has changed, nothing moves.
+        /// Each partition that anybody wants has one reader who wants it; nobody has two more than another could take
+        /// from it; and where nothing has changed, nothing moves.
         #[test]
-        fn uniform_is_whole_even_and_sticky(
+        fn uniform_is_complete_balanced_and_sticky(
             wants in proptest::collection::vec(proptest::collection::vec(1_u8..5, 0..4), 1..8),
             counts in proptest::collection::vec(0_i32..9, 4),
             leaves in 0_usize..8,
@@ -211,7 +211,8 @@ mod tests {
                 for (topic, &count) in &topics {
                     let is_wanted = members.values().any(|member| member.topics.contains(topic));
                     for partition in 0..count {
-                        let has = |partitions: &Partitions<u8>| partitions.get(topic).is_some_and(|own| own.contains(&partition));
+                        let has = |partitions: &Partitions<u8>|
+                            partitions.get(topic).is_some_and(|own| own.contains(&partition));
                         let readers: Vec<_> = assigned.iter().filter(|(_, partitions)| has(partitions)).collect();
                         prop_assert_eq!(readers.len(), usize::from(is_wanted));
                         for (reader, own) in readers {

@@ -135,6 +135,13 @@ impl host::ObjectStore for Bucket {
         })
     }
 
+    fn directories(&self, directory: String) -> StoreRequest<'_, Vec<String>> {
+        self.run(move |at| async move {
+            let listed = at.store.list_with_delimiter(Some(&at.path(&directory))).await?;
+            Ok(listed.common_prefixes.iter().filter_map(|path| Some(path.filename()?.to_owned())).collect())
+        })
+    }
+
     fn delete(&self, names: Vec<String>) -> StoreRequest<'_, ()> {
         self.run(|at| async move {
             let paths: Vec<_> = names.iter().map(|name| Ok(at.path(name))).collect();

@@ -8,7 +8,7 @@ use crate::requests::{TIMEOUT, connect_to_new_broker, create};
 const INVALID_REQUEST: i16 = ErrorCode::InvalidRequest.code();
 
 #[tokio::test]
-async fn metadata_goes_by_topic_ids_whatever_the_names_are() {
+async fn metadata_requests_prefer_topic_ids_to_names() {
     let (_home, _node, mut channel) = connect_to_new_broker().await;
     let id = channel.call(7, &create("orders"), TIMEOUT).await.unwrap().topics[0].topic_id;
     let topic = |name, id| {

@@ -4,23 +4,8 @@ mod controller_address;
 mod doctor;
 
 use std::fmt::Write;
-use std::net::TcpListener;
-use std::sync::atomic::{AtomicU16, Ordering};
 
-use crate::support::{Running, printed, run, run_with, signal};
-
-/// Three ports in a row that are free now.
-pub(crate) fn ports() -> u16 {
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    // Tests of this binary run at the same time.
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
-    // Below 32768, from where Linux takes the ports of outgoing connections.
-    let mut first = 20_000 + (std::process::id() % 400) as u16 * 20 + TAKEN.fetch_add(9, Ordering::Relaxed);
-    while !(first..first + 3).all(is_free) {
-        first += 3;
-    }
-    first
-}
+use crate::support::{Running, ports, printed, run, run_with, signal};
 
 #[test]
 fn a_cluster_of_three_survives_the_kill_of_any_one() {

@@ -6,7 +6,7 @@ use std::process::Command;
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/deploy");
 
 #[test]
-fn the_image_has_a_whole_configuration() {
+fn the_image_has_a_complete_configuration() {
     let text = read_to_string(format!("{FILES}/container.toml")).unwrap();
     let config = broker::read_config("container.toml", &text).unwrap();
     assert_eq!(config.advertised().to_string(), "localhost:9092");

@@ -1,4 +1,4 @@
-//! Real processes and the level of the metadata: a directory that a release wrote which knew nothing of levels, raised and lowered.
+//! `metadata.version` with real processes: upgrades and downgrades a directory from a release without levels.
 
 use std::path::Path;
 
@@ -7,8 +7,8 @@ use crate::support::{printed, refused, run, run_with, single, single_with};
 /// What a node left that wrote three records to `orders`, before there were levels.
 const OLD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/level-1");
 
-/// `format-N` is what a node of data format N left: 120 records of `orders` in several files, and `balances`, compacted. Format 3 also has a
-/// group's offset, and three transactions in `payments`, of which one was aborted.
+/// `format-N` is what a node of data format N left: 120 records of `orders` in several files, and `balances`,
+/// compacted. Format 3 also has a group's offset, and three transactions in `payments`, of which one was aborted.
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures");
 
 fn copy(from: &Path, to: &Path) {
@@ -25,7 +25,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn directories_of_earlier_formats_are_opened_whole() {
+fn directories_of_earlier_formats_open_without_loss() {
     for format in 1..=3 {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("data");
@@ -58,10 +58,10 @@ fn directories_of_earlier_formats_are_opened_whole() {
     }
 }
 
-/// `killed-N` is what `kill -9` left of a node of data format N, with the 120 records of `orders`. In format 5 the segment
-/// was then cut, as by a power loss, so that most of them are only in the journal.
+/// `killed-N` is what `kill -9` left of a node of data format N, with the 120 records of `orders`. In format 5 the
+/// segment was then cut, as by a power loss, so that most of them are only in the journal.
 #[test]
-fn directories_that_a_kill_left_are_opened_whole_in_every_format() {
+fn directories_of_a_killed_node_open_without_loss_in_every_format() {
     for format in 1..=5 {
         let data = tempfile::tempdir().unwrap();
         copy(Path::new(&format!("{FIXTURES}/killed-{format}")), data.path());
@@ -81,8 +81,8 @@ fn directories_that_a_kill_left_are_opened_whole_in_every_format() {
     }
 }
 
-/// `killed-7` is what `kill -9` left of release 85fcbc68, with its object store. Most records of `orders` are only in the
-/// store, and a share group has finished three of the six `jobs`.
+/// `killed-7` is what `kill -9` left of release 0.1.3, with its object store. Most records of `orders` are only in
+/// the store, and a share group has finished three of the six `jobs`.
 #[test]
 fn format_7_is_opened_with_its_tiered_store_and_its_share_state() {
     let home = tempfile::tempdir().unwrap();
@@ -101,7 +101,7 @@ fn format_7_is_opened_with_its_tiered_store_and_its_share_state() {
 }
 
 #[test]
-fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
+fn a_directory_at_level_1_can_be_read_upgraded_and_downgraded() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     copy(Path::new(OLD), &data);

@@ -171,7 +171,7 @@ fn a_start_completes_a_committed_move() {
 }
 
 #[test]
-fn a_replica_whose_new_disk_is_lost_during_the_move_stays_offline_and_its_former_log_is_kept() {
+fn losing_the_target_disk_of_a_move_leaves_the_replica_offline_with_its_old_log() {
     let mut node = Node::new();
     node.stop();
     node.copy_log();

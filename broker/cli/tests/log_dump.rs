@@ -35,7 +35,7 @@ fn of_kind<'a>(lines: &'a [Value], kind: &str) -> Vec<&'a Value> {
 }
 
 #[test]
-fn every_file_of_a_partition_is_shown_for_people_and_for_programs() {
+fn every_file_of_a_partition_is_dumped_as_text_and_as_json() {
     let (_directory, orders) = partition();
     let shown = printed(run(&["log", "dump", &orders, "--records"]));
     for part in [
@@ -63,7 +63,7 @@ fn every_file_of_a_partition_is_shown_for_people_and_for_programs() {
 }
 
 #[test]
-fn a_torn_or_damaged_file_is_shown_as_far_as_it_goes_and_named() {
+fn a_torn_or_damaged_file_is_dumped_up_to_the_damage_and_reported() {
     let (_directory, orders) = partition();
     let segment = format!("{orders}/00000000000000000000.log");
     let whole = fs::read(&segment).unwrap();
@@ -90,7 +90,7 @@ fn a_torn_or_damaged_file_is_shown_as_far_as_it_goes_and_named() {
 }
 
 #[test]
-fn what_is_no_log_is_one_clear_line() {
+fn a_path_that_is_not_a_log_gives_a_one_line_error() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     fs::write(path("notes.txt"), "x").unwrap();

@@ -1,4 +1,4 @@
-//! A broker of a cluster starts with an empty directory, as it does when its disk is not mounted, and then with its own again.
+//! A broker of a cluster starts with an empty directory, as when its disk is not mounted, then with its own again.
 
 mod rollback;
 
@@ -30,7 +30,7 @@ fn serve(file: &str) -> Running {
 }
 
 #[test]
-fn what_was_on_a_disk_that_is_not_mounted_is_served_by_nobody_until_it_is() {
+fn partitions_on_an_unmounted_disk_are_offline_until_it_is_mounted() {
     let directory = tempfile::tempdir().unwrap();
     let [controller, own] = [free_port(), free_port()];
     let address = format!("127.0.0.1:{own}");

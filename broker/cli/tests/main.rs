@@ -1,4 +1,4 @@
-//! The integration tests of `broker`, in one binary so that they are linked once and share the CPUs.
+//! The quick integration tests of `broker`, in one binary so that they are linked once and share the CPUs.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 #![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
 
@@ -13,13 +13,13 @@ mod kafka_keys;
 mod listeners;
 mod log_dir_moves;
 mod log_dump;
-mod logins;
 mod lost_directory;
 mod metrics;
 mod not_ready;
 mod operating;
 mod quotas;
 mod records;
+mod replay;
 mod requests;
 mod revocation;
 mod security;

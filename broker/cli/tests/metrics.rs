@@ -65,7 +65,7 @@ fn read_in_group(address: &str, count: usize) {
 }
 
 #[test]
-fn what_was_written_read_and_synced_is_counted() {
+fn writes_reads_and_syncs_are_counted() {
     let watched = watched();
     write_records(&watched.address, 2_000);
     let (status, page) = get(&watched.metrics, "/metrics");
@@ -94,7 +94,7 @@ fn what_was_written_read_and_synced_is_counted() {
 fn group_lag_is_exported() {
     let watched = watched();
     write_records(&watched.address, 10);
-    // Only a partition with a committed offset has a lag, and the member may leave before it has one for an empty partition.
+    // Lag needs a committed offset, and the member may leave before it has one for an empty partition.
     let write =
         |lines| printed(run_with(&["produce", "orders", "--partition", "0", "--bootstrap", &watched.address], lines));
     write("zero\n");
@@ -129,7 +129,8 @@ fn a_node_without_a_majority_is_healthy_but_not_ready() {
     drop(taken);
     let config = directory.path().join("broker.toml");
     let text = format!(
-        "\"listeners\" = \"127.0.0.1:{}\"\n\"metrics.listener\" = \"127.0.0.1:{}\"\n\"cluster.id\" = \"three\"\n\"log.dirs\" = {:?}\n\
+        "\"listeners\" = \"127.0.0.1:{}\"\n\"metrics.listener\" = \"127.0.0.1:{}\"\n\"cluster.id\" = \"three\"\n\
+         \"log.dirs\" = {:?}\n\
          \"controller.quorum.voters\" = [\"1@127.0.0.1:{}\", \"2@127.0.0.1:{}\", \"3@127.0.0.1:{}\"]\n",
         ports[0],
         ports[3],
@@ -196,7 +197,7 @@ fn a_restarted_broker_is_ready_only_when_it_is_back_in_sync() {
 }
 
 #[test]
-fn the_dashboard_shows_nothing_that_a_node_does_not_tell() {
+fn the_dashboard_uses_only_exported_metrics() {
     let watched = watched();
     write_records(&watched.address, 10);
     read_in_group(&watched.address, 10);

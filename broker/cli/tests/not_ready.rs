@@ -35,7 +35,7 @@ fn connect(address: &str) -> TcpStream {
 }
 
 #[test]
-fn a_broker_that_is_not_registered_yet_denies_no_topic() {
+fn an_unregistered_broker_does_not_report_topics_as_unknown() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     let (node, address) = single(data.to_str().unwrap());
@@ -49,7 +49,8 @@ fn a_broker_that_is_not_registered_yet_denies_no_topic() {
     let known = std::fs::read_to_string(data.join("meta.properties")).unwrap();
     let cluster = known.lines().find_map(|line| line.strip_prefix("cluster.id=")).unwrap();
     let text = format!(
-        "\"cluster.id\" = \"{cluster}\"\n\"listeners\" = \"{own}\"\n\"log.dirs\" = {data:?}\n\"controller.quorum.voters\" = \"1@{own},2@{other}\"\n"
+        "\"cluster.id\" = \"{cluster}\"\n\"listeners\" = \"{own}\"\n\"log.dirs\" = {data:?}\n\
+         \"controller.quorum.voters\" = \"1@{own},2@{other}\"\n"
     );
     std::fs::write(&config, text).unwrap();
     let _node = Running::start(&["serve", "--config", config.to_str().unwrap()]);

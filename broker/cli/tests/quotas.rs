@@ -5,9 +5,9 @@ use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{ApiVersionsRequest, DescribeClusterRequest, FetchRequest, MetadataRequest, topic_name};
 use tempfile::TempDir;
 
-use crate::cluster::ports;
-use crate::logins::link::Link;
 use crate::revocation::{PATIENCE, eventually, start};
+use crate::support::link::Link;
+use crate::support::ports;
 use crate::support::{Running, printed, run};
 
 /// With an inter-broker listener at the returned port, then one for clients and one for controllers.
@@ -15,8 +15,10 @@ fn node() -> (TempDir, Running, u16) {
     let (folder, port) = (tempfile::tempdir().unwrap(), ports());
     let [internal, client, controller] = [0, 1, 2].map(|index| format!("127.0.0.1:{}", port + index));
     let settings = format!(
-        "listeners=PLAINTEXT://{internal},CLIENT://{client},CONTROLLER://{controller}\ncontroller.listener.names=CONTROLLER\n\
-         controller.quorum.voters=1@{controller}\nnum.partitions=1\nauto.create.topics.enable=true\nquota.window.num=2\n"
+        "listeners=PLAINTEXT://{internal},CLIENT://{client},CONTROLLER://{controller}\n\
+         controller.listener.names=CONTROLLER\n\
+         controller.quorum.voters=1@{controller}\nnum.partitions=1\nauto.create.topics.enable=true\n\
+         quota.window.num=2\n"
     );
     let node = start(&folder, 1, &settings);
     node.says("ready");

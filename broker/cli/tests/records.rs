@@ -56,7 +56,7 @@ impl Client {
         Client { channel, topic_id }
     }
 
-    async fn call<R: RequestMessage + Sync>(&mut self, version: i16, request: R) -> R::Response {
+    async fn call<R: AnyRequest + Sync>(&mut self, version: i16, request: R) -> R::Response {
         self.channel.call(version, &request, TIMEOUT).await.unwrap()
     }
 

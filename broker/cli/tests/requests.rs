@@ -29,7 +29,7 @@ pub(crate) async fn connect_to_new_broker() -> (TempDir, Running, Channel<RealHo
     (home, node, channel)
 }
 
-async fn receive<R: RequestMessage>(channel: &mut Channel<RealHost>, version: i16) -> R::Response {
+async fn receive<R: AnyRequest>(channel: &mut Channel<RealHost>, version: i16) -> R::Response {
     decode_response::<R>(version, channel.receive().await.unwrap().1).unwrap()
 }
 
@@ -117,7 +117,7 @@ async fn each_listener_serves_and_advertises_only_its_own_apis() {
 }
 
 #[test]
-fn an_unsupported_version_is_logged_and_closes_the_connection_after_the_responses_before_it() {
+fn an_unsupported_version_is_logged_and_disconnects_after_earlier_responses() {
     let home = tempfile::tempdir().unwrap();
     let mut command = broker(&["serve", "--listen", "127.0.0.1:0", "--stop-with-stdin", "--data"]);
     command.arg(home.path().join("data")).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

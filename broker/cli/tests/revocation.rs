@@ -8,9 +8,9 @@ use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource
 use protocol::messages::{IncrementalAlterConfigsRequest, string};
 use tempfile::TempDir;
 
-use crate::cluster::ports;
-use crate::logins::HERE;
-use crate::logins::link::{Link, tls};
+use crate::support::LOGIN_FILES;
+use crate::support::link::{Link, tls};
+use crate::support::ports;
 use crate::support::{Running, printed, run_with};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
@@ -36,12 +36,13 @@ pub(crate) fn start(folder: &TempDir, id: u16, settings: &str) -> Running {
 
 /// Three voters with one listener, each with a SCRAM user of its own.
 #[test]
-fn a_super_users_old_passwords_are_served_nothing_after_a_full_outage() {
+fn a_super_users_old_passwords_give_no_access_after_a_full_outage() {
     let (folder, first) = (tempfile::tempdir().unwrap(), ports());
     let users = ["n0", "n1", "n2", "admin"];
     let login = |user: &str| {
         format!(
-            "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username={user} password=first;"
+            "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username={user} \
+             password=first;"
         )
     };
     let node = |id: u16| {
@@ -100,14 +101,17 @@ fn set_trust_store(link: &mut Link, listener: &str, path: &str) -> Option<String
 fn a_replaced_trust_store_does_not_return_with_a_restart_or_a_missing_file() {
     let (folder, internal) = (tempfile::tempdir().unwrap(), ports());
     let [keys, trusted] = ["node.pem", "trusted.crt"].map(|name| format!("{}/{name}", folder.path().display()));
-    write(&keys, ["key", "crt"].map(|end| read_to_string(format!("{HERE}/stores/node.{end}")).unwrap()).concat())
-        .unwrap();
-    let trust_the_other = || copy(format!("{HERE}/stores/other.crt"), &trusted).unwrap();
+    write(
+        &keys,
+        ["key", "crt"].map(|end| read_to_string(format!("{LOGIN_FILES}/stores/node.{end}")).unwrap()).concat(),
+    )
+    .unwrap();
+    let trust_the_other = || copy(format!("{LOGIN_FILES}/stores/other.crt"), &trusted).unwrap();
     let external = internal + 1;
     let settings = format!(
         "listeners=INTERNAL://localhost:{internal},EXTERNAL://localhost:{external}\nssl.client.auth=required\n\
          listener.security.protocol.map=INTERNAL:SSL,EXTERNAL:SSL\nssl.keystore.location={keys}\n\
-         ssl.truststore.location={HERE}/stores/ca.crt\n"
+         ssl.truststore.location={LOGIN_FILES}/stores/ca.crt\n"
     );
     let open = |port, name| Link::open(port, Some(&tls(name, SslVersion::TLS1_3)), PATIENCE);
     let is_served = |name| eventually(|| open(external, name)).is_super_user().is_some();

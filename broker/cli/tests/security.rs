@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use tls::generate::Authority;
 
-use crate::cluster::ports;
+use crate::support::ports;
 use crate::support::{Running, printed, refused, run, run_with};
 
 const PASSWORD: &str = "alice's own password";
@@ -45,7 +45,8 @@ fn a_secured_cluster_serves_a_user_only_what_the_acls_allow() {
     let client_file = |name: &str, password: &str| {
         let text = format!(
             "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\nssl.truststore.location={data}/security/ca.pem\n\
-             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=alice password=\"{password}\";"
+             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=alice \
+             password=\"{password}\";"
         );
         write(format!("{data}/{name}.properties"), text).unwrap();
     };
@@ -98,7 +99,7 @@ fn a_secured_cluster_serves_a_user_only_what_the_acls_allow() {
 }
 
 #[test]
-fn a_listener_takes_a_renewed_certificate_and_requires_one_of_its_clients() {
+fn a_listener_reloads_its_certificate_and_requires_client_certificates() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).display().to_string();
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
@@ -116,8 +117,10 @@ fn a_listener_takes_a_renewed_certificate_and_requires_one_of_its_clients() {
         format!("ssl.keystore.location={}\nssl.truststore.location={}\n", path(key), path(trust))
     };
     let settings = format!(
-        "listeners=SSL://{address}\nlog.dirs={}\nssl.client.auth=required\nssl.principal.mapping.rules=RULE:CN=(.*)/$1/\n\
-         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:alice;User:node\n",
+        "listeners=SSL://{address}\nlog.dirs={}\nssl.client.auth=required\n\
+         ssl.principal.mapping.rules=RULE:CN=(.*)/$1/\n\
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+         super.users=User:alice;User:node\n",
         path("data")
     );
     let serve = ["serve", "--config", &path("server.properties")];

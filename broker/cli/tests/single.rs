@@ -29,7 +29,7 @@ fn answer(stream: &mut TcpStream) -> Vec<u8> {
 }
 
 #[test]
-fn metadata_that_waits_behind_another_answer_is_of_when_it_leaves() {
+fn a_queued_metadata_response_is_current_when_it_is_sent() {
     let (_directory, data) = directory();
     let (_node, address) = single(&data);
     let create = |topic| printed(run(&["topic", "create", topic, "--bootstrap", &address]));
@@ -50,7 +50,7 @@ fn metadata_that_waits_behind_another_answer_is_of_when_it_leaves() {
 }
 
 #[test]
-fn a_cluster_is_measured() {
+fn bench_measures_a_cluster() {
     let (_directory, data) = directory();
     let (_node, address) = single(&data);
     let bench = |arguments: &[&str]| run(&[&["bench"], arguments, &["--bootstrap", &address]].concat());
@@ -75,7 +75,7 @@ fn a_cluster_is_measured() {
 }
 
 #[test]
-fn a_report_has_two_clusters_in_turns_and_an_earlier_run() {
+fn a_bench_report_compares_two_clusters_and_an_earlier_run() {
     let (directory, data) = directory();
     let folder = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (_one, here) = single(&data);
@@ -113,7 +113,7 @@ fn a_report_has_two_clusters_in_turns_and_an_earlier_run() {
 }
 
 #[test]
-fn what_was_produced_is_consumed_in_order_and_again_after_a_kill() {
+fn records_are_consumed_in_order_before_and_after_a_kill() {
     let (_directory, data) = directory();
     let (node, address) = single(&data);
     let to = ["--bootstrap", &address];
@@ -164,7 +164,7 @@ fn what_was_produced_is_consumed_in_order_and_again_after_a_kill() {
 }
 
 #[test]
-fn what_memory_has_no_room_for_is_sent_from_its_file_as_it_was() {
+fn records_that_do_not_fit_in_memory_are_served_intact_from_disk() {
     let (_directory, data) = directory();
     let (_node, address) = single(&data);
     let to = ["--bootstrap", &address];
@@ -181,7 +181,7 @@ fn what_memory_has_no_room_for_is_sent_from_its_file_as_it_was() {
 }
 
 #[test]
-fn deleted_records_are_gone_for_good_and_offsets_stay() {
+fn deleted_records_stay_deleted_and_offsets_do_not_change() {
     let (_directory, data) = directory();
     let (node, address) = single(&data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
@@ -215,7 +215,7 @@ fn deleted_records_are_gone_for_good_and_offsets_stay() {
 }
 
 #[test]
-fn where_no_answer_waits_for_a_sync_what_is_full_is_synced_all_the_same() {
+fn full_segments_are_synced_under_the_os_flush_policy() {
     let (directory, data) = directory();
     let file = directory.path().join("broker.toml");
     std::fs::write(&file, "flush.policy = \"os\"\n").unwrap();
@@ -238,7 +238,7 @@ fn where_no_answer_waits_for_a_sync_what_is_full_is_synced_all_the_same() {
 }
 
 #[test]
-fn an_idle_node_is_small_and_stops_in_order() {
+fn an_idle_node_is_small_and_shuts_down_cleanly() {
     let (_directory, data) = directory();
     let (node, _address) = single(&data);
     let bytes = resident_bytes(node.id());
@@ -247,7 +247,7 @@ fn an_idle_node_is_small_and_stops_in_order() {
 }
 
 #[test]
-fn a_port_in_use_is_one_clear_line() {
+fn a_port_in_use_gives_a_one_line_error() {
     let (_directory, data) = directory();
     let (_node, address) = single(&data);
     let (_other, elsewhere) = directory();
@@ -256,7 +256,7 @@ fn a_port_in_use_is_one_clear_line() {
 }
 
 #[test]
-fn a_data_directory_in_use_is_one_clear_line() {
+fn a_data_directory_in_use_gives_a_one_line_error() {
     let (_directory, data) = directory();
     let (_node, _address) = single(&data);
     let said = refused(run(&["serve", "--listen", "127.0.0.1:0", "--data", &data]), 1);
@@ -325,7 +325,7 @@ fn an_unknown_topic_and_an_unreachable_cluster_are_distinguished() {
 }
 
 #[test]
-fn shells_learn_the_commands() {
+fn shell_completions_list_the_commands() {
     for shell in ["bash", "zsh", "fish"] {
         assert!(printed(run(&["completion", shell])).contains("consume"));
     }

@@ -93,7 +93,7 @@ fn a_node_without_a_controller_logs_what_it_waits_for_and_stops_on_a_signal() {
 }
 
 #[test]
-fn a_broker_is_ready_when_each_of_its_partitions_is_led() {
+fn a_broker_is_ready_when_each_of_its_partitions_has_a_leader() {
     const PARTITIONS: i32 = 300;
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data").to_str().unwrap().to_owned();
@@ -161,7 +161,7 @@ fn blocked_standard_error_does_not_stall_the_node_and_dropped_lines_are_reported
 }
 
 #[test]
-fn a_log_for_programs_has_an_object_a_line_with_version_settings_and_names_of_topics() {
+fn the_json_log_has_one_object_per_line_with_version_settings_and_topic_names() {
     let (_directory, mut node) = Logged::start("listeners = \"127.0.0.1:0\"\n\"log.format\" = \"json\"\n");
     let first: serde_json::Value = serde_json::from_str(&node.tells("")).unwrap();
     assert_eq!(first["level"], "INFO");
@@ -176,7 +176,7 @@ fn a_log_for_programs_has_an_object_a_line_with_version_settings_and_names_of_to
 }
 
 #[test]
-fn a_failure_is_the_last_that_is_said() {
+fn a_fatal_error_is_the_last_line_of_the_log() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let (_directory, mut node) = Logged::start(&format!("listeners = \"{}\"\n", taken.local_addr().unwrap()));
     let mut said = String::new();

@@ -53,11 +53,11 @@ impl Broker {
         broker
     }
 
-    async fn call<R: RequestMessage + Sync>(&mut self, version: i16, request: R) -> R::Response {
+    async fn call<R: AnyRequest + Sync>(&mut self, version: i16, request: R) -> R::Response {
         self.channel.call(version, &request, TIMEOUT).await.unwrap()
     }
 
-    async fn retry<R: RequestMessage + Sync + Clone>(
+    async fn retry<R: AnyRequest + Sync + Clone>(
         &mut self,
         version: i16,
         request: R,
@@ -208,7 +208,7 @@ async fn a_partition_outside_the_transaction_gets_the_error_that_the_version_kno
 }
 
 #[tokio::test]
-async fn an_unknown_producer_may_have_any_sequence_unless_it_begins_a_transaction_of_version_2() {
+async fn an_unknown_producer_may_start_at_any_sequence_except_in_a_v2_transaction() {
     let mut broker = Broker::start().await;
     assert_eq!(broker.produce_as(None, 9, (900, 0), 0).await, OK);
     let partition = delete_records_request::DeleteRecordsPartition::default().with_offset(1);

@@ -1,4 +1,4 @@
-//! Transactions on a real broker: what a producer commits counts together, whatever dies, and what it leaves open is ended.
+//! Transactions on a real broker: commits are atomic across any crash, and abandoned transactions are ended.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ async fn send(producer: &mut TransactionalProducer<RealHost>, value: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_and_offsets_count_together_and_outlive_the_broker() {
+async fn records_and_offsets_commit_atomically_and_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
     let data = home.path().join("data");
     let (broker, bootstrap) = single(data.to_str().unwrap());
@@ -88,7 +88,7 @@ async fn records_and_offsets_count_together_and_outlive_the_broker() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_producer_that_another_has_replaced_commits_nothing() {
+async fn a_fenced_producer_cannot_commit() {
     let home = tempfile::tempdir().unwrap();
     let (_broker, bootstrap) = single(home.path().join("data").to_str().unwrap());
     let client = Client::of(&home, &bootstrap);
@@ -103,7 +103,7 @@ async fn a_producer_that_another_has_replaced_commits_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_producer_that_another_has_replaced_moves_no_offsets_in_the_transaction_of_that_one() {
+async fn a_fenced_producer_cannot_add_offsets_to_its_successors_transaction() {
     let home = tempfile::tempdir().unwrap();
     let (_broker, bootstrap) = single(home.path().join("data").to_str().unwrap());
     let client = Client::of(&home, &bootstrap);

@@ -108,7 +108,7 @@ async fn partitions_are_described_page_by_page() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn topics_and_brokers_are_listed_as_having_settings() {
+async fn topics_and_brokers_are_listed_as_config_resources() {
     let answer = Broker::with_orders("1").ask(1, ListConfigResourcesRequest::default()).await;
     let mut listed: Vec<(i8, &str)> =
         answer.config_resources.iter().map(|one| (one.resource_type, one.resource_name.as_str())).collect();

@@ -1,4 +1,4 @@
-//! Real processes hand the quorum over: a second node is added, the first one is removed and goes, and comes back as an observer.
+//! Quorum handover with real processes: a second node is added; the first is removed, stops and returns as an observer.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -94,7 +94,7 @@ fn a_quorum_is_handed_over_from_one_node_to_another() {
 }
 
 #[test]
-fn a_voter_that_comes_back_elsewhere_is_looked_for_there() {
+fn a_voter_that_restarts_at_a_new_address_is_reached_there() {
     let directory = tempfile::tempdir().unwrap();
     let mut ports = [free_port(), free_port()];
     let address = |port: u16| format!("127.0.0.1:{port}");

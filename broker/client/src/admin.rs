@@ -298,8 +298,8 @@ impl<H: Host> Admin<H> {
         Ok(self.cluster.topics())
     }
 
-    /// Waits until a broker accepts a connection at the address that it advertises. Producers and consumers need one, and keep trying
-    /// without it.
+    /// Waits until a broker accepts a connection at the address that it advertises. Producers and consumers need one,
+    /// and keep trying without it.
     ///
     /// # Errors
     /// After the operation timeout: `NoBroker` if only controllers are up, or no advertised address can be reached.

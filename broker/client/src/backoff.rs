@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_double_up_to_their_limit_and_keep_within_a_fifth() {
+    fn the_backoff_doubles_up_to_its_limit_with_20_percent_jitter() {
         let mut backoff = Backoff::new(&ClientConfig::new(vec![Endpoint::new("b", 1)]));
         let shortest: Vec<_> = (0..5).map(|_| backoff.next(0).as_millis()).collect();
         assert_eq!(shortest, [80, 160, 320, 640, 800]);

@@ -171,7 +171,7 @@ impl<H: Host> Cluster<H> {
                 let topic = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
                 topics.iter().map(topic).collect()
             });
-            debug_assert!(version >= 4, "Metadata versions below 4 are not supported");
+            assert!(version >= 4, "Metadata versions below 4 are not supported");
             MetadataRequest::default().with_topics(names).with_allow_auto_topic_creation(true)
         };
         let answer = self.ask_any(request).await?;
@@ -270,7 +270,7 @@ impl<H: Host> Cluster<H> {
     /// The addresses of the live brokers, from fresh metadata.
     ///
     /// # Errors
-    /// `NoBroker` also if only controllers are up: an empty list must not pass for a cluster without groups or transactions.
+    /// `NoBroker` also if only controllers are up: an empty list must not suggest there are no groups or transactions.
     pub(crate) async fn live_brokers(&self) -> Result<Vec<Endpoint>, ClientError> {
         self.refresh(Some(&[])).await?;
         let brokers: Vec<Endpoint> = self.brokers().into_values().collect();
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_deposed_leader_is_not_asked_once_somebody_has_read_from_the_next() {
+    async fn a_leader_older_than_the_expected_epoch_is_not_used() {
         let (cluster, orders) = (cluster(Duration::from_secs(3600)), TopicPartition::new("orders", 0));
         cluster.learn(true, metadata_response(1, 4));
         cluster.expect_epoch(&orders, LeaderEpoch(4));
@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_read_of_a_deleted_topic_does_not_hide_the_next_one_for_ever() {
+    async fn the_expected_epoch_of_a_deleted_topic_expires() {
         let cluster = cluster(Duration::ZERO);
         cluster.learn(true, metadata_response(1, 0));
         cluster.expect_epoch(&TopicPartition::new("orders", 0), LeaderEpoch(7));

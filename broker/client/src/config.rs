@@ -15,7 +15,7 @@ pub struct ClientConfig {
     pub client_id: String,
     /// `client.rack`: lets a consumer fetch from a follower in the same rack (KIP-392).
     pub rack: Option<String>,
-    /// `metadata.max.age.ms`: how long a consumer reads from a follower before it asks the leader again who should serve it.
+    /// `metadata.max.age.ms`: how long a consumer reads from a follower before it asks the leader again for a replica.
     pub metadata_age_max: Duration,
     /// `socket.connection.setup.timeout.ms`. Applies again to version negotiation.
     pub connect_timeout: Duration,

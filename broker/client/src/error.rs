@@ -14,7 +14,8 @@ pub enum ClientError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(
-        "the broker and this client have no version of {0} in common: upgrade the older of the two, or check that this is not a controller listener"
+        "the broker and this client have no version of {0} in common: upgrade the older of the two, or check that this \
+         is not a controller listener"
     )]
     Version(&'static str),
     #[error("refused: {code}{}", reason(message))]

@@ -55,7 +55,7 @@ impl<K: Ord + Clone, V: PartialEq + Clone> FetchSession<K, V> {
         if self.asked == FIRST_EPOCH {
             self.sent.clone_from(wanted);
             let mut named: Vec<_> = wanted.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
-            // Without a session the leader reads in the request's order, so a busy first partition could fill every response.
+            // Without a session the leader reads in request order, so a busy first partition could fill every response.
             named.rotate_left(self.declined % wanted.len().max(1));
             return Ask { id: self.id, epoch: FIRST_EPOCH, named, forgotten: Vec::new() };
         }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_not_changed_is_not_named_again() {
+    fn unchanged_partitions_are_not_listed_again() {
         let mut session = begun();
         let ask = session.ask(&wanted([('a', 1), ('b', 3), ('c', 1)]));
         assert_eq!(ask, Ask { id: 77, epoch: 1, named: vec![('b', 3), ('c', 1)], forgotten: vec![] });
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_back_is_named_and_what_is_not_wanted_is_forgotten_once() {
+    fn a_rewound_partition_is_listed_and_a_removed_one_is_forgotten_once() {
         let mut session = begun();
         let ask = session.ask(&wanted([('a', 0)]));
         assert_eq!(ask, Ask { id: 77, epoch: 1, named: vec![('a', 0)], forgotten: vec!['b'] });
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_request_without_an_answer_everything_is_named_and_the_session_ended() {
+    fn a_lost_response_closes_the_session_and_causes_a_full_fetch() {
         let mut session = begun();
         session.ask(&wanted([('a', 5)]));
         let ask = session.ask(&wanted([('a', 5)]));
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn epochs_begin_again_at_one_when_there_is_none_higher() {
+    fn session_epochs_wrap_around_to_one() {
         let mut session = begun();
         session.epoch = i32::MAX;
         assert_eq!(session.ask(&wanted([])).epoch, i32::MAX);

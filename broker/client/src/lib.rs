@@ -47,7 +47,7 @@ pub use group::{
 };
 pub use groups::{GroupInfo, GroupListing, GroupMember};
 pub use hanging::HangingTransaction;
-pub use log_dirs::{LogDir, LogInDir, NEAR_LIMITS_TAG, REMOTE_PROBLEMS_TAG, UNEXPLAINED_OBJECTS_TAG};
+pub use log_dirs::{DAMAGED_LOGS_TAG, LogDir, LogInDir, NEAR_LIMITS_TAG, REMOTE_PROBLEMS_TAG, UNEXPLAINED_OBJECTS_TAG};
 pub use model::AcknowledgeType;
 pub use partition::{TopicPartition, partition_of_key};
 pub use placement::{Election, Move, Target};

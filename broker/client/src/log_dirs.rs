@@ -19,6 +19,8 @@ pub const REMOTE_PROBLEMS_TAG: i32 = 10_000;
 pub const UNEXPLAINED_OBJECTS_TAG: i32 = 10_001;
 #[doc(hidden)]
 pub const NEAR_LIMITS_TAG: i32 = 10_002;
+#[doc(hidden)]
+pub const DAMAGED_LOGS_TAG: i32 = 10_003;
 
 /// One of a broker's `log.dirs`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use host::{Host, buggify};
 use model::Endpoint;
-use protocol::ExtendedKey;
 use protocol::messages::{AnyRequest, ApiKey};
+use protocol::wire::Key;
 
 use crate::{CallError, Channel, ClientConfig, ClientError, TransactionVersion, features};
 
@@ -69,8 +69,7 @@ const SPOKEN: &[(ApiKey, i16, i16)] = &[
 ];
 
 /// The same for the APIs that `ApiKey` lacks.
-const SPOKEN_ADDED: &[(ExtendedKey, i16, i16)] =
-    &[(ExtendedKey::StreamsGroupHeartbeat, 0, 0), (ExtendedKey::StreamsGroupDescribe, 0, 0)];
+const SPOKEN_ADDED: &[(Key, i16, i16)] = &[(Key::StreamsGroupHeartbeat, 0, 0), (Key::StreamsGroupDescribe, 0, 0)];
 
 /// Overrides for transaction version 1. From Produce 12 on, leaders add partitions to the transaction implicitly.
 const SPOKEN_IN_ONE_EPOCH: &[(ApiKey, i16, i16)] = &[
@@ -203,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_one_epoch_for_all_transactions_asks_as_clients_did_then() {
+    fn transaction_version_1_uses_older_request_versions() {
         let advertised = [(0, 0, 13), (24, 0, 5), (26, 0, 5)];
         let versions = Versions::agree(advertised, TransactionVersion::One);
         assert_eq!(versions.of::<ProduceRequest>(), Ok(11));

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_has_one_of_the_partitions() {
+    fn every_key_maps_to_a_valid_partition() {
         for number in 0..1000_u32 {
             let partition = partition_of_key(&number.to_be_bytes(), 3);
             assert!((0..3).contains(&partition));

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lag_of_a_node_is_what_the_leader_has_and_it_does_not() {
+    fn lag_is_the_distance_to_the_leaders_log_end() {
         let quorum = QuorumInfo {
             leader: BrokerId(2),
             epoch: LeaderEpoch(5),

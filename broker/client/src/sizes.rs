@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_move_is_as_far_as_those_that_come_together() {
+    fn reassignment_progress_combines_all_added_replicas() {
         let partition = TopicPartition::new("orders", 0);
         let [first, second, third, fourth] = [1, 2, 3, 4].map(BrokerId);
         let (adding, removing) = (vec![third, fourth], vec![second]);

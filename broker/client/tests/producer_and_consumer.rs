@@ -107,7 +107,7 @@ async fn order_survives_refusals_and_retries() {
 }
 
 #[tokio::test]
-async fn a_lost_answer_leaves_the_record_in_doubt_and_a_retry_may_write_it_twice() {
+async fn a_lost_response_leaves_the_record_in_doubt_and_a_retry_may_duplicate_it() {
     let peers = Peers::start().await;
     let once = producer(&peers, |config| config.retries = false);
     peers.play([Trick::HangUpAfterAppend]);
@@ -147,7 +147,7 @@ async fn a_retry_outlasts_stale_metadata_that_lacks_its_partition() {
 }
 
 #[tokio::test]
-async fn after_a_batch_was_given_up_an_idempotent_producer_goes_on_under_a_new_epoch() {
+async fn an_idempotent_producer_bumps_its_epoch_after_abandoning_a_batch() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.batch_bytes = 1);
     producer.send(&orders(), Some(1), message("first")).await.unwrap();
@@ -159,7 +159,7 @@ async fn after_a_batch_was_given_up_an_idempotent_producer_goes_on_under_a_new_e
 }
 
 #[tokio::test]
-async fn a_batch_that_is_refused_for_its_sequence_goes_under_a_new_epoch() {
+async fn an_out_of_sequence_batch_is_resent_in_a_new_epoch() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |_| ());
     for (round, code) in
@@ -174,7 +174,7 @@ async fn a_batch_that_is_refused_for_its_sequence_goes_under_a_new_epoch() {
 }
 
 #[tokio::test]
-async fn a_refusal_says_whether_the_record_may_be_there() {
+async fn an_error_says_whether_the_record_may_have_been_written() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.retries = false);
     for (trick, expected) in [
@@ -211,7 +211,7 @@ async fn producer_and_consumer_follow_the_leader() {
 }
 
 #[tokio::test]
-async fn a_broker_that_never_answers_holds_up_nobody_else() {
+async fn an_unresponsive_broker_does_not_block_requests_to_others() {
     let peers = Peers::start().await;
     peers.state.lock().unwrap().led_by_the_mute = Some(1);
     let patient = |client: &mut ClientConfig| client.connect_timeout = Duration::from_millis(300);
@@ -258,7 +258,7 @@ async fn a_poll_ends_in_time_and_may_be_cancelled() {
 }
 
 #[tokio::test]
-async fn a_consumer_goes_where_it_is_sent() {
+async fn a_consumer_seeks_to_the_requested_position() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.linger = Duration::ZERO);
     let partition = TopicPartition::new("orders", 0);
@@ -305,7 +305,7 @@ async fn an_offset_lookup_continues_between_polls() {
 }
 
 #[tokio::test]
-async fn a_position_that_is_gone_is_dealt_with_as_configured() {
+async fn an_out_of_range_position_follows_the_reset_policy() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.linger = Duration::ZERO);
     for number in 0..6 {
@@ -383,7 +383,7 @@ async fn a_consumer_reports_truncation_and_continues_where_the_logs_agree() {
 }
 
 #[tokio::test]
-async fn an_order_to_delete_a_topic_that_comes_late_spares_the_next_one_of_that_name() {
+async fn a_delayed_delete_topics_request_spares_a_recreated_topic() {
     let peers = Peers::start().await;
     let admin = Admin::new(peers.host.clone(), client(peers.bootstrap()));
     peers.state.lock().unwrap().deletion = Some(Deletion::HangUpBefore);
@@ -399,7 +399,7 @@ async fn an_order_to_delete_a_topic_that_comes_late_spares_the_next_one_of_that_
 }
 
 #[tokio::test]
-async fn a_topic_that_was_deleted_without_an_answer_is_deleted_and_one_that_is_not_there_is_unknown() {
+async fn delete_topic_succeeds_after_a_lost_response_and_fails_for_an_unknown_topic() {
     let peers = Peers::start().await;
     let admin = Admin::new(peers.host.clone(), client(peers.bootstrap()));
     peers.state.lock().unwrap().deletion = Some(Deletion::HangUpAfter);
@@ -409,7 +409,7 @@ async fn a_topic_that_was_deleted_without_an_answer_is_deleted_and_one_that_is_n
 }
 
 #[tokio::test]
-async fn an_order_to_delete_all_records_that_is_sent_again_spares_what_came_since() {
+async fn a_retried_delete_records_request_spares_newer_records() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.idempotent = false);
     producer.send(&orders(), Some(0), message("old")).await.unwrap();
@@ -437,7 +437,7 @@ async fn an_unreachable_cluster_is_reported_in_time() {
 }
 
 #[tokio::test]
-async fn what_can_never_be_written_is_refused_at_once() {
+async fn a_record_that_can_never_be_written_is_refused_at_once() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.buffer_bytes_max = 3 << 20);
     let large = producer.send(&orders(), None, message("x".repeat(2 << 20))).await;
@@ -457,7 +457,7 @@ async fn what_can_never_be_written_is_refused_at_once() {
 }
 
 #[tokio::test]
-async fn without_acks_nobody_knows_the_offset_and_the_record_arrives() {
+async fn acks_0_delivers_the_record_without_returning_an_offset() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.acks = Acks::None);
     let sent = producer.send(&orders(), Some(0), message("x")).await;
@@ -468,7 +468,7 @@ async fn without_acks_nobody_knows_the_offset_and_the_record_arrives() {
 }
 
 #[tokio::test]
-async fn a_flush_waits_for_every_answer_and_lingers_for_nothing() {
+async fn a_flush_skips_the_linger_and_waits_for_every_response() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.linger = Duration::from_secs(600));
     for number in 0..30 {
@@ -480,7 +480,7 @@ async fn a_flush_waits_for_every_answer_and_lingers_for_nothing() {
 }
 
 #[tokio::test]
-async fn a_dropped_producer_leaves_no_connection_and_no_answer_open() {
+async fn a_dropped_producer_leaves_no_open_connection_or_pending_send() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.linger = Duration::from_secs(600));
     drop(producer.send(&orders(), Some(0), message("x")));
@@ -514,13 +514,13 @@ async fn read_in_rack(answers: Result<(), ErrorCode>) -> [usize; 2] {
 }
 
 #[tokio::test]
-async fn a_reader_goes_where_the_leader_sends_it() {
+async fn a_consumer_fetches_from_the_preferred_read_replica() {
     let [by_leader, by_follower] = read_in_rack(Ok(())).await;
     assert!(by_leader == 0 && 0 < by_follower);
 }
 
 #[tokio::test]
-async fn a_reader_that_a_follower_does_not_serve_is_served_by_the_leader() {
+async fn a_consumer_falls_back_to_the_leader_if_the_follower_does_not_serve_it() {
     for error in [ErrorCode::OffsetOutOfRange, ErrorCode::OffsetNotAvailable, ErrorCode::NotLeaderOrFollower] {
         let [by_leader, by_follower] = read_in_rack(Err(error)).await;
         assert!(0 < by_leader && by_follower == 0, "{error:?}");
@@ -528,7 +528,7 @@ async fn a_reader_that_a_follower_does_not_serve_is_served_by_the_leader() {
 }
 
 #[tokio::test]
-async fn a_topic_is_found_as_soon_as_any_broker_has_heard_of_it() {
+async fn a_topic_is_found_as_soon_as_any_broker_knows_it() {
     let peers = Peers::start().await;
     let first = peers.bootstrap()[..1].to_vec();
     peers.state.lock().unwrap().has_not_heard = Some(0);

@@ -1,7 +1,7 @@
-//! Zstd with contexts that are used again: to make one takes longer than most batches do, since it clears a megabyte of tables.
+//! Zstd with reused contexts: creating one clears a megabyte of tables, which takes longer than most batches do.
 //!
-//! A thread keeps one context of each kind, and makes another only while that is in use. What a context did before does not show in
-//! the bytes of the levels that people use, and never between threads.
+//! A thread keeps one context of each kind, and makes another only while that is in use. What a context did before does
+//! not show in the bytes of the levels that people use, and never between threads.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, ErrorKind, Read};
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_context_that_was_used_writes_what_a_new_one_does() {
+    fn a_reused_context_gives_the_same_output_as_a_new_one() {
         for (seed, length) in (0..).zip([0, 1, 70, 3_000, 500_000, 70, 200_000, 8, 40_000, 3_000_000, 1_000]) {
             for level in [0, 1, 3, -5, 0] {
                 let plain_text = text(seed, length);

@@ -23,11 +23,12 @@ impl Config {
         match dynamic.unwrap_or(self.added().state_budget_bytes) {
             0 if self.memory_bytes_max < MEMORY_BUDGET_DEFAULT => self.memory_bytes_max,
             0 => self.memory_bytes_max.max(machine_bytes.unwrap_or(0) / 2),
-            bytes => bytes,
+            bytes => bytes.max(STATE_BUDGET_MIN),
         }
     }
 }
 
+const STATE_BUDGET_MIN: usize = 1 << 20;
 pub(crate) const MEMORY_BUDGET_DEFAULT: usize = 128 << 20;
 
 const PER_IP: &str = "max.connections.per.ip";
@@ -39,8 +40,9 @@ pub(crate) const KEYS: &[Key] = keys! {
         /// Whether topics can be deleted. If not, this node refuses DeleteTopics, also when another node forwards it.
         "delete.topic.enable" => may_delete_topics: bool, boolean();
 
-        /// The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the machine or container,
-        /// and at least `memory.budget.bytes`; with a budget below the default, it is that budget.
+        /// The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the
+        /// machine or container, and at least `memory.budget.bytes`; with a budget below the default, it is that
+        /// budget.
         "memory.state.budget.bytes" => state_budget_bytes: usize, bytes(0, LONG_MAX);
 
         /// The most record bytes in a fetch response, whatever the client asks for. The first batch is always returned.
@@ -72,7 +74,8 @@ pub(crate) const KEYS: &[Key] = keys! {
         );
 
         /// The assignors that members of consumer groups may ask for. The first is the default.
-        "group.consumer.assignors", text("A comma-separated list of `uniform` and `range`", get_assignors, set_assignors);
+        "group.consumer.assignors",
+            text("A comma-separated list of `uniform` and `range`", get_assignors, set_assignors);
     }
 };
 

@@ -6,8 +6,8 @@ use crate::Config;
 use crate::keys::{Key, Shape};
 
 impl Config {
-    /// This configuration with the settings of [`DYNAMIC_KEYS`] that were made for this node or for the cluster, and with
-    /// those of its listeners' stores.
+    /// This configuration with the settings of [`DYNAMIC_KEYS`] that were made for this node or for the cluster, and
+    /// with those of its listeners' stores.
     #[must_use]
     pub fn with_dynamic_settings(&self, image: &Image) -> Config {
         let mut config = self.clone();
@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn a_brokers_own_setting_overrides_the_clusters_which_overrides_the_file() {
+    fn a_broker_setting_overrides_the_cluster_default_which_overrides_the_file() {
         let (config, mut image) = (Config { connections_max: 5, ..Config::default() }, Image::default());
         assert_eq!(config.with_dynamic_settings(&image), config);
         for (broker, value, expected) in [(Some(2), "6", 5), (None, "7", 7), (Some(1), "8", 8), (None, "9", 8)] {

@@ -6,7 +6,7 @@
 //!  the keys of a scenario ─────────── apply ───┘
 //! ```
 //! `kafka` handles Kafka's keys that are not in the table. The table itself is in `node`, [`groups`],
-//! [`shares`], [`transactions`] and [`security`]: one row defines a key, its field, its default, its range and its description.
+//! [`shares`], [`transactions`] and [`security`]: one row defines a key, its field, default, range and description.
 //!
 //! This crate reads no file, variable or name server itself. Its caller passes them in as [`Sources`].
 //!

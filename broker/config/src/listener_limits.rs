@@ -34,7 +34,7 @@ fn minimum(name: &str) -> Option<i64> {
     (!listener.contains(char::is_uppercase)).then_some(minimum)
 }
 
-/// Moves these keys from `entries` to `limits`. A wrong value is only a warning, since earlier releases started with it.
+/// Moves these keys from `entries` to `limits`. A wrong value is only a warning: earlier releases started with it.
 pub(crate) fn extract(entries: &mut Entries, limits: &mut BTreeMap<String, u64>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, entry) in entries.extract_if(.., |name, _| minimum(name).is_some()) {

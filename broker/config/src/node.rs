@@ -71,11 +71,13 @@ table! {
         /// `controller.listener.names` are ignored.
         "listener.security.protocol.map",
             text(
-                "one or more `NAME:PROTOCOL` with `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`, separated by commas",
+                "one or more `NAME:PROTOCOL` with `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`, \
+                 separated by commas",
                 listeners::get_protocols,
                 |draft, text| draft.listeners.set_protocols(text)
             ),
-            absent "the name of the listener if that is a protocol, else `PLAINTEXT` on a node without security settings";
+            absent "the name of the listener if that is a protocol, \
+                    else `PLAINTEXT` on a node without security settings";
 
         /// Chooses the listener that other nodes connect to by its protocol, in place of `inter.broker.listener.name`.
         "security.inter.broker.protocol",
@@ -129,8 +131,9 @@ table! {
         /// there is space for the file. 0: no file.
         "log.dir.reserve.bytes" => reserve_bytes_max: u64 = 16 << 20, bytes(0, INT_MAX);
 
-        /// The largest size of the journal in each log directory, at most 1/32 of the disk. With `flush.policy = commit`,
-        /// one sync of the journal makes small appends to all partitions durable. 0: each partition syncs its own files.
+        /// The largest size of the journal in each log directory, at most 1/32 of the disk. With
+        /// `flush.policy = commit`, one sync of the journal makes small appends to all partitions durable. 0: each
+        /// partition syncs its own files.
         "log.dir.journal.bytes" => journal_bytes_max: u64 = 256 << 20, bytes(0, INT_MAX);
 
         /// The directory of the metadata log. If its disk fails, the node stops.
@@ -273,8 +276,10 @@ table! {
         /// Memory for requests, responses and producer state together. When it is used up, large requests wait in their
         /// sockets and fetched records are sent from their files. An eighth is reserved for replication and the quorum.
         /// New idempotent producers are refused while producer state takes half of it: about 280 bytes for each
-        /// producer in each partition. The limits on groups, members, transactions and share state are fractions of it too.
-        "memory.budget.bytes" => memory_bytes_max: usize = crate::added::MEMORY_BUDGET_DEFAULT, bytes(64 << 10, LONG_MAX);
+        /// producer in each partition. The limits on groups, members, transactions and share state are fractions of it
+        /// too.
+        "memory.budget.bytes" => memory_bytes_max: usize = crate::added::MEMORY_BUDGET_DEFAULT,
+            bytes(64 << 10, LONG_MAX);
 
         /// The maximum size of a request. If a client announces a larger one, its connection is closed.
         "socket.request.max.bytes" => request_bytes_max: usize = 100 << 20, bytes(1024, INT_MAX);

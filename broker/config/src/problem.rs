@@ -1,9 +1,10 @@
 //! Errors and warnings: what is wrong, where it was written, and what to write instead.
+#![cfg_attr(not(feature = "report"), allow(dead_code, reason = "only a report shows lines of the file"))]
 
 use std::fmt;
 use std::ops::Range;
 
-use miette::{GraphicalReportHandler, GraphicalTheme, LabeledSpan, MietteDiagnostic, NamedSource, Report};
+use miette::{LabeledSpan, MietteDiagnostic, NamedSource, Report};
 
 use crate::entries::Origin;
 
@@ -167,7 +168,10 @@ impl ConfigError {
     }
 
     /// Each error with its place, the marked line if it is in the file, and its remedy.
+    #[cfg(feature = "report")]
     pub fn report(&self, colour: bool) -> String {
+        use miette::{GraphicalReportHandler, GraphicalTheme};
+
         let theme = if colour { GraphicalTheme::unicode() } else { GraphicalTheme::unicode_nocolor() };
         let handler = GraphicalReportHandler::new_themed(theme).with_links(false);
         let mut report = String::new();

@@ -41,11 +41,12 @@ pub fn markdown() -> String {
     text.push_str(
         "\n## Settings of topics\n\n\
          A setting of a topic has the first of these values that is set:\n\n\
-         1. the topic's own: `broker topic create --config`, `broker topic alter --config`, or a client's CreateTopics and \
-         IncrementalAlterConfigs\n\
-         2. the broker's own, under the key of a node: IncrementalAlterConfigs of that broker; not for `min.insync.replicas`\n\
-         3. the cluster's, under the same key: `broker topic alter --cluster-wide --config`, or IncrementalAlterConfigs of the \
-         broker with the empty name\n\
+         1. the topic's own: `broker topic create --config`, `broker topic alter --config`, or a client's CreateTopics \
+         and IncrementalAlterConfigs\n\
+         2. the broker's own, under the key of a node: IncrementalAlterConfigs of that broker; not for \
+         `min.insync.replicas`\n\
+         3. the cluster's, under the same key: `broker topic alter --cluster-wide --config`, or \
+         IncrementalAlterConfigs of the broker with the empty name\n\
          4. the one in the node's configuration file, under the same key\n\
          5. the default\n\n\
          Changes to the first three take effect at once, without a restart. White space around a value is ignored, and \
@@ -68,15 +69,15 @@ pub fn markdown() -> String {
     let _ = write!(
         text,
         "\n## Settings of running brokers\n\n\
-         `kafka-configs` (IncrementalAlterConfigs) changes a setting for one broker, or for all with `--broker-defaults`. A \
-         broker's own value overrides the cluster's, which overrides the configuration file. This works for the defaults \
-         for topics above, and for {dynamic_keys}.\n\n\
-         The [stores of a listener](security.md#renewing-a-certificate) can be set for one broker. The following can only be \
-         set in this way; `broker reassign start --throttle` sets the throttles for a move. Any other key is refused, \
-         including `listeners`, `metric.reporters` and `config.providers`.\n\n{}\
+         `kafka-configs` (IncrementalAlterConfigs) changes a setting for one broker, or for all with \
+         `--broker-defaults`. A broker's own value overrides the cluster's, which overrides the configuration file. \
+         This works for the defaults for topics above, and for {dynamic_keys}.\n\n\
+         The [stores of a listener](security.md#renewing-a-certificate) can be set for one broker. The following can \
+         only be set in this way; `broker reassign start --throttle` sets the throttles for a move. Any other key is \
+         refused, including `listeners`, `metric.reporters` and `config.providers`.\n\n{}\
          \n## Settings of groups\n\n\
-         Set these with `kafka-configs --entity-type groups`. They can be set before the group exists, and stay when it is \
-         deleted.\n\n{}\
+         Set these with `kafka-configs --entity-type groups`. They can be set before the group exists, and stay when \
+         it is deleted.\n\n{}\
          \n## Client metrics subscriptions\n\n{}\
          \n## Loggers\n\n{}",
         table(BrokerSetting::all().filter(|setting| Key::named(setting.name).is_none())),
@@ -105,7 +106,8 @@ fn toml_name(key: &Key) -> String {
 /// A TOML file with every key at its default. A key without a plain default is commented out.
 pub fn example() -> String {
     let mut text = String::from(
-        "# The configuration of one node: every key with its default.\n# Start the node with: broker serve --config FILE\n",
+        "# The configuration of one node: every key with its default.\n\
+         # Start the node with: broker serve --config FILE\n",
     );
     for key in &keys().collect::<Vec<_>>() {
         text.push('\n');

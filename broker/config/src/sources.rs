@@ -36,7 +36,7 @@ pub struct Sources {
     pub host_name: Option<String>,
     /// Checks that the host of a listener resolves. Without it, hosts are not checked.
     pub resolve: Option<fn(&Endpoint) -> std::io::Result<()>>,
-    /// Reads the files of config providers, and the JAAS file that `KAFKA_OPTS` names. Without it, that variable is ignored.
+    /// Reads config provider files and the JAAS file that `KAFKA_OPTS` names. Without it, that variable is ignored.
     pub read_file: Option<ReadFile>,
 }
 

@@ -33,7 +33,8 @@ pub(crate) const KEYS: &[Key] = keys! {
         "remote.log.storage.system.enable" => is_enabled: bool, boolean();
 
         /// The object store of tiered storage, which all brokers must share.
-        "remote.log.storage.url", of_store(url, "A directory, or `s3://`, `gs://` or `az://` with a bucket and a prefix");
+        "remote.log.storage.url",
+            of_store(url, "A directory, or `s3://`, `gs://` or `az://` with a bucket and a prefix");
 
         /// The address of the object store, if it is not the cloud's own.
         "remote.log.storage.endpoint", of_store(endpoint, "A URL, such as `http://localhost:9000`");
@@ -75,6 +76,13 @@ pub(crate) fn check(entries: &Entries) -> Option<Problem> {
     if store.url.is_empty() {
         return Some(enabled.problem(Severity::Error, "tiered storage needs an object store", help));
     }
-    let (key, help) = store.mistake()?;
+    let Some((key, help)) = store.mistake() else {
+        let is_meant_as_bucket = !store.url.contains("://") && [store.endpoint, store.access_key] != [""; 2];
+        let why = format!("{URL} is a directory, so the endpoint and the keys have no effect");
+        return entries
+            .get(URL)
+            .filter(|_| is_meant_as_bucket)
+            .map(|url| url.problem(Severity::Warning, why, "for a bucket, write s3://BUCKET/PREFIX"));
+    };
     Some(entries.get(key)?.problem(Severity::Error, format!("the value of {key} is not valid"), help))
 }

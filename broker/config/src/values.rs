@@ -67,7 +67,8 @@ impl Form {
             (Form::Ratio, _) => "write something like 0.5, without quotes".into(),
             (Form::Boolean, Value::Untyped(_)) => "write true or false".into(),
             (Form::Boolean, _) => "write true or false, without quotes".into(),
-            (Form::Text(_), Value::Integer(digits)) => format!("write \"{digits}\", with quotes"),
+            // It may be a password.
+            (Form::Text(_), Value::Integer(_)) => "put the number in double quotes".into(),
             (Form::Text(form), _) => format!("write {form}, in double quotes"),
         }
     }

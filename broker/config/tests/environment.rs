@@ -37,7 +37,7 @@ fn an_empty_value_unsets_a_key() {
 }
 
 #[test]
-fn an_alternative_name_that_loses_is_reported() {
+fn an_overridden_alternative_key_is_reported() {
     let sources = with(properties("log.retention.ms=5"), &["KAFKA_LOG_RETENTION_HOURS=1"]);
     let config =
         warned(sources, &["KAFKA_LOG_RETENTION_HOURS: log.retention.hours has no effect, because log.retention.ms"]);

@@ -15,7 +15,8 @@ fn read(content: impl AsRef<[u8]>) -> Config {
 #[test]
 fn a_properties_file_gives_the_same_node_as_toml() {
     let toml = "node.id = 7\nlog.dirs = [\"/a\", \"/b\"]\nbroker.rack = \"Zürich\"\nauto.create.topics.enable = false\n\
-                compression.type = \"lz4\"\nlog.message.timestamp.type = \"LogAppendTime\"\nlog.retention.ms = 7200000\n";
+                compression.type = \"lz4\"\nlog.message.timestamp.type = \"LogAppendTime\"\n\
+                log.retention.ms = 7200000\n";
     assert_eq!(read(PLAIN), file("broker.toml", toml).read().unwrap().config);
     for name in ["kafka.conf", "server.properties.bak"] {
         for content in [PLAIN, toml] {
@@ -45,7 +46,8 @@ fn every_encoding_and_line_end_gives_the_same_node() {
 #[test]
 fn every_way_to_write_a_line_gives_the_same_node() {
     let text = "! a comment\n  # another, which a backslash does not continue \\\n\tnode.id : +07  \n\n\
-                log.dirs /a, \\\n    /b/,\nbroker\\.rack\u{a0}=\u{a0}Z\\u00FCrich\nauto.create.topics.\\\n enable:FALSE\t\n\
+                log.dirs /a, \\\n    /b/,\nbroker\\.rack\u{a0}=\u{a0}Z\\u00FCrich\n\
+                auto.create.topics.\\\n enable:FALSE\t\n\
                 compression.type = LZ4\nlog.message.timestamp.type\tlogappendtime\nmetadata.log.dir=\n\
                 log.retention.hours=2\\";
     assert_eq!(read(text), read(PLAIN));

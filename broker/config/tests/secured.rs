@@ -1,4 +1,4 @@
-//! Config providers, the variables of other images, and secrets in errors. `broker/cli/tests/logins` has slips in files.
+//! Config providers, the variables of other images, and secrets in errors.
 
 use config::Sources;
 
@@ -34,7 +34,7 @@ fn placeholders_are_expanded_once_in_any_key() {
 }
 
 #[test]
-fn a_placeholder_that_stays_is_an_error() {
+fn an_unresolved_placeholder_is_an_error() {
     for (placeholder, cause) in [
         ("${WORD}", "does not begin with one of config.providers"),
         ("${e:OTHER}", "the variable OTHER is not set"),

@@ -21,7 +21,7 @@ fn default_config() -> Config {
 }
 
 #[test]
-fn no_file_is_one_node_on_localhost() {
+fn the_default_configuration_is_one_node_on_localhost() {
     assert_eq!(read("").unwrap(), default_config());
     assert_eq!(Sources::default().read().unwrap().config, default_config());
 }
@@ -84,7 +84,7 @@ fn a_controller_of_kafkas_own_example_is_read() {
 }
 
 #[test]
-fn listeners_that_contradict_are_refused() {
+fn inconsistent_listeners_are_refused() {
     let two = "listeners = \"A://localhost:1,B://localhost:2\"\ncontroller.quorum.voters = \"1@localhost:1\"\n";
     refuses(
         &format!("{two}inter.broker.listener.name = \"C\""),
@@ -101,7 +101,7 @@ fn listeners_that_contradict_are_refused() {
 }
 
 #[test]
-fn the_command_line_has_the_last_word() {
+fn the_command_line_takes_precedence() {
     let sources = file("broker.toml", "listeners = \"localhost:1\"\nnum.partitions = 4");
     let sources = Sources { listen: Some("127.0.0.1:7000".into()), data: Some("elsewhere".into()), ..sources };
     let config = sources.read().unwrap().config;
@@ -129,7 +129,7 @@ fn an_error_shows_its_line_and_its_remedy() {
 }
 
 #[test]
-fn an_unknown_key_names_the_nearest() {
+fn an_unknown_key_gets_a_suggestion() {
     refuses(
         "log.segment.byte = 1",
         &["[broker.toml:1:13]", "unknown key \"log.segment.byte\"", "did you mean \"log.segment.bytes\"?"],
@@ -138,7 +138,7 @@ fn an_unknown_key_names_the_nearest() {
 }
 
 #[test]
-fn kafkas_other_names_say_the_same_and_the_finest_unit_has_the_last_word() {
+fn kafkas_alternative_keys_work_and_the_finest_unit_takes_precedence() {
     let number = |text: &str, key: &str| {
         let config = read(text).unwrap();
         let key = keys().find(|known| known.name == key).unwrap();
@@ -157,7 +157,7 @@ fn kafkas_other_names_say_the_same_and_the_finest_unit_has_the_last_word() {
 }
 
 #[test]
-fn what_tunes_kafka_alone_is_taken_and_what_nobody_would_get_is_refused() {
+fn kafka_only_tuning_keys_are_accepted_and_unsupported_settings_are_refused() {
     let taken = "num.network.threads = 3\nsocket.send.buffer.bytes = 102400\ndelete.topic.enable = true\n";
     assert_eq!(read(taken).unwrap(), default_config());
     refuses("log.cleaner.enable = false", &["log.cleaner.enable can only be true"]);
@@ -173,19 +173,19 @@ fn every_mistake_is_reported_at_once() {
 }
 
 #[test]
-fn a_key_said_twice_is_refused() {
+fn a_duplicate_key_is_refused() {
     refuses("node.id = 1\n\"node.id\" = 2\n", &["\"node.id\" is set twice"]);
     refuses("node.id = 1\nnode.id = 2\n", &["[broker.toml:2:", "not TOML", "duplicate key"]);
 }
 
 #[test]
-fn what_is_not_toml_is_refused_at_its_line() {
+fn invalid_toml_is_refused_with_its_line() {
     refuses("node.id = 1\nlog.dirs = data\n", &["[broker.toml:2:12]", "not TOML"]);
     refuses("node.id: 1\n", &["[broker.toml:1:", "not TOML"]);
 }
 
 #[test]
-fn a_wrong_type_is_refused_with_the_right_one() {
+fn a_wrong_type_is_refused_with_the_expected_type() {
     refuses("node.id = \"1\"", &["node.id takes a whole number, not a string", "write 1, without quotes"]);
     refuses("node.id = 1.5", &["node.id takes a whole number, not a fraction"]);
     refuses(
@@ -195,7 +195,7 @@ fn a_wrong_type_is_refused_with_the_right_one() {
     refuses("log.segment.bytes = \"1 MiB\"", &["a whole number of bytes", "write 1048576, without"]);
     refuses("request.timeout.ms = \"soon\"", &["write digits only"]);
     refuses("auto.create.topics.enable = \"yes\"", &["takes true or false, not a string"]);
-    refuses("cluster.id = 12", &["cluster.id takes a string in double quotes, not a number", "write \"12\""]);
+    refuses("cluster.id = 12", &["cluster.id takes a string in double quotes, not a number", "put the number in"]);
     refuses("listeners = [1, 2]", &["listeners takes a string in double quotes, not a list"]);
 }
 
@@ -214,7 +214,7 @@ fn a_value_out_of_range_is_refused_with_the_range() {
 }
 
 #[test]
-fn a_place_that_nobody_can_listen_at_is_refused() {
+fn an_invalid_listener_address_is_refused() {
     refuses("listeners = \"localhost\"", &["has no port: write host:port"]);
     refuses("listeners = \"localhost:99999\"", &["is not a port"]);
     refuses("listeners = \"SSL://localhost:9092\"", &["needs listener.name.ssl.ssl.keystore.location"]);
@@ -231,7 +231,7 @@ fn a_place_that_nobody_can_listen_at_is_refused() {
 }
 
 #[test]
-fn voters_that_contradict_are_refused() {
+fn inconsistent_voters_are_refused() {
     let voters = |text: &str| format!("cluster.id = \"c\"\ncontroller.quorum.voters = \"{text}\"\n");
     refuses(&voters("1@a:9092,1@b:9092"), &["names node 1 twice"]);
     refuses(&voters("1@a:9092,2@a:9092"), &["names a:9092 twice"]);
@@ -266,7 +266,7 @@ fn roles_that_contradict_the_voters_are_refused() {
 }
 
 #[test]
-fn limits_that_contradict_are_refused() {
+fn inconsistent_limits_are_refused() {
     refuses(
         "broker.session.timeout.ms = 1000",
         &["broker.heartbeat.interval.ms is 2000, too large for broker.session.timeout.ms"],
@@ -299,7 +299,7 @@ fn the_example_file_is_the_default_node() {
 }
 
 #[test]
-fn the_documents_are_what_the_table_says() {
+fn the_docs_match_the_table_of_keys() {
     let page = include_str!("../../../docs/configuration.md");
     assert!(page == markdown(), "run: broker config describe --format markdown > docs/configuration.md");
 }
@@ -311,4 +311,10 @@ fn names_are_unique_and_every_default_is_allowed() {
     names.dedup();
     assert_eq!(names.len(), keys().count());
     assert!(terminal().contains("node.id\n    Number, 0 to 2147483647. Default: `1`."));
+}
+
+#[test]
+fn a_directory_as_store_beside_an_endpoint_gets_a_warning() {
+    let text = "[remote.log.storage]\nsystem.enable = true\nurl = 'bucket/kafka'\nendpoint = 'http://127.0.0.1:9000'";
+    crate::support::warned(crate::support::file("broker.toml", text), &["write s3://BUCKET/PREFIX"]);
 }

@@ -13,8 +13,8 @@ use crate::FileRange;
 
 /// The files of one host. Cheap to clone.
 ///
-/// Fault model: a process crash keeps all that was written; a loss of power keeps what was synced, the directory entries of
-/// synced directories, and any subset of the rest, in sectors. After a failed sync the unsynced bytes are in doubt for good.
+/// Fault model: a process crash keeps all writes; a power loss keeps synced data, the entries of synced directories,
+/// and any subset of the rest, in sectors. After a failed sync the unsynced bytes are in doubt for good.
 pub trait Disk: Clone + Send + Sync + 'static {
     type File: File;
 
@@ -48,7 +48,7 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// The total and free space of this directory's device.
     fn space(&self, directory: &str) -> io::Result<Space>;
 
-    /// A number that stays the same while this file or directory exists, and differs for a copy of it. None if the file system has none.
+    /// A number that is stable for this file or directory and differs for a copy. None if the file system has none.
     fn identity(&self, _path: &str) -> Option<u64> {
         None
     }
@@ -122,8 +122,8 @@ pub trait File: Clone + Send + Sync + 'static {
     /// Writes all of `bytes` at `position`, extending the file where needed.
     fn write_at(&self, position: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// `length` bytes from `position` on, for [`Writer::send_file`](crate::Writer::send_file). None where a file cannot be sent
-    /// without being read.
+    /// `length` bytes from `position` on, for [`Writer::send_file`](crate::Writer::send_file). None where a file cannot
+    /// be sent without being read.
     fn range(&self, _position: u64, _length: usize) -> Option<FileRange> {
         None
     }

@@ -11,7 +11,7 @@ use rustix::io::{pread, retry_on_intr};
 
 use crate::real::DiskThreads;
 
-/// What is read at once of a file that no kernel sends. What changes in it meanwhile is sent as it is then, as a kernel does.
+/// Bytes per read of a file that the kernel does not send. As with the kernel, changes made meanwhile are sent too.
 const PIECE_BYTES: usize = 4 << 10;
 
 /// A part of an open file. What it has may be sent or read later, whatever becomes of the file's name meanwhile.

@@ -52,8 +52,8 @@ pub trait Connection: Send + 'static {
 }
 
 pub trait Reader: Send + 'static {
-    /// Appends what has arrived to `buffer`, waiting for at least one byte; 0 means that the peer closed. May be cancelled
-    /// without loss.
+    /// Appends what has arrived to `buffer`, waiting for at least one byte; 0 means that the peer closed. May be
+    /// cancelled without loss.
     ///
     /// # Errors
     /// `ConnectionReset` if the peer's machine says that the connection is gone.
@@ -61,8 +61,8 @@ pub trait Reader: Send + 'static {
 }
 
 pub trait Writer: Send + 'static {
-    /// Sends `parts` one after the other; waits while the peer does not read (back-pressure). Once cancelled, the stream may
-    /// end in the middle of a part: close it.
+    /// Sends `parts` one after the other; waits while the peer does not read (back-pressure). Once cancelled, the
+    /// stream may end in the middle of a part: close it.
     ///
     /// # Errors
     /// `ConnectionReset` or `BrokenPipe` if the peer is gone.

@@ -3,7 +3,7 @@
 //! This is the one room under `broker/` in which the real world may be touched.
 //!
 //! ```text
-//!  network.rs     tokio's TCP, and sendfile          sync.rs          one thread that makes written bytes safe, in groups
+//!  network.rs     tokio's TCP, and sendfile          sync.rs          one thread that syncs files, in groups
 //!  disk.rs        positional reads and writes, here  disk_threads.rs  where somebody may wait for a disk
 //!  cold.rs        what must be read before it is sent  file_system.rs   where syncfs can replace many syncs
 //!  open_files.rs  how many there may be              usage.rs         memory, files and time of this process
@@ -68,12 +68,12 @@ impl RealHost {
     /// A host whose tasks run in the tokio runtime of the caller. Makes `root` if it is not there.
     ///
     /// # Errors
-    /// `Unsupported` outside a tokio runtime; whatever the system says about a root that is no directory or may not be used.
+    /// `Unsupported` outside a tokio runtime; the system's error if the root is not a directory or not accessible.
     pub fn new(root: impl Into<PathBuf>) -> io::Result<RealHost> {
         RealHost::on(|| RealDisk::new(&root.into()))
     }
 
-    /// A host with its files below each of these directories; paths begin with one of them. Those that cannot be used are left out.
+    /// A host with its files below each of these directories; paths begin with one of them. Unusable ones are skipped.
     ///
     /// # Errors
     /// As for [`RealHost::new`], if none of them can be used.
@@ -97,7 +97,7 @@ impl RealHost {
         })
     }
 
-    /// Tells `hook` every event too, beside the log: metrics count there. It runs inside the broker, so it must be quick.
+    /// Also passes every event to `hook`, which counts metrics. It runs inside the broker, so it must be quick.
     #[must_use]
     pub fn with_hook(self, hook: impl Fn(&Event) + Send + Sync + 'static) -> RealHost {
         RealHost { hook: Some(Arc::new(hook)), ..self }
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_can_be_planted_in_a_real_broker() {
+    async fn no_bug_can_be_planted_in_a_real_broker() {
         // Whatever an operator may do: surroundings, arguments and files in the data directory.
         let (directory, _) = host();
         for bug in Bug::ALL {
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn time_goes_on_and_a_sleep_does_not_end_early() {
+    async fn time_advances_and_a_sleep_does_not_end_early() {
         let (_directory, host) = host();
         let deadline = host.now() + Duration::from_millis(20);
         host.sleep_until(deadline).await;
@@ -323,13 +323,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn entropy_differs_from_draw_to_draw() {
+    async fn entropy_differs_between_calls() {
         let (_directory, host) = host();
         assert_ne!(host.entropy(), host.entropy());
     }
 
     #[tokio::test]
-    async fn the_hook_hears_every_event() {
+    async fn the_hook_receives_every_event() {
         let heard = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&heard);
         let (_directory, host) = host();
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn outside_a_runtime_there_is_no_host() {
+    fn a_host_cannot_be_created_outside_a_runtime() {
         let error = RealHost::new("unused").err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::Unsupported);
     }

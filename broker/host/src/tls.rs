@@ -36,8 +36,8 @@ pub trait Tls: Send + Sync {
         &[]
     }
 
-    /// Checks the certificate of another node, and its `host` name, as handshakes in both directions would. Returns its subject if
-    /// clients are asked for certificates.
+    /// Checks the certificate of another node, and its `host` name, as handshakes in both directions would. Returns its
+    /// subject if clients are asked for certificates.
     ///
     /// # Errors
     /// Why a handshake would fail.

@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quoted_value_keeps_every_sign() {
+    fn a_quoted_value_keeps_every_character() {
         let module = entry(r#"a.B required user_odd-one="a b;c=d#\"//" debug=true other='x';"#).unwrap();
         let values = ["user_odd-one", "debug", "other"].map(|name| module.option(name));
         assert_eq!(values, [Some("a b;c=d#\"//"), Some("true"), Some("x")]);

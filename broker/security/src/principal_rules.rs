@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replacement_is_that_of_java() {
+    fn replacements_work_as_in_java() {
         let user = |rule| PrincipalRules::parse(rule).unwrap().user("CN=kim,OU=a").unwrap();
         assert_eq!(user("RULE:^CN=(?<n>[^,]+),OU=(?<unit>.*)$/${n}@${unit}/"), "kim@a");
         assert_eq!([user("RULE:^.*$/admin/"), user("RULE:.*/admin/")], ["admin", "adminadmin"]);

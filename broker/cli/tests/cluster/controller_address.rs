@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use crate::support::{Running, printed, refused, run, run_with};
 
 #[test]
-fn commands_go_on_to_a_broker_or_say_that_there_is_none() {
+fn commands_sent_to_a_controller_find_a_broker_or_report_that_there_is_none() {
     let directory = tempfile::tempdir().unwrap();
     let controller = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let serve = |id: i32, role: &str, listener: &str| {

@@ -8,7 +8,7 @@ use super::nodes::{Nodes, batch_headers, contents, copy, offline, refuses_to_run
 use crate::support::{printed, refused, run};
 
 #[test]
-fn partitions_outlive_a_metadata_disk_that_is_not_mounted_given_up_and_found_again() {
+fn partitions_survive_a_metadata_disk_that_is_unmounted_abandoned_and_remounted() {
     let nodes = Nodes::new();
     let config = nodes.configure_with(1, &[1], &["first", "second"]);
     let node = serve(&config);
@@ -89,7 +89,7 @@ fn a_restored_cluster_repeats_no_leader_epoch_and_no_producer_id() {
     let lost = write();
     assert!(lost.0 < 10, "an ordinary restart is no restore: {lost:?}");
 
-    // As a snapshot of the file system is rolled back: the directories stay the same ones, so only the command can tell.
+    // Like a rollback of a file system snapshot: the directories keep their identity, so only the command can tell.
     for (path, _) in contents(&nodes.path("data-1")) {
         std::fs::remove_file(path).unwrap();
     }

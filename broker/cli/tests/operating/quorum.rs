@@ -6,7 +6,7 @@ use super::nodes::{ALL, Nodes, batch_headers, contents, offline, refuses_to_run,
 use crate::support::{Running, printed};
 
 #[test]
-fn the_survivor_keeps_its_data_when_two_empty_voters_start_a_new_cluster_and_the_quorum_is_recovered_from_it() {
+fn the_quorum_is_recovered_from_the_survivor_after_empty_voters_form_a_new_cluster() {
     let nodes = Nodes::new();
     let running = nodes.start([1, 2, 3], ALL);
     printed(nodes.call("topic create orders --replicas 3"));
@@ -43,7 +43,7 @@ fn the_survivor_keeps_its_data_when_two_empty_voters_start_a_new_cluster_and_the
 }
 
 #[test]
-fn added_voters_keep_their_places_through_a_new_list_new_addresses_a_new_disk_and_a_damaged_log() {
+fn added_voters_survive_a_new_list_new_addresses_a_new_disk_and_a_damaged_log() {
     let mut nodes = Nodes::new();
     let running = nodes.start([1, 2, 3], &[1]);
     nodes.add_voter(2);

@@ -46,7 +46,7 @@ async fn errors(client: &mut Client) -> [i16; 4] {
 
 #[tokio::test]
 async fn fatal_errors_become_retriable_while_leadership_is_in_doubt() {
-    let (home, port) = (tempfile::tempdir().unwrap(), crate::cluster::ports());
+    let (home, port) = (tempfile::tempdir().unwrap(), crate::support::ports());
     let [_leader, follower] = [1, 2].map(|id| node(&home, id, port));
     let mut client = Client::connect(&home, &format!("127.0.0.1:{port}"), Uuid::nil()).await;
     let replicas = CreatableReplicaAssignment::default().with_broker_ids(vec![BrokerId(1), BrokerId(2)]);

@@ -8,7 +8,7 @@ use super::*;
 const FOR_EVER_MS: i32 = 600_000;
 
 #[tokio::test]
-async fn a_backlog_is_returned_at_once_although_whole_batches_never_add_up_to_the_minimum() {
+async fn a_backlog_is_returned_at_once_even_if_its_batches_fall_short_of_min_bytes() {
     let (_home, _node, mut client) = start(&[]).await;
     for _ in 0..3 {
         client.produce(0, batch(1_000)).await;

@@ -10,8 +10,8 @@ use super::*;
 use crate::support::{printed, run};
 
 #[tokio::test]
-async fn the_old_leader_sends_clients_to_the_new_one_where_an_emptied_log_has_lost_nothing() {
-    let (home, port) = (tempfile::tempdir().unwrap(), crate::cluster::ports());
+async fn the_old_leader_redirects_clients_and_an_emptied_log_shows_no_truncation() {
+    let (home, port) = (tempfile::tempdir().unwrap(), crate::support::ports());
     let data = home.path().join("data");
     let cluster = Running::start(&["cluster", "--data", data.to_str().unwrap(), "--port", &port.to_string()]);
     cluster.says("ready: a cluster of 3");

@@ -26,7 +26,7 @@ async fn each_special_timestamp_needs_its_version() {
 }
 
 #[tokio::test]
-async fn a_lookup_by_time_finds_the_record_within_a_compressed_batch_but_not_below_the_log_start() {
+async fn a_lookup_by_time_searches_compressed_batches_but_not_below_the_log_start() {
     let (_home, _node, mut client) = start(&[("retention.ms", "-1")]).await;
     client.produce(0, batch_at(&[10, 20, 30, 40], Compression::Gzip, ProducerFields::default())).await;
     assert_eq!(client.list_offset(11, 11).await, (NO_ERROR, 1, 20, 0));
@@ -36,7 +36,7 @@ async fn a_lookup_by_time_finds_the_record_within_a_compressed_batch_but_not_bel
 }
 
 #[tokio::test]
-async fn the_highest_timestamp_may_be_in_the_batch_of_the_log_start_whose_own_highest_is_deleted() {
+async fn a_max_timestamp_lookup_skips_the_deleted_records_of_the_first_batch() {
     let (_home, _node, mut client) = start(&[("retention.ms", "-1")]).await;
     for timestamps in [&[90, 30, 40][..], &[20]] {
         client.produce(0, batch_at(timestamps, Compression::None, ProducerFields::default())).await;
@@ -46,7 +46,7 @@ async fn the_highest_timestamp_may_be_in_the_batch_of_the_log_start_whose_own_hi
 }
 
 #[tokio::test]
-async fn a_lookup_by_time_does_not_take_the_base_timestamp_for_that_of_the_first_record() {
+async fn a_lookup_by_time_does_not_assume_the_first_record_has_the_base_timestamp() {
     let (_home, _node, mut client) = start(&[("retention.ms", "-1")]).await;
     let mut bytes = batch_at(&[10], Compression::None, ProducerFields::default()).to_vec();
     // The timestamp delta 5, behind the record's length and attributes.
@@ -56,7 +56,7 @@ async fn a_lookup_by_time_does_not_take_the_base_timestamp_for_that_of_the_first
 }
 
 #[tokio::test]
-async fn of_the_negative_offsets_only_minus_one_deletes_records() {
+async fn delete_records_accepts_no_negative_offset_except_minus_one() {
     let (_home, _node, mut client) = start(&[("retention.ms", "-1")]).await;
     client.produce(0, batch(1)).await;
     for offset in [-1001, -5, -2, 2] {

@@ -289,7 +289,71 @@ async fn the_retention_of_a_clone_deletes_nothing_and_both_report_it() {
     assert_eq!(original.read(0).await, all(0..2 * RECORDS));
 }
 
-/// Release 85fcbc68 has written 30 records, of which only the store has the first 20. The store has no id.
+#[tokio::test]
+async fn records_that_a_restore_has_undone_are_reported_and_can_be_replayed() {
+    for is_tiered_in_backup in [false, true] {
+        let Node { home, process, client, .. } =
+            if is_tiered_in_backup { Node::tiered().await } else { Node::new().await };
+        process.stop();
+        let [data, backup, store] = ["data", "backup", "store"].map(|name| home.path().join(name));
+        copy_files(&data, &backup);
+        let mut node = Node::start(home, "store", client.topic_id).await;
+        node.produce().await;
+        printed(node.alter("remote.storage.enable=true local.retention.ms=1"));
+        node.until_local_start_passes(2 * RECORDS - 1).await;
+        node.process.stop();
+        std::fs::remove_dir_all(&data).unwrap();
+        std::fs::rename(backup, &data).unwrap();
+        let mut node = Node::start(node.home, "store", client.topic_id).await;
+        node.until_doctor_says("unexplained-objects");
+        let report = String::from_utf8(node.run("doctor").stdout).unwrap();
+        let selection = report.lines().find_map(|line| line.split_once("object(s) in ")).unwrap().1;
+        let [directory, "--offsets", offsets, "--epochs", epochs] = selection.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{report}")
+        };
+        assert!(offsets.ends_with("..480"), "{report}");
+
+        let replay = format!("set-aside replay {} --to {TOPIC}", store.join(directory).display());
+        let said = printed(node.run(&format!("{replay} --epochs {epochs} --offsets 242..")));
+        assert!(said.starts_with("wrote 238 records"), "{said}");
+        assert_eq!(node.read(0).await, all(0..478));
+        if is_tiered_in_backup {
+            printed(node.alter("local.retention.ms=1"));
+            node.until_local_start_passes(477).await;
+            assert!(refused(node.run(&replay), 2).contains("two histories at offset 240"));
+        } else {
+            assert_eq!(node.client.delete_records(100, 60_000).await.0, NO_ERROR);
+            node.until_doctor_says("consumers start at offset 100");
+            std::fs::write(&node.segments()[0], "").unwrap();
+            assert!(refused(node.run(&replay), 1).contains("the object is damaged"));
+            let skipping = node.run(&format!("{replay} --skip-damaged --dry-run"));
+            assert!(String::from_utf8_lossy(&skipping.stderr).contains("no intact object has the offsets 0.."));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_missing_object_is_not_replaced_with_the_placeholders_of_a_repair() {
+    let mut node = Node::new().await;
+    printed(node.alter("remote.storage.enable=true"));
+    let deadline = Instant::now() + TIMEOUT;
+    while node.client.list_offset(11, -5).await.1 <= 0 {
+        assert!(Instant::now() < deadline);
+    }
+    let object = node.segments().remove(0);
+    let segment = node.home.path().join(format!("data/{TOPIC}-0/{:020}.log", 0));
+    let mut bytes = std::fs::read(&segment).unwrap();
+    bytes[70] ^= 1;
+    std::fs::write(segment, bytes).unwrap();
+    let mut node = node.restart("store").await;
+    while node.read(0).await != all(0..RECORDS) {
+        assert!(Instant::now() < deadline);
+    }
+    std::fs::remove_file(object).unwrap();
+    node.until_doctor_says("no intact object for the offsets 0..");
+}
+
+/// Release 0.1.3 has written 30 records, of which only the store has the first 20. The store has no id.
 #[tokio::test]
 async fn a_store_of_an_earlier_release_is_adopted_and_an_empty_one_is_not() {
     let home = tempfile::tempdir().unwrap();

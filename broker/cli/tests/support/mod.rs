@@ -1,7 +1,12 @@
 //! Real processes of the binary, ended with the test that started them.
 
+#[allow(dead_code, reason = "shared with the exhaustive tests")]
+pub(crate) mod link;
+
 use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -153,4 +158,20 @@ pub(crate) fn resident_bytes(process: u32) -> u64 {
     std::fs::File::open(format!("/proc/{process}/status")).unwrap().read_to_string(&mut status).unwrap();
     let line = status.lines().find(|line| line.starts_with("RssAnon:")).unwrap();
     line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1024
+}
+
+/// Key stores, trust stores and secured configurations.
+pub(crate) const LOGIN_FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/exhaustive/logins");
+
+/// Three ports in a row that are free now.
+pub(crate) fn ports() -> u16 {
+    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    // Tests of this binary run at the same time.
+    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    // Below 32768, from where Linux takes the ports of outgoing connections.
+    let mut first = 20_000 + (std::process::id() % 400) as u16 * 20 + TAKEN.fetch_add(9, Ordering::Relaxed);
+    while !(first..first + 3).all(is_free) {
+        first += 3;
+    }
+    first
 }

@@ -1,5 +1,5 @@
-//! No well-formed request ends the broker, or its own connection, whatever its values: empty and 32 KB strings, negative and huge
-//! numbers, duplicates. Tests are built with overflow checks. `EXTREMES_SEED` chooses other requests.
+//! No well-formed request ends the broker, or its own connection, whatever its values: empty and 32 KB strings,
+//! negative and huge numbers, duplicates. Tests are built with overflow checks. `EXTREMES_SEED` chooses other requests.
 
 use std::time::Duration;
 
@@ -63,7 +63,8 @@ async fn group_requests(broker: &Broker, values: &mut Values) -> bool {
     if let Some(joined) = &joined {
         (values.member, values.generation) = (joined.member_id.to_string(), joined.generation_id);
     }
-    send!(broker, values; SyncGroupRequest, HeartbeatRequest, OffsetCommitRequest, OffsetFetchRequest, DescribeGroupsRequest);
+    send!(broker, values; SyncGroupRequest, HeartbeatRequest, OffsetCommitRequest,
+        OffsetFetchRequest, DescribeGroupsRequest);
     if let Some(guided) = send::<ConsumerGroupHeartbeatRequest>(broker, values).await
         && let Some(member) = guided.member_id
     {
@@ -89,7 +90,8 @@ async fn transaction_requests(broker: &Broker, values: &mut Values) -> bool {
     if let Some(begun) = &begun {
         values.producer = (begun.producer_id.0, begun.producer_epoch);
     }
-    send!(broker, values; AddPartitionsToTxnRequest, AddOffsetsToTxnRequest, ProduceRequest, TxnOffsetCommitRequest, EndTxnRequest);
+    send!(broker, values; AddPartitionsToTxnRequest, AddOffsetsToTxnRequest, ProduceRequest,
+        TxnOffsetCommitRequest, EndTxnRequest);
     begun.is_some()
 }
 
@@ -110,7 +112,7 @@ async fn other_requests(broker: &Broker, values: &mut Values) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_request_ends_the_broker() {
+async fn no_request_crashes_the_broker() {
     let mut values = Values::new(std::env::var("EXTREMES_SEED").map_or(1, |seed| seed.parse().unwrap()));
     let broker = start(tempfile::tempdir().unwrap());
     let (mut members, mut threads, mut producers) = (0, 0, 0);

@@ -13,7 +13,8 @@ macro_rules! structures {
             fn generate(values: &mut Values, _: &str) -> Self {
                 let mut message = Self::default();
                 $(
-                    let default = std::mem::replace(&mut message.$field, Generate::generate(values, stringify!($field)));
+                    let default =
+                        std::mem::replace(&mut message.$field, Generate::generate(values, stringify!($field)));
                     // The version has no such field, or no such value.
                     if message.encode(&mut Vec::new(), values.version).is_err() {
                         message.$field = default;

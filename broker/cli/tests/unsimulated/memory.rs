@@ -10,7 +10,7 @@ use host::real::RealHost;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use protocol::messages::{FetchRequest, MetadataRequest, ProduceRequest, RequestMessage, string, topic_name};
+use protocol::messages::{AnyRequest, FetchRequest, MetadataRequest, ProduceRequest, string, topic_name};
 use protocol::records::{Compression, ProducerFields, Record, encode_batch};
 use protocol::{ErrorCode, NO_ERROR, decode_response, encode_request};
 use tempfile::TempDir;
@@ -66,11 +66,11 @@ fn eventually(mut holds: impl FnMut() -> bool) {
     }
 }
 
-fn frame<R: RequestMessage>(request: &R) -> Vec<u8> {
+fn frame<R: AnyRequest>(request: &R) -> Vec<u8> {
     encode_request(4, 0, &string("test"), request).unwrap().to_vec()
 }
 
-fn response<R: RequestMessage>(stream: &mut TcpStream) -> R::Response {
+fn response<R: AnyRequest>(stream: &mut TcpStream) -> R::Response {
     let mut length = [0; 4];
     stream.read_exact(&mut length).unwrap();
     let mut frame = vec![0; u32::from_be_bytes(length) as usize];

@@ -1,4 +1,4 @@
-//! Values for the fields of requests: mostly ones that the broker accepts, so that the few extreme ones get past its first checks.
+//! Values for request fields: mostly valid, so that the few extreme ones get past the broker's first checks.
 
 use std::sync::Arc;
 

@@ -110,8 +110,8 @@ impl<H: Host> Consumer<H> {
 
     /// After a long pause between polls, waits a little for new connections and their first responses.
     ///
-    /// Otherwise brokers that respond at once would end each poll before the others are done, and the next pause would cost
-    /// those their connections again.
+    /// Otherwise brokers that respond at once would end each poll before the others are done, and the next pause would
+    /// cost those their connections again.
     pub(super) async fn recover_from_pause(&mut self, deadline: Time) {
         let now = self.host.now();
         let pause = self.advanced_at.map_or(Duration::ZERO, |advanced_at| now.since(advanced_at));
@@ -507,6 +507,8 @@ fn walk(
     while !bytes.is_empty() {
         let header = match BatchHeader::verify(&bytes) {
             Err(BatchError::Truncated { .. }) if !first => break,
+            // The next fetch begins at the damage, and reports it.
+            Err(_) if position < walked.next => break,
             header => header?,
         };
         first = false;
@@ -554,7 +556,15 @@ mod tests {
     }
 
     #[test]
-    fn a_position_within_a_batch_begins_there() {
+    fn the_records_before_a_damaged_batch_are_delivered() {
+        let mut bytes = [batch(10, 2), batch(12, 2)].concat();
+        *bytes.last_mut().unwrap() ^= 1;
+        assert_eq!(offsets(bytes.clone(), 10), (vec![10, 11], 12));
+        assert!(walk(bytes.into(), Offset(12), Aborted::new(Vec::new()), &mut Vec::new()).is_err());
+    }
+
+    #[test]
+    fn a_fetch_can_start_in_the_middle_of_a_batch() {
         assert_eq!(offsets([batch(10, 3), batch(13, 2)].concat(), 11), (vec![11, 12, 13, 14], 15));
     }
 
@@ -565,7 +575,7 @@ mod tests {
     }
 
     #[test]
-    fn aborted_transactions_are_passed_over_up_to_their_markers() {
+    fn aborted_transactions_are_skipped_up_to_their_markers() {
         let of = |producer: i64, base: i64| {
             let fields = ProducerFields { id: producer, epoch: 0, base_sequence: 0 };
             let mut batch = BytesMut::from(&encode_batch(&[Record::default()], Compression::None, fields)[..]);
@@ -586,13 +596,13 @@ mod tests {
     }
 
     #[test]
-    fn batches_below_the_position_are_skipped_and_holes_passed() {
+    fn gaps_and_batches_below_the_position_are_skipped() {
         assert_eq!(offsets([batch(0, 3), batch(20, 1)].concat(), 3), (vec![20], 21));
         assert_eq!(offsets(Vec::new(), 3), (vec![], 3));
     }
 
     #[test]
-    fn a_first_batch_that_is_cut_short_is_an_error_and_no_endless_loop() {
+    fn a_truncated_first_batch_is_an_error_instead_of_an_endless_loop() {
         let mut records = Vec::new();
         let bytes = batch(10, 3).slice(..50);
         assert!(walk(bytes, Offset(10), Aborted::new(Vec::new()), &mut records).is_err());

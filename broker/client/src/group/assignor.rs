@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cooperative_leader_gives_nobody_what_another_still_has() {
+    fn a_cooperative_leader_assigns_no_partition_that_another_member_still_owns() {
         let assigned = assign(Assignor::CooperativeSticky, [member(&[0, 1, 2, 3], 1), member(&[], -1)]);
         assert_eq!((assigned[0].len(), assigned[1].len()), (2, 0));
         let again = assign(Assignor::CooperativeSticky, [member(&assigned[0], 2), member(&[], 2)]);
@@ -144,12 +144,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_had_in_an_earlier_generation_does_not_count() {
+    fn ownership_from_an_earlier_generation_is_ignored() {
         assert_eq!(assign(Assignor::Sticky, [member(&[0, 1], 3), member(&[0, 1], 2)]), [[0, 1], [2, 3]]);
     }
 
     #[test]
-    fn what_was_had_reads_back() {
+    fn the_previous_assignment_round_trips() {
         let had = Partitions::from([("t".to_owned(), vec![3, 5])]);
         assert_eq!(decode_history(encode_history(&had, 7)), Ok((had, 7)));
         assert!(decode_history(Bytes::from_static(&[0, 0, 0, 1, 0, 9, 1])).is_err());

@@ -168,9 +168,9 @@ impl<H: Host> Membership<H> {
         topics.into_iter().map(|topic| (topic.clone(), self.cluster.partition_count(&topic).unwrap_or(0))).collect()
     }
 
-    /// A static leader that returns keeps the group's assignment (KIP-814), and a topic may have grown while it was away.
-    /// The coordinator may not know that yet, or not care, as Kafka's. So the leader watches the partition counts that were
-    /// assigned, not the current ones. Without a response the counts are zero, which costs one rebalance.
+    /// A static leader that returns keeps the group's assignment (KIP-814), and a topic may have grown while it was
+    /// away. The coordinator may not know that yet, or not care, as Kafka's. So the leader watches the partition counts
+    /// that were assigned, not the current ones. Without a response the counts are zero, which costs one rebalance.
     async fn count_assigned(&mut self, counts: &mut BTreeMap<String, i32>) {
         let request = DescribeGroupsRequest::default().with_groups(vec![group_id(&self.config.group)]);
         let response = self.coordinator.ask(|_version| request.clone(), self.config.heartbeat_interval).await;

@@ -1,4 +1,4 @@
-//! A consumer in a group: it shares the partitions of its topics with the group's other members, and the group remembers how far it has read.
+//! A group consumer: it shares its topics' partitions with the other members, and the group stores its offsets.
 //!
 //! ```text
 //!   GroupConsumer ── what it has, that it lives ──▶ membership (one task) ── heartbeats ──▶ coordinator

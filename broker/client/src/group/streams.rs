@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use host::Host;
 use model::streams::{Task, TaskSet, Tasks, Topology};
+use protocol::ErrorCode;
 use protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use protocol::{ErrorCode, ExtendedKey};
+use protocol::wire::Key;
 
 use super::coordinator::is_out;
 use super::membership::{Fate, Membership};
@@ -119,7 +120,7 @@ impl<H: Host> Membership<H> {
         if let Some(code) = ErrorCode::try_from_code(response.error_code).filter(|_| epoch != LEAVES)
             && let Some(kind) = fatal::of_streams_member(code)
         {
-            fatal::report(&self.host, ExtendedKey::StreamsGroupHeartbeat, code, kind);
+            fatal::report(&self.host, Key::StreamsGroupHeartbeat, code, kind);
         }
         self.coordinator.check_with_message(response.error_code, response.error_message.as_deref())?;
         (thread.observer)(StreamsEvent::Accepted);

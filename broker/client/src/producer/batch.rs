@@ -195,8 +195,8 @@ pub(super) fn is_definite(reason: &Reason) -> bool {
     }
 }
 
-/// The errors that a broker gives before it has appended anything. NOT_LEADER_OR_FOLLOWER is not among them: a leader that
-/// loses its leadership while followers copy the batch says the same.
+/// The errors that a broker gives before it has appended anything. NOT_LEADER_OR_FOLLOWER is not among them: a leader
+/// that loses its leadership while followers copy the batch says the same.
 fn is_refused_before_append(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_may_have_been_appended_is_in_doubt() {
+    fn a_batch_that_may_have_been_appended_is_in_doubt() {
         let reasons = [
             Reason::Refused(ErrorCode::NotLeaderOrFollower),
             Reason::Refused(ErrorCode::RequestTimedOut),
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_definite_refusal_after_a_doubtful_attempt_leaves_the_doubt() {
+    fn a_batch_stays_in_doubt_when_its_retry_is_refused() {
         let last = Reason::Refused(ErrorCode::NotEnoughReplicas);
         assert_eq!(result_of(&[Reason::Call(CallError::Timeout), last.clone()]), SendError::InDoubt(last));
     }

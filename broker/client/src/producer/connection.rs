@@ -92,7 +92,9 @@ impl<H: Host> ProduceConnection<H> {
             let deadline = unanswered.front().map(|oldest: &Unanswered| oldest.deadline);
             let input = tokio::select! {
                 biased;
-                answer = node.channel.receive(), if !unanswered.is_empty() => Input::Answer(answer.map(|(_, frame)| frame)),
+                answer = node.channel.receive(), if !unanswered.is_empty() => {
+                    Input::Answer(answer.map(|(_, frame)| frame))
+                }
                 batches = requests.recv(), if unanswered.len() < self.in_flight_max => Input::Request(batches),
                 () = self.cluster.host().sleep_until(deadline.unwrap_or_default()), if deadline.is_some() => {
                     Input::Answer(Err(CallError::Timeout))

@@ -251,8 +251,8 @@ impl<H: Host> Producer<H> {
         })
     }
 
-    /// Continues an idempotent producer that has written before, with the next sequence number of each of its partitions. Call it before
-    /// the first record.
+    /// Continues an idempotent producer that has written before, with the next sequence number of each of its
+    /// partitions. Call it before the first record.
     pub fn resume(&self, id: model::ProducerId, epoch: i16, next_sequences: Vec<(TopicPartition, i32)>) {
         let _ = self.commands.send(Command::Resume(Identity { id, epoch }, next_sequences));
     }

@@ -145,7 +145,9 @@ impl<H: Host> Sender<H> {
                 biased;
                 Some(done) = self.done.1.recv() => Input::Done(done),
                 Some(refreshed) = self.refreshed.1.recv(), if self.refreshing.is_some() => Input::Refreshed(refreshed),
-                Some(identified) = self.identified.1.recv(), if self.identifying.is_some() => Input::Identified(identified),
+                Some(identified) = self.identified.1.recv(), if self.identifying.is_some() => {
+                    Input::Identified(identified)
+                }
                 result = hear(&mut self.announced),
                     if self.announced.as_ref().is_some_and(Announced::is_asking) => Input::Announced(result),
                 command = commands.recv() => match command {

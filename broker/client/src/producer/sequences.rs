@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   producer id, epoch ── one line of sequences a partition: 0..4  5..5  6..19  …
-//!                                                                  └─ given up: nothing fits after it, so a new epoch begins at 0
+//!                                                                  └─ abandoned: the gap forces a new epoch, from 0
 //! ```
 //! A batch keeps its sequence number across retries. The batches themselves are stored elsewhere.
 
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_has_a_number_before_the_producer_is_known() {
+    fn no_sequence_is_assigned_without_a_producer_id() {
         let mut sequences = Sequences::default();
         let orders = TopicPartition::new("orders", 0);
         assert_eq!(sequences.stamp(&orders, 1), None);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn each_partition_counts_its_own_records() {
+    fn each_partition_has_its_own_sequence() {
         let mut sequences = Sequences::default();
         sequences.identify(ProducerId(4));
         let [orders, bills] = [TopicPartition::new("orders", 0), TopicPartition::new("bills", 0)];
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_batch_that_a_leader_is_sent_goes_alone() {
+    fn the_first_batch_to_a_leader_is_the_only_one_in_flight() {
         let mut sequences = Sequences::default();
         sequences.identify(ProducerId(4));
         let orders = TopicPartition::new("orders", 0);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_line_begins_again_under_a_later_epoch_and_others_go_on() {
+    fn a_broken_sequence_restarts_in_a_new_epoch_and_other_partitions_continue() {
         let mut sequences = Sequences::default();
         sequences.identify(ProducerId(4));
         let [orders, bills] = [TopicPartition::new("orders", 0), TopicPartition::new("bills", 0)];
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn after_the_last_epoch_comes_another_producer_id() {
+    fn exhausted_epochs_lead_to_a_new_producer_id() {
         let last = Some(Identity { id: ProducerId(4), epoch: i16::MAX });
         let mut sequences = Sequences { identity: last, ..Sequences::default() };
         let orders = TopicPartition::new("orders", 0);

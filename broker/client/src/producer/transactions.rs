@@ -1,7 +1,7 @@
 //! A producer that commits records and consumer offsets atomically (KIP-98, KIP-890).
 //!
 //! ```text
-//! begin ─▶ send, send_offsets … ─▶ commit or abort ─▶ send …      each transaction begins with the first record after the one before
+//! begin ─▶ send, send_offsets … ─▶ commit or abort ─▶ send …      the next record begins the next transaction
 //! ```
 //! Each transaction has its own epoch, so that a delayed request cannot join the next one. [`TransactionVersion::One`]
 //! is the older protocol.

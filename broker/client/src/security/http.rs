@@ -87,7 +87,8 @@ async fn exchange<H: Host>(host: &H, url: &str, tls: &TlsSettings, post: Option<
     let endpoint = authority.parse::<Endpoint>().or_else(|_| format!("{authority}:{default_port}").parse());
     let endpoint = endpoint.map_err(|why| why.to_string())?;
     let head = format!(
-        "/{path} HTTP/1.1\r\nHost: {authority}\r\nUser-Agent: broker\r\nAccept: application/json\r\nConnection: close\r\n"
+        "/{path} HTTP/1.1\r\nHost: {authority}\r\nUser-Agent: broker\r\nAccept: application/json\r\n\
+         Connection: close\r\n"
     );
     let request = match post {
         None => format!("GET {head}\r\n"),
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_is_whole_or_in_chunks() {
+    fn plain_and_chunked_bodies_are_read() {
         assert_eq!(body(b"HTTP/1.1 200 OK\r\n\r\n{}").unwrap(), b"{}");
         let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n";
         assert_eq!(body(chunked).unwrap(), b"abc");

@@ -16,7 +16,8 @@ use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, Li
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::{self, *};
-use protocol::{ErrorCode, Request, Response, api_versions_response, decode_request, encode_response, next_frame};
+use protocol::wire::{Request, Response, decode_request, encode_response};
+use protocol::{ErrorCode, api_versions_response, next_frame};
 
 pub(crate) const PARTITIONS: i32 = 3;
 

@@ -162,8 +162,9 @@ impl Config {
         if (is_explicit || is_implied) && !handler.ends_with(VALIDATOR) {
             return Ok(());
         }
-        let remedy = "name the keys that sign tokens, or remove OAUTHBEARER from this listener's sasl.enabled.mechanisms. \
-                      To accept unsigned tokens in a test, give its JAAS entry the option unsecuredLoginStringClaim_sub";
+        let remedy = "name the keys that sign tokens, or remove OAUTHBEARER from this listener's \
+                      sasl.enabled.mechanisms. To accept unsigned tokens in a test, give its JAAS entry the option \
+                      unsecuredLoginStringClaim_sub";
         Err(self.security.settings.scope(Some(listener), None).missing(JWKS_URL, "OAUTHBEARER", remedy))
     }
 
@@ -187,8 +188,8 @@ impl Config {
         names.iter().find_map(|name| self.security.jaas_file.get(name)).map(Vec::as_slice)
     }
 
-    /// The mechanism's own `sasl.jaas.config`, or else its entries in the JAAS file. Kafka ignores that key with a shorter
-    /// prefix, so beside a JAAS file it adds no users.
+    /// The mechanism's own `sasl.jaas.config`, or else its entries in the JAAS file. Kafka ignores that key with a
+    /// shorter prefix, so beside a JAAS file it adds no users.
     fn module(&self, scope: &Scope<'_>, listener: &str, mechanism: Mechanism) -> Result<Module, SettingError> {
         let mut module = client::module(scope, mechanism)?.unwrap_or_default();
         let Some(section) = self.jaas_section(listener).filter(|_| !scope.has_own(JAAS)) else { return Ok(module) };

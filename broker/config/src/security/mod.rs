@@ -1,7 +1,7 @@
 //! The keys of TLS, SASL, ACLs and quotas.
 //!
-//! Keys that hold for a whole node are rows of the table. The `ssl.*` and `sasl.*` keys can also be set for one listener
-//! or mechanism, so they are kept as [`Settings`], and `listener` and `client` give them their types.
+//! Keys that hold for a whole node are rows of the table. The `ssl.*` and `sasl.*` keys can also be set for one
+//! listener or mechanism, so they are kept as [`Settings`], and `listener` and `client` give them their types.
 
 mod client;
 mod listener;
@@ -32,7 +32,8 @@ table! {
                 "`org.apache.kafka.metadata.authorizer.StandardAuthorizer`",
                 |config| config.security.has_authorizer.then(|| STANDARD_AUTHORIZER.into()),
                 |draft, text| {
-                    crate::text::word(&[(STANDARD_AUTHORIZER, true)], text).map(|on| draft.config.security.has_authorizer = on)
+                    crate::text::word(&[(STANDARD_AUTHORIZER, true)], text)
+                        .map(|on| draft.config.security.has_authorizer = on)
                 }
             ),
             absent "none: every client may do everything";
@@ -67,7 +68,8 @@ table! {
         "controller.quota.window.num" => controller_quota_windows: u32 = 11, count(1, INT_MAX);
 
         /// The length of such a window.
-        "controller.quota.window.size.seconds" => controller_quota_window: Duration = Duration::from_secs(1), seconds(1);
+        "controller.quota.window.size.seconds" => controller_quota_window: Duration = Duration::from_secs(1),
+            seconds(1);
     }
     without keys {
         /// By listener name. A listener that is missing here is PLAINTEXT.

@@ -31,8 +31,8 @@ const KEYS: &[(&str, &str, &str)] = &[
     (
         "ssl.truststore.location",
         "",
-        "The file with the authorities that sign the certificates of other nodes and of clients. Without it, other nodes \
-         are verified with the authorities of the operating system.",
+        "The file with the authorities that sign the certificates of other nodes and of clients. Without it, other \
+         nodes are verified with the authorities of the operating system.",
     ),
     ("ssl.truststore.password", "", "The password of that file."),
     ("ssl.truststore.type", "", "As `ssl.keystore.type`."),
@@ -62,8 +62,8 @@ const KEYS: &[(&str, &str, &str)] = &[
     (
         "sasl.jaas.config",
         "",
-        "A JAAS entry. Its options `user_NAME=\"password\"` are the users of PLAIN; `username` and `password` are what this \
-         node logs in with.",
+        "A JAAS entry. Its options `user_NAME=\"password\"` are the users of PLAIN; `username` and `password` are what \
+         this node logs in with.",
     ),
     (
         INITIAL_USERS,
@@ -271,8 +271,8 @@ impl<'a> Scope<'a> {
 pub(crate) fn markdown() -> String {
     let mut text = String::from(
         "\n## Keys of TLS and SASL\n\n\
-         `listener.name.LISTENER.` in front of a key sets it for one listener, and `listener.name.LISTENER.MECHANISM.` for \
-         one of its mechanisms, both in lower case. [Security](security.md) has examples.\n\n\
+         `listener.name.LISTENER.` in front of a key sets it for one listener, and `listener.name.LISTENER.MECHANISM.` \
+         for one of its mechanisms, both in lower case. [Security](security.md) has examples.\n\n\
          | Key | Default | Meaning |\n|---|---|---|\n",
     );
     for (name, default, means) in KEYS {

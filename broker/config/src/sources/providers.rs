@@ -118,7 +118,8 @@ impl Providers<'_> {
                 String::from_utf8(self.read(alias, &path)?).map_err(|_| format!("{path} is not UTF-8"))
             }
             _ => Err(format!(
-                "{ALIASES}.{alias}.class must be {PACKAGE}EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider"
+                "{ALIASES}.{alias}.class must be {PACKAGE}EnvVarConfigProvider, \
+                 FileConfigProvider or DirectoryConfigProvider"
             )),
         }
     }

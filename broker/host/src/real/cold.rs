@@ -1,5 +1,5 @@
-//! Parts of files that are not in memory, as those that a consumer reads who is far behind. The disk's threads read them before they are
-//! sent: `sendfile` would keep the thread waiting that sends, and with it all whom that serves.
+//! Parts of files that are not in memory, as those that a consumer reads who is far behind. The disk's threads read
+//! them before they are sent: `sendfile` would keep the thread waiting that sends, and with it all whom that serves.
 
 use std::fs::File;
 use std::io::IoSliceMut;
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_was_not_in_memory_is_there_afterwards() {
+    async fn cold_data_is_loaded_into_memory() {
         let directory = tempfile::tempdir().unwrap();
         let threads = DiskThreads::start(directory.path()).unwrap();
         let file = Arc::new(tempfile::tempfile_in(directory.path()).unwrap());

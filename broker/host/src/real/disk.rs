@@ -1,5 +1,5 @@
-//! Files below one directory, or below several of them. Reads and writes are the page cache's and happen here; syncs are the affair of their
-//! directory's threads, so that a device which stalls holds up no other.
+//! Files below one directory, or below several of them. Reads and writes are the page cache's and happen here; syncs
+//! are the affair of their directory's threads, so that a device which stalls holds up no other.
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io;
@@ -22,10 +22,10 @@ use crate::{NotDurable, OpenFiles, TooManyFiles, disk};
 /// What a file system has in its first directory for itself, and none but root may read.
 const LOST_AND_FOUND: &str = "lost+found";
 
-/// The space of a file system that reports none: the most that Kafka's protocol can express. Failed writes tell when it is full.
+/// The space of a file system that reports none: the maximum in Kafka's protocol. Failed writes tell when it is full.
 const UNLIMITED: disk::Space = disk::Space { total: i64::MAX as u64, free: i64::MAX as u64 };
 
-/// A sync of a directory waits so many times for a free file descriptor, ten seconds in all: its failure would be final.
+/// A directory sync waits this many times for a free file descriptor, ten seconds in all: its failure would be final.
 const OPEN_ATTEMPTS_MAX: u32 = 200;
 const OPEN_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -129,7 +129,7 @@ impl RealDisk {
     /// The root of `path`, and where it lies on this machine.
     ///
     /// # Errors
-    /// `InvalidInput` for a path that is absolute or climbs, or is of none of the roots: names come from the wire too, and none may leave them.
+    /// `InvalidInput` for a path that is absolute, climbs or is outside the roots: names also come from the wire.
     fn place(&self, path: &str) -> io::Result<(&Root, PathBuf)> {
         let stays = |path: &&str| {
             Path::new(path).components().all(|one| matches!(one, Component::Normal(_) | Component::CurDir))
@@ -255,7 +255,7 @@ impl disk::Disk for RealDisk {
         }
     }
 
-    /// An advisory lock on a file that stays where it is: removing it would let two processes lock two files of one name.
+    /// An advisory lock on a file that is never removed: that would let two processes lock two files of one name.
     fn lock(&self, path: &str) -> io::Result<Box<dyn Send + Sync>> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(self.place(path)?.1);
         let file = file.map_err(open_files::explain)?;
@@ -276,7 +276,7 @@ fn explain_lock(code: Errno) -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, why)
 }
 
-/// `top` and the directories below it, including mount points. A linked directory is included but not searched: it may lead anywhere.
+/// `top` and all directories below it, with mount points. A link is included but not searched: it may lead anywhere.
 fn directories_below(top: &Path) -> io::Result<Vec<(PathBuf, Metadata)>> {
     let mut found = vec![(top.to_owned(), top.metadata()?)];
     let mut unlisted = vec![top.to_owned()];
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_begins_with_a_dot_stays() {
+    fn a_name_with_a_leading_dot_is_kept() {
         let (_directory, disk) = disk();
         disk.create_directory("./logs/..a").unwrap();
         disk.create("logs/.lock").unwrap();
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_is_held_once_and_free_again_after_its_guard() {
+    fn a_lock_is_exclusive_until_its_guard_is_dropped() {
         let (_directory, disk) = disk();
         let guard = disk.lock(".lock").unwrap();
         assert_eq!(disk.lock(".lock").err().unwrap().kind(), io::ErrorKind::WouldBlock);
@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rename_puts_one_file_in_the_place_of_another() {
+    fn a_rename_replaces_the_target_file() {
         let (_directory, disk) = disk();
         disk.create("new").unwrap().write_at(0, b"new").unwrap();
         disk.create("old").unwrap();
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_several_directories_each_has_its_own_files_and_one_that_cannot_be_used_is_left_out() {
+    async fn each_directory_has_its_own_files_and_an_unusable_one_is_skipped() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("file"), "").unwrap();
         let [one, other, file] =

@@ -1,8 +1,8 @@
-//! The threads of one disk: those on which whatever may wait long for it runs, as opening, making and removing many files does, and those
-//! that sync. None of them serves a connection, so a disk that stands still holds up nobody who needs another, or none.
+//! The threads of one disk, for syncs and for slow work such as opening, creating and removing many files. None of them
+//! serves a connection, so a stalled disk blocks only the requests that need it.
 //!
-//! Three threads sync. One is for that work, whose syncs come by the hundred; one for the files that responses wait for; and one for
-//! the journal, which nearly all responses wait for.
+//! Three threads sync. One is for that work, whose syncs come by the hundred; one for the files that responses wait
+//! for; and one for the journal, which nearly all responses wait for.
 
 use std::cell::Cell;
 use std::fmt;
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn work_that_stands_still_holds_up_neither_its_caller_nor_a_sync() {
+    async fn stalled_work_blocks_neither_its_caller_nor_a_sync() {
         let directory = tempfile::tempdir().unwrap();
         let threads = DiskThreads::start(directory.path()).unwrap();
         let (go_on, stands) = mpsc::channel::<()>();
@@ -143,7 +143,7 @@ mod tests {
 
     #[tokio::test]
     #[allow(clippy::disallowed_methods, reason = "it waits on a real runtime")]
-    async fn the_last_file_ends_the_threads_wherever_it_is_dropped() {
+    async fn dropping_the_last_file_on_any_thread_stops_the_disk_threads() {
         let directory = tempfile::tempdir().unwrap();
         let threads = DiskThreads::start(directory.path()).unwrap();
         let (held, let_go) = mpsc::channel::<()>();

@@ -209,8 +209,8 @@ impl RealConnection {
     }
 }
 
-/// The last error of an address that this machine can use. Failure detection relies on a refusal, which an address of a disabled family
-/// must not hide.
+/// The last error of an address that this machine can use. Failure detection relies on a refusal, which an address of a
+/// disabled family must not hide.
 fn most_telling(errors: Vec<io::Error>) -> Option<io::Error> {
     errors.into_iter().max_by_key(|error| !is_unusable_address(error))
 }
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_part_of_a_file_is_sent_as_it_lies_there() {
+    async fn a_file_range_is_sent_unchanged() {
         let (near, far) = pair().await;
         let (_near_reader, mut writer) = near.split();
         let (mut reader, _far_writer) = far.split();
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn localhost_is_heard_at_every_one_of_its_addresses() {
+    async fn a_listener_on_localhost_binds_all_its_addresses() {
         let free = RealListener::bind(Endpoint::new("localhost", 0)).await.unwrap().endpoint();
         let listener = RealListener::bind(free.clone()).await.unwrap();
         for socket in &listener.sockets {

@@ -7,19 +7,19 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::{OpenFiles, TooManyFiles};
 
-/// What is kept for connections, for files that are open for a moment, and for the next ones of logs that are open: a quarter of all, and no
-/// more than this.
+/// What is kept for connections, for files that are open for a moment, and for the next ones of logs that are open: a
+/// quarter of all, and no more than this.
 const RESERVE_MAX: u64 = 4096;
 
-/// Asks for as many as the system allows: the usual 1024 of a login shell are soon reached. A system that refuses is served with what it
-/// gives.
+/// Asks for as many as the system allows: the usual 1024 of a login shell are soon reached. A system that refuses is
+/// served with what it gives.
 pub(super) fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
     let _is_raised =
         higher_limits(limit).any(|current| setrlimit(Resource::Nofile, Rlimit { current, ..limit }).is_ok());
 }
 
-/// The limits to try, highest first; `None` is no limit. macOS has no hard limit, but refuses a soft one above `kern.maxfilesperproc`.
+/// Limits to try, highest first; `None` is none. macOS has no hard one, but refuses more than `kern.maxfilesperproc`.
 fn higher_limits(limit: Rlimit) -> impl Iterator<Item = Option<u64>> {
     let [current, maximum] = [limit.current, limit.maximum].map(|limit| limit.unwrap_or(u64::MAX));
     let lower = (10..=20).rev().map(|power| 1 << power).filter(move |&lower| lower < maximum).map(Some);
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_for_want_of_open_files_names_the_limit_and_the_remedy() {
+    fn running_out_of_file_descriptors_reports_the_limit_and_the_remedy() {
         let error = explain(Errno::MFILE.into());
         assert_eq!(TooManyFiles::of(&error), Some(TooManyFiles { limit: limit() }));
         assert!(error.to_string().contains(&format!("the limit of {} open files", limit())), "{error}");
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_shrinks_with_each_open_file_and_leaves_a_reserve() {
+    fn available_descriptors_decrease_with_each_open_file_and_exclude_a_reserve() {
         // Other tests of this process open and close a few meanwhile.
         const MANY: usize = 200;
         let OpenFiles { limit, left: before } = count();
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_left_when_open_files_cannot_be_counted_for_lack_of_one() {
+    fn no_descriptors_are_available_if_counting_them_fails_for_lack_of_one() {
         assert_eq!(left_of(1024, Err(Errno::MFILE.into())).left, 0);
         assert_eq!(left_of(1024, Err(Errno::NOENT.into())).left, 768);
     }

@@ -1,12 +1,12 @@
-//! One thread that makes written bytes safe. While it waits for the device requests pile up; it then takes all that wait,
-//! syncs each file once, and answers everybody: the slower the device, the larger the groups.
+//! One thread that makes written bytes safe. While it waits for the device requests pile up; it then takes all that
+//! wait, syncs each file once, and answers everybody: the slower the device, the larger the groups.
 //!
-//! With a quick device the way to a thread and back takes as long as the sync, and half of the processor that a produce needs. So a file that
-//! is synced again and again is synced where its writer is, one at a time: at most one of the runtime's workers stands still meanwhile, for
-//! as long as a short read takes.
+//! With a quick device the way to a thread and back takes as long as the sync, and half of the processor that a produce
+//! needs. So a file that is synced again and again is synced where its writer is, one at a time: at most one of the
+//! runtime's workers stands still meanwhile, for as long as a short read takes.
 //!
-//! Where many files wait the whole file system is synced once in their place, as when ten thousand logs are opened or closed. What others
-//! have written there goes with it; so few files are synced one by one. [`file_system`] says where that can be trusted.
+//! If many files wait, as when ten thousand logs are opened or closed, the whole file system is synced once. That also
+//! syncs others' writes, so a few files are synced one by one. [`file_system`] says where it can be trusted.
 
 use std::collections::BTreeSet;
 use std::fs::{File, Metadata};
@@ -169,8 +169,8 @@ impl Syncer {
         }
     }
 
-    /// Answers once everything written to `file` before the call is on the device; the caller may stand still meanwhile, if
-    /// `may_be_here`.
+    /// Answers once everything written to `file` before the call is on the device; the caller may stand still
+    /// meanwhile, if `may_be_here`.
     pub(super) async fn sync_data(
         &self,
         file: &Arc<File>,
@@ -210,7 +210,7 @@ pub(super) fn sync_directory(directory: &File) -> io::Result<()> {
     }
 }
 
-/// On macOS the standard library syncs with `F_FULLFSYNC`, which also flushes the device's cache. SMB mounts and others refuse that.
+/// On macOS `std` syncs with `F_FULLFSYNC`, which also flushes the device's cache. SMB mounts and others refuse that.
 fn or_plain_fsync(file: &File, result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if cfg!(target_vendor = "apple") && is_unsupported(&error) => Ok(rustix::fs::fsync(file)?),
@@ -222,8 +222,8 @@ fn is_unsupported(error: &io::Error) -> bool {
     Errno::from_io_error(error).is_some_and(|code| [Errno::INVAL, Errno::NOTSUP, Errno::NOTTY].contains(&code))
 }
 
-/// If the file system covers many of the waiting files, syncs it once and answers their requests. After a failure they stay in
-/// `waiting`: the sync of each file then tells whether it is affected.
+/// If the file system covers many of the waiting files, syncs it once and answers their requests. After a failure they
+/// stay in `waiting`: the sync of each file then tells whether it is affected.
 fn sync_together(
     waiting: &mut Vec<Request>,
     file_system: &FileSystem,
@@ -238,7 +238,7 @@ fn sync_together(
     if files.len() <= FILES_MAX || sync(file_system.root(), Kind::FileSystem).is_err() {
         return;
     }
-    // Some file systems leave to a file's own sync what the device still has in its cache. Its error is reported only once.
+    // Some file systems flush the device's cache only in a file's own sync. Its error is reported only once.
     let result = covered[0].history.sync(|| sync(&covered[0].file, covered[0].kind));
     for request in waiting.extract_if(.., |request| files.contains(&Arc::as_ptr(&request.file))) {
         let _gone = request.answer.send(result.as_ref().copied().map_err(copy));
@@ -344,7 +344,7 @@ mod tests {
         assert!(Arc::ptr_eq(&calls[1], &left) && Arc::ptr_eq(&calls[2], &right));
     }
 
-    /// Has all `files` wait at once. Gives what was synced, and which of the requests succeeded; the syncs of `failing` fail.
+    /// Queues all `files` at once. Returns what was synced and which requests succeeded; the syncs of `failing` fail.
     fn sync_group(all: &FileSystem, files: &[Arc<File>], failing: &[&Arc<File>]) -> (Vec<*const File>, Vec<bool>) {
         let (sender, requests) = mpsc::channel();
         let ask = |file: &Arc<File>| {
@@ -398,7 +398,7 @@ mod tests {
     #[test]
     #[cfg(target_os = "linux")]
     #[allow(clippy::disallowed_methods, reason = "a directory of a file system without fsync")]
-    fn a_file_system_that_cannot_sync_directories_can_be_used_but_not_one_that_cannot_sync_files() {
+    fn a_file_system_must_support_syncing_files_but_not_directories() {
         let directory = File::open("/proc").unwrap();
         assert!(directory.sync_all().is_err());
         sync_directory(&directory).unwrap();
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_waiting_caller_hears_of_a_failed_sync() {
+    async fn a_failed_sync_is_reported_to_every_waiting_caller() {
         let mut device = device();
         let (other, file) = (file(), file());
         let first = request(&device.syncer, &other);
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_synced_again_and_again_on_a_quick_device_is_synced_where_its_writer_is() {
+    fn repeated_syncs_on_a_fast_device_run_on_the_writers_thread() {
         let (device, last, file) = (Device::new(), History::default(), file());
         let is_here = |last: &History| device.sync_here(&file, last).map(Result::unwrap).is_some();
         assert!(!is_here(&last), "perhaps it never comes again, as when ten thousand logs are closed");
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_caller_that_went_away_holds_up_nobody() {
+    async fn a_cancelled_caller_does_not_block_others() {
         let mut device = device();
         let file = file();
         let gone = request(&device.syncer, &file);

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use model::Timestamp;
 use openssl::pkey::PKey;
+use tls_core::subject::parse;
 use tokio_rustls::rustls::sign::CertifiedKey;
 use x509_parser::prelude::{ASN1Time, X509Certificate};
 
 use super::formats::Content;
 use super::signatures::{OwnKey, is_supported};
-use crate::subject::parse;
 
 /// The key and chain of the key store `name`, and when its certificate expires.
 pub(super) fn load(name: &str, content: Content) -> Result<(CertifiedKey, Timestamp), String> {

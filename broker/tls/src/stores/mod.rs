@@ -12,17 +12,17 @@ use std::sync::Arc;
 
 use host::{Handshake, Tls, TlsStream};
 use model::{ClientAuth, Timestamp, TlsSettings};
+use tls_core::subject::subject;
+use tls_core::{failure, provider, versions};
 use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::server::NoServerSessionStorage;
 use tokio_rustls::rustls::sign::SingleCertAndKey;
-use tokio_rustls::rustls::{self, ClientConfig, ServerConfig, SupportedProtocolVersion};
+use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::verifier::Verifier;
-use crate::subject::subject;
-use crate::{Server, failure, provider};
 
 /// rustls reads a few kilobytes at a time, which would be as many system calls.
 const READ_BYTES: usize = 64 << 10;
@@ -43,15 +43,6 @@ struct Rustls {
 /// or cipher suites.
 pub fn load(settings: &TlsSettings) -> Result<Arc<dyn Tls>, String> {
     Ok(Arc::new(configure(settings)?))
-}
-
-impl Server {
-    /// # Errors
-    /// As [`load`], or if there is no key store.
-    pub fn new(settings: &TlsSettings) -> Result<Server, String> {
-        let acceptor = configure(settings)?.acceptor.ok_or("a server needs a key store")?;
-        Ok(Server(acceptor.config().clone()))
-    }
 }
 
 fn configure(settings: &TlsSettings) -> Result<Rustls, String> {
@@ -88,12 +79,6 @@ fn configure(settings: &TlsSettings) -> Result<Rustls, String> {
         TlsAcceptor::from(Arc::new(server))
     });
     Ok(Rustls { acceptor, connector: Arc::new(client).into(), verifier, chain, expiry })
-}
-
-fn versions(protocols: &[String]) -> Vec<&'static SupportedProtocolVersion> {
-    let known = [("TLSv1.3", &rustls::version::TLS13), ("TLSv1.2", &rustls::version::TLS12)];
-    let is_enabled = |name: &str| protocols.is_empty() || protocols.iter().any(|one| one.eq_ignore_ascii_case(name));
-    known.into_iter().filter(|(name, _)| is_enabled(name)).map(|(_, version)| version).collect()
 }
 
 impl Tls for Rustls {

@@ -14,12 +14,12 @@ use openssl::stack::Stack;
 use openssl::x509::store::X509StoreBuilder;
 use openssl::x509::verify::{X509CheckFlags, X509VerifyFlags, X509VerifyParam};
 use openssl::x509::{X509, X509StoreContext, X509VerifyResult};
+use tls_core::subject::parse;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{CertificateError, OtherError};
 use x509_parser::prelude::{ASN1Time, ParsedExtension, X509Certificate, X509Version};
 
 use super::signatures::{RSA_BITS_MIN, is_supported};
-use crate::subject::parse;
 
 /// Java's `jdk.tls.maxCertificateChainLength`.
 const CHAIN_LENGTH_MAX: usize = 10;

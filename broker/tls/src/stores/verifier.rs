@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use model::{ClientAuth, TlsSettings};
+use tls_core::subject::{parse, subject};
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -10,7 +11,6 @@ use tokio_rustls::rustls::{DigitallySignedStruct, DistinguishedName, Error, Prot
 
 use super::trust::{Peer, Trust};
 use super::{formats, signatures};
-use crate::subject::{parse, subject};
 
 #[derive(Debug)]
 pub(super) struct Verifier {
