@@ -36,7 +36,7 @@ pub enum Annotation {
     Audit(crate::audit::Audit),
     /// How many acknowledged records each partition of a real cluster lacks at the end of the run.
     Missing { records: Vec<(String, u64)> },
-    /// A member of a streams group sends a heartbeat while it runs these tasks. It joins with epoch 0, and leaves with -1.
+    /// A streams group member sends a heartbeat while it runs these tasks. It joins with epoch 0, and leaves with -1.
     StreamsHeartbeat { group: String, process: String, epoch: i32, active: Vec<String>, standby: Vec<String> },
     /// Its last heartbeat has succeeded.
     StreamsHeartbeatAccepted,
@@ -71,10 +71,17 @@ impl From<Annotation> for What {
 }
 
 impl What {
-    /// The annotation that this note carries.
+    /// The annotation that this note carries. None also for one of another release, which reports show as text.
     pub fn annotation(&self) -> Option<Annotation> {
+        self.decode_annotation()?.ok()
+    }
+
+    /// The same for a verdict, which must not overlook an annotation.
+    #[doc(hidden)]
+    #[inline]
+    pub fn decode_annotation(&self) -> Option<Result<Annotation, serde_json::Error>> {
         let What::Note { text } = self else { return None };
-        serde_json::from_str(text.strip_prefix(PREFIX)?).ok()
+        text.strip_prefix(PREFIX).filter(|json| json.starts_with(['{', '"'])).map(serde_json::from_str)
     }
 
     /// The event of tiered storage that this note carries. Other notes are not parsed.

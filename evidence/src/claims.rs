@@ -1,4 +1,4 @@
-//! What a run claims of its cluster: the ground on which an anomaly is a broken invariant, or a price that was agreed to.
+//! The guarantees that a run claims for its cluster. They decide whether an anomaly is a violation or is allowed.
 
 use std::fmt;
 
@@ -79,8 +79,8 @@ pub struct Claims {
     pub unclean_election: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_insync_replicas: Option<u32>,
-    /// How many replicas may lose what they hold, by a loss of power or the like: with as many of them as `min_insync_replicas` asks
-    /// for, an acknowledged record may go. None: no record goes.
+    /// How many replicas may lose what they hold, by a loss of power or the like: with as many of them as
+    /// `min_insync_replicas` asks for, an acknowledged record may go. None: no record goes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub crash_budget: Option<u32>,
 }

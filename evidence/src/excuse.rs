@@ -56,41 +56,57 @@ macro_rules! excuses {
 
 excuses! {
     Verdict {
-        /// The claims permit an anomaly whose cause cannot be observed, on a real cluster or for an external client. Or Kafka
-        /// always permits it, as it lets the writes of transactions interleave.
+        /// The claims permit an anomaly whose cause cannot be observed, on a real cluster or for an external client. Or
+        /// Kafka always permits it, as it lets the writes of transactions interleave.
         Claims = "claims", covers: "the records of the clients that have the weaker setting";
-        /// A setting or an operator has allowed an unclean election, and no live replica was known to be complete. It gives up
-        /// committed records, and what older epochs still commit.
-        UncleanElection = "unclean-election", covers: "the offsets that the new leader lacks; the producer, group and transaction state that was built from them";
+        /// A setting or an operator has allowed an unclean election, and no live replica was known to be complete. It
+        /// gives up committed records, and what older epochs still commit.
+        UncleanElection = "unclean-election",
+            covers: "the offsets that the new leader lacks; the producer, \
+                     group and transaction state that was built from them";
         /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
-        DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; a damaged checkpoint and fatal errors of its clients, from then on";
+        DamagedLog = "damaged-log",
+            covers: "one replica, until it is reset or repaired; a damaged checkpoint and fatal errors of its clients, \
+                     from then on";
         /// `damaged_file` has destroyed the last copy of acknowledged records.
-        DestroyedRecords = "destroyed-records", covers: "the offsets of the batches that no disk has intact right after the fault, and of the transactions that were open there";
+        DestroyedRecords = "destroyed-records",
+            covers: "the offsets of the batches that no disk has intact right after the fault, \
+                     and of the transactions that were open there";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
-        DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or in sync again after the faults";
+        DiskFault = "disk-fault",
+            covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or \
+                     in sync again after the faults";
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
-        RolledBackDisk = "rolled-back-disk", covers: "one replica, until it has led or caught up after the restore; offsets and fatal errors of its clients";
+        RolledBackDisk = "rolled-back-disk",
+            covers: "one replica, until it has led or caught up after the restore; \
+                     offsets and fatal errors of its clients";
         /// A node stops to protect its data from a mistake of the operator.
         OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
         /// Segments roll and ids expire by the wall clock, which a fault has changed.
-        WrongClock = "wrong-clock", covers: "the segments that were begun before the fault ended, or soon after; the ids that were idle during it";
+        WrongClock = "wrong-clock",
+            covers: "the segments that were begun before the fault ended, or soon after; \
+                     the ids and groups that were idle during it";
         /// No healthy replica is certain to have all committed records. Below `metadata.version` 5, only the last
         /// in-sync set is.
         NoCompleteReplica = "no-complete-replica", covers: "one partition, while nodes are left broken";
         /// An idle follower reports only once in `replica.fetch.wait.max.ms`, and `buggify` injects pauses. Either can
         /// exceed a very short `replica.lag.time.max.ms`.
-        ShortLagLimit = "short-lag-limit", covers: "one follower, if the limit is within 100 ms of the fetch wait, or 1 s with `buggify`";
+        ShortLagLimit = "short-lag-limit",
+            covers: "one follower, if the limit is within 100 ms of the fetch wait, or 1 s with `buggify`";
         /// A deleted topic loses its records on request, and its name may stand for a new one.
-        DeletedTopic = "deleted-topic", covers: "that topic from the deletion on, and the survival of its earlier records";
+        DeletedTopic = "deleted-topic",
+            covers: "that topic from the deletion on, and the survival of its earlier records";
         /// `run_program` sends raw requests, and does not trace its batches.
         ProgramTopic = "program-topic", covers: "the topics that the program creates";
         /// The requests of your own application are not in the client history.
         ApplicationTopic = "application-topic", covers: "the client history of a topic that an application writes to";
         /// A group without members loses its offsets after `offsets.retention.minutes`.
-        ExpiredOffsets = "expired-offsets", covers: "where a member starts in one partition, after no member has polled for that long";
+        ExpiredOffsets = "expired-offsets",
+            covers: "where a member starts in one partition, after no member has polled for that long";
     }
     Simulator {
-        /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being opened.
+        /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being
+        /// opened.
         LastCopySpared = "last-copy-spared", covers: "one node, for one fault";
         /// A stopped node with a damaged or lost log starts only after other replicas have taken over.
         StartDelayed = "start-delayed", covers: "one node, while it can be elected";
@@ -100,7 +116,8 @@ excuses! {
         JournalEndSpared = "journal-end-spared", covers: "one node, for one fault";
         /// A voter keeps its disk if the quorum could not tolerate that it forgets its votes.
         VoterDiskSpared = "voter-disk-spared", covers: "one node, for one fault";
-        /// `quiet.leave` spares a majority of the voters, or all of them if they can change or too many have lost disks.
+        /// `quiet.leave` spares a majority of the voters, or all of them if they can change or too many have lost
+        /// disks.
         QuorumSpared = "quorum-spared", covers: "one node, after the faults";
         /// `quiet.leave` spares `min.insync.replicas` replicas, and the targets of a lowered replication factor.
         ReplicasSpared = "replicas-spared", covers: "one node, after the faults";
@@ -108,17 +125,21 @@ excuses! {
     Generator {
         /// A feature that needs a particular order of events drops most other faults.
         FewerFaults = "fewer-faults", covers: "one scenario";
-        /// An operator's procedure has no disk faults beside it, and of the optional features only groups, transactions and tiers. A rollback has no retention, and a restore no groups or transactions.
+        /// An operator's procedure has no disk faults beside it, and of the optional features only groups, transactions
+        /// and tiers. A rollback has no retention, and a restore no groups or transactions.
         OperatorAlone = "operator-alone", covers: "one scenario";
-        /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator who does more than roll, retire or move nodes, `flush.policy = os`. Nor with a bound on outages.
+        /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator who does more
+        /// than roll, retire or move nodes, `flush.policy = os`. Nor with a bound on outages.
         DamageAlone = "damage-alone", covers: "one scenario";
-        /// The only voter keeps its metadata log, since the cluster could not recover without an operator. The exhaustive damage test covers it.
+        /// The only voter keeps its metadata log, since the cluster could not recover without an operator. The
+        /// exhaustive damage test covers it.
         OnlyVoterSpared = "only-voter-spared", covers: "one scenario";
         /// The history checks cannot tell what compaction has removed from what an unclean election has lost.
         NoUncleanCompaction = "no-unclean-compaction", covers: "one scenario";
         /// One response to extreme or generated requests can exceed a whole small memory budget.
         NoExtremesInSmallBudget = "no-extremes-in-small-budget", covers: "one scenario";
-        /// A broker at a memory limit refuses new producers or groups, so clients that need them and must finish are left out.
+        /// A broker at a memory limit refuses new producers or groups, so clients that need them and must finish are
+        /// left out.
         NoClientsPastLimits = "no-clients-past-limits", covers: "one scenario";
         /// Releases at an old `metadata.version` may lack transactions, so pipelines and old clusters are left out.
         OldRelease = "old-release", covers: "one scenario";
@@ -130,9 +151,12 @@ excuses! {
     Verdict {
         /// A leader acknowledged a record with `acks=1`, and was replaced before the record was committed.
         NotReplicated = "not-replicated", covers: "that record";
-        /// A record with `acks=0` was never committed, or was overtaken, after a fault or a change of leader. Or its topic has a setting that refuses records.
-        NotAcknowledged = "not-acknowledged", covers: "that record, if it was under way then or among the first sent afterwards";
-        /// With `flush.policy = os`, a leader has lost committed records with its power, and no other replica was known to have them.
+        /// A record with `acks=0` was never committed, or was overtaken, after a fault or a change of leader. Or its
+        /// topic has a setting that refuses records.
+        NotAcknowledged = "not-acknowledged",
+            covers: "that record, if it was under way then or among the first sent afterwards";
+        /// With `flush.policy = os`, a leader has lost committed records with its power, and no other replica was known
+        /// to have them.
         NotSynced = "not-synced", covers: "the same as `unclean-election`";
         /// A producer without idempotence sent a record again, after an attempt that may have written it.
         Retry = "retry", covers: "one more copy of that record for each such attempt";
@@ -142,12 +166,15 @@ excuses! {
         ProducerState = "producer-state", covers: "one peak of one node, by as much as that state has just grown";
         /// The controller authorizes a forwarded request again, and has newer ACLs than the broker (KIP-590).
         NewerAcls = "newer-acls", covers: "the denial of that request";
-        /// DeleteRecords does not wait for a fenced broker. If that broker has not heard that it was replaced as leader, it
-        /// still serves the deleted records.
-        DeposedLeader = "deposed-leader", covers: "the offsets in its log, for a client that starts before it steps down";
+        /// DeleteRecords does not wait for a fenced broker. If that broker has not heard that it was replaced as
+        /// leader, it still serves the deleted records.
+        DeposedLeader = "deposed-leader",
+            covers: "the offsets in its log, for a client that starts before it steps down";
         /// A quota on fetched bytes or request time holds the consumers back.
         Quota = "quota", covers: "the delay of reads while the quota is set";
-        /// A producer retried a record for longer than `producer.id.expiration.ms`, and a replica forgot a producer meanwhile.
+        /// A producer retried a record for longer than `producer.id.expiration.ms`, and a replica forgot a producer
+        /// meanwhile.
+/// Or it retried its first batch after that was deleted, at a replica that had reset its log since.
         ExpiredProducer = "expired-producer", covers: "one more copy of that record for each retry";
     }
 }

@@ -1,7 +1,7 @@
 //! The history: what clients asked and were told, in the order in which a bystander saw it.
 //!
-//! One line an event: `invoke` when a client asks, then `ok` (it happened), `fail` (it certainly did not) or `info` (nobody
-//! knows, and it may still happen). A process never acts again after its `info`. The text form is JSON lines.
+//! One line an event: `invoke` when a client asks, then `ok` (it happened), `fail` (it certainly did not) or `info`
+//! (nobody knows, and it may still happen). A process never acts again after its `info`. The text form is JSON lines.
 //!
 //! Absent from here: what any of it means. Keys, values and offsets are taken as they are told.
 
@@ -98,8 +98,8 @@ pub enum Action {
     Committed(Offsets),
     /// Start and end (exclusive) of partitions, as an offset look-up answers.
     End(BTreeMap<Key, (i64, i64)>),
-    /// Records at the start of partitions are to go: below which offset, -1 for all that is committed. As an answer the low watermark, below
-    /// which no replica in sync has anything.
+    /// Records at the start of partitions are to go: below which offset, -1 for all that is committed. As an answer the
+    /// low watermark, below which no replica in sync has anything.
     Delete(BTreeMap<Key, i64>),
     /// The client died.
     Crash,
@@ -141,7 +141,7 @@ impl History {
         (0..).zip(&mut self.operations).for_each(|(index, operation)| operation.index = index);
     }
 
-    /// Takes out each topic that has a record which nobody here has sent: somebody else writes to it, too, and nobody wrote down what.
+    /// Removes each topic with a record that no client of this history sent: an unrecorded producer also writes to it.
     pub fn forget_topics_of_others(&mut self) {
         self.topics_of_others().iter().for_each(|topic| self.forget_topic(topic));
     }

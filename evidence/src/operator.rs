@@ -1,4 +1,4 @@
-//! What an operator does to machines and disks, as the trace records it. Requests to the cluster are [orders](crate::Order).
+//! What an operator does to machines and disks, as traced. Requests to the cluster are [orders](crate::Order).
 
 use std::fmt;
 
@@ -24,8 +24,8 @@ pub enum OperatorStep {
     /// A mistake begins. Until it is corrected, nodes may stop with an error to protect their data.
     MistakeMade,
     MistakeCorrected,
-    /// The processes of this node run on a disk that will be discarded, and are no members of the cluster: what they report is not
-    /// evidence about it.
+    /// The processes of this node run on a disk that will be discarded, and are no members of the cluster: what they
+    /// report is not evidence about it.
     LeftCluster,
     /// The node has its real disk again.
     ReturnedToCluster,
@@ -44,7 +44,7 @@ pub enum OperatorStep {
 pub struct FoundLog {
     pub node: NodeName,
     pub partition: PartitionId,
-    /// Offsets `from..to` with the leader epoch that wrote them, in order. None if the files cannot be read at the moment.
+    /// Offsets `from..to` with the leader epoch that wrote them, in order. None if the files cannot be read now.
     pub ranges: Option<Vec<(Offset, Offset, LeaderEpoch)>>,
 }
 

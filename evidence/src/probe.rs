@@ -25,8 +25,8 @@ pub enum Seen {
     ScramLogin { mechanism: ScramMechanism, iterations: Option<i32>, is_accepted: bool },
     /// An attempt whose outcome no change affects, such as a request before any login.
     Attempt { what: String, is_valid: bool, is_accepted: bool },
-    /// A response and the bytes that it has cost. Its request was sent before `muted_until`, if that is set: the earliest
-    /// end of the throttle time in the previous response on the connection.
+    /// A response and the bytes that it has cost. Its request was sent before `muted_until`, if that is set: the
+    /// earliest end of the throttle time in the previous response on the connection.
     Usage { key: QuotaKey, bytes: u64, throttle_ms: u32, burst_ms: u32, muted_until: Option<Time> },
     /// The cluster has confirmed this change.
     Confirmed(SecurityChange),

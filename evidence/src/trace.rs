@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{OperatorStep, Order, Probe};
 
-/// A node of the world, by the name that scenarios use: `broker 1`, `client 3`. Every entry has one, so a copy costs nothing.
+/// A node's name in scenarios: `broker 1`, `client 3`. Every entry has one, so a copy costs nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeName(pub Arc<str>);
@@ -55,7 +55,7 @@ pub enum What {
     PowerLost,
     NodePaused,
     NodeResumed,
-    /// Stored bytes of this node were destroyed by the world: what its owner wrote or synced there may not be there any more.
+    /// A fault destroyed stored bytes of this node: data that it wrote or synced there may be gone.
     DiskHurt {
         harm: Harm,
         /// The path on its disk; empty if it is the whole of it.
@@ -118,7 +118,7 @@ pub enum What {
         start: Offset,
         end: Offset,
     },
-    /// The bytes in each directory on this node's disk. The measurement is repeated `remaining` more times, at equal intervals.
+    /// The bytes in each directory on this node's disk. It is measured `remaining` more times, at equal intervals.
     DiskMeasured {
         directories: Vec<(String, u64)>,
         remaining: u32,
@@ -148,7 +148,7 @@ pub struct StoredBatch {
     pub end: Offset,
     pub epoch: LeaderEpoch,
     pub crc: u32,
-    /// How its records are compressed, by Kafka's number; none for a batch that nobody compresses, as the end of a transaction.
+    /// Kafka's number for its codec. None for a batch that is never compressed, such as a transaction marker.
     #[serde(default)]
     pub codec: Option<i16>,
 }

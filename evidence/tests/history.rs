@@ -35,7 +35,7 @@ fn absent_claims_are_the_strictest() {
 }
 
 #[test]
-fn one_value_that_is_acknowledged_twice_is_an_error_and_no_panic() {
+fn a_value_that_is_acknowledged_twice_is_an_error_and_not_a_panic() {
     let recorder = Recorder::new(Claims::default());
     for offset in 0..2 {
         let process = recorder.process();
@@ -48,15 +48,17 @@ fn one_value_that_is_acknowledged_twice_is_an_error_and_no_panic() {
 }
 
 #[test]
-fn the_contract_s_own_lines_are_read() {
+fn the_example_lines_of_the_format_are_parsed() {
     let table = read(concat!(
         "{\"history\":1,\"claims\":{\"acks\":\"1\",\"idempotent\":true,\"isolation\":\"read_uncommitted\",",
         "\"unclean_election\":true,\"min_insync_replicas\":2,\"crash_budget\":1}}\n",
-        "{\"index\":0,\"process\":\"laptop\",\"type\":\"invoke\",\"f\":\"txn\",\"value\":[[\"send\",\"a/0\",1],[\"poll\"]]}\n",
+        "{\"index\":0,\"process\":\"laptop\",\"type\":\"invoke\",\"f\":\"txn\",\
+         \"value\":[[\"send\",\"a/0\",1],[\"poll\"]]}\n",
         "\n",
         "{\"index\":4,\"process\":\"laptop\",\"type\":\"ok\",\"f\":\"txn\",\"value\":[[\"send\",\"a/0\",[3,1]],",
         "[\"poll\",{\"a/0\":[[2,\"x\"],[3,1]]}]],\"rebalance_log\":[\"a/0, twice\"]}\n",
-        "{\"index\":5,\"process\":7,\"type\":\"ok\",\"f\":\"assigned\",\"value\":{\"group\":\"g\",\"generation\":3,\"keys\":[\"a/0\"]}}\n",
+        "{\"index\":5,\"process\":7,\"type\":\"ok\",\"f\":\"assigned\",\
+         \"value\":{\"group\":\"g\",\"generation\":3,\"keys\":[\"a/0\"]}}\n",
         "{\"index\":6,\"process\":7,\"type\":\"info\",\"f\":\"crash\",\"value\":null}\n",
         "{\"holes\":{\"a/0\":[[4,6]]}}\n",
     ));
@@ -81,8 +83,10 @@ fn the_contract_s_own_lines_are_read() {
 fn fields_come_in_any_order_and_offsets_may_be_unknown() {
     let offset_of = |what: &str| {
         let table = read(&format!(
-            "{HEADER}{{\"value\":[[\"send\",\"a/0\",{{\"a\":1}}]],\"f\":\"send\",\"type\":\"invoke\",\"process\":1,\"index\":0}}\n\
-             {{\"value\":[[\"send\",\"a/0\",{what}]],\"f\":\"send\",\"type\":\"ok\",\"process\":1,\"index\":1,\"error\":{{}}}}\n"
+            "{HEADER}{{\"value\":[[\"send\",\"a/0\",{{\"a\":1}}]],\"f\":\"send\",\
+             \"type\":\"invoke\",\"process\":1,\"index\":0}}\n\
+             {{\"value\":[[\"send\",\"a/0\",{what}]],\"f\":\"send\",\
+             \"type\":\"ok\",\"process\":1,\"index\":1,\"error\":{{}}}}\n"
         ));
         let sent = table.sends(table.row(0))[0];
         assert_eq!(table.records.told(sent.record), Value::Json("{\"a\":1}".into()));
@@ -96,7 +100,7 @@ fn fields_come_in_any_order_and_offsets_may_be_unknown() {
 }
 
 #[test]
-fn every_wrong_line_is_refused_with_its_place_and_a_remedy() {
+fn every_invalid_line_is_refused_with_its_location_and_a_remedy() {
     let asks =
         |value: &str| format!("{{\"index\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"send\",\"value\":{value}}}");
     let poll = |value: &str| {
@@ -184,7 +188,7 @@ fn a_completion_must_repeat_the_sends_of_its_invoke() {
 }
 
 #[test]
-fn lines_out_of_order_and_acts_after_the_end_are_refused() {
+fn out_of_order_lines_and_operations_after_the_end_are_refused() {
     let line = |index: u64, process: u64, kind: &str| {
         format!(
             "{{\"index\":{index},\"process\":{process},\"type\":\"{kind}\",\"f\":\"poll\",\"value\":[[\"poll\"]]}}\n"
@@ -198,7 +202,8 @@ fn lines_out_of_order_and_acts_after_the_end_are_refused() {
     assert!(refused(&(crash.to_owned() + &line(3, 1, "invoke"))).contains("has already ended"));
     let timed = |index: u64, process: u64, time: u64| {
         format!(
-            "{{\"index\":{index},\"time\":{time},\"process\":{process},\"type\":\"ok\",\"f\":\"assigned\",\"value\":{{\"group\":\"g\",\"generation\":1,\"keys\":[]}}}}\n"
+            "{{\"index\":{index},\"time\":{time},\"process\":{process},\"type\":\"ok\",\"f\":\"assigned\",\
+             \"value\":{{\"group\":\"g\",\"generation\":1,\"keys\":[]}}}}\n"
         )
     };
     assert!(refused(&(timed(1, 1, 9) + &timed(2, 1, 8))).contains("never goes back"));
@@ -312,7 +317,7 @@ fn history() -> impl Strategy<Value = History> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back(history in history()) {
+    fn a_history_round_trips(history in history()) {
         let mut text = Vec::new();
         history.write(&mut text).unwrap();
         prop_assert_eq!(Table::read(&*text).unwrap(), Table::of(&history).unwrap());
@@ -333,7 +338,12 @@ proptest! {
     }
 
     #[test]
-    fn no_change_to_a_history_makes_the_reader_panic(history in history(), at in any::<prop::sample::Index>(), byte in any::<u8>(), cut in any::<bool>()) {
+    fn no_change_to_a_history_makes_the_reader_panic(
+        history in history(),
+        at in any::<prop::sample::Index>(),
+        byte in any::<u8>(),
+        cut in any::<bool>(),
+    ) {
         let mut text = Vec::new();
         history.write(&mut text).unwrap();
         let at = at.index(text.len());
@@ -346,7 +356,7 @@ proptest! {
 }
 
 #[test]
-fn a_topic_that_others_write_to_is_forgotten_and_no_other() {
+fn only_topics_with_external_producers_are_dropped() {
     let recorder = Recorder::new(Claims::default());
     let (ours, shared) = (Key::new("ours", 0), Key::new("shared", 0));
     let sends = Action::Send(vec![MicroOperation::sent(&ours, 0, 1), MicroOperation::sent(&shared, 0, 2)]);

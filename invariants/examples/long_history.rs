@@ -1,6 +1,6 @@
 //! Writes a long and lawful history to standard output: `long_history [OPERATIONS]`, four polled records an operation.
 //!
-//! Producers, some of them transactional, fill sixteen keys; readers follow at their own pace, and a group commits where it is.
+//! Producers, some transactional, fill sixteen keys; readers follow at their own pace, and a group commits offsets.
 
 use std::io::{self, BufWriter, Write};
 

@@ -1,8 +1,8 @@
 //! Traces a failure back through a run, to the event at which things first went wrong.
 //!
-//! A failure often shows long after its cause: a lost write at the next recovery, a wrong assignment when the history is checked. The
-//! invariant leaves a [`Clue`] to what is wrong, and each rule here leads from an effect to the event that produced it. The rules know
-//! the protocol, and nothing about planted bugs.
+//! A failure often shows long after its cause: a lost write at the next recovery, a wrong assignment when the history
+//! is checked. The invariant leaves a [`Clue`] to what is wrong, and each rule here leads from an effect to the event
+//! that produced it. The rules know the protocol, and nothing about planted bugs.
 
 mod coordinators;
 mod divergence;

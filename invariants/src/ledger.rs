@@ -251,7 +251,7 @@ impl<'a> Ledger<'a> {
         copies
     }
 
-    /// The highest log start offset up to this time, if the trace shows that it has moved and that nothing else has removed records.
+    /// The highest log start offset by this time, if the trace shows that it moved and nothing else removed records.
     pub(crate) fn only_deleted_below(&self, key: u32, time: Time) -> Option<i64> {
         let log = &self.logs[key as usize];
         (!log.starts.is_empty() && !log.is_compacted).then(|| log.start_at(time))

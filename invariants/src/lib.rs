@@ -15,6 +15,7 @@ mod both_sides;
 mod cause;
 mod history;
 mod ledger;
+mod released;
 mod trace;
 mod verdict;
 mod watch;

@@ -62,6 +62,7 @@ pub struct Watch {
     not_checked: Vec<&'static str>,
     /// Those that are left out because of external clients.
     needs_all_clients: Vec<&'static str>,
+    unreadable: Option<String>,
 }
 
 /// An invariant and its first violation.
@@ -93,11 +94,6 @@ impl Watch {
     pub fn new(expectations: Expectations) -> Watch {
         let invariants = invariants(&expectations);
         Watch::of(invariants, expectations)
-    }
-
-    /// The earlier name of [`Watch::with_external_clients`].
-    pub fn among_strangers(expectations: Expectations) -> Watch {
-        Watch::with_external_clients(expectations)
     }
 
     /// For a run in which external clients, which emit no trace events, also produce and send admin requests.
@@ -147,6 +143,7 @@ impl Watch {
             avoided: Vec::new(),
             outsiders: BTreeSet::new(),
             backup: None,
+            unreadable: None,
             not_checked: Vec::new(),
             expectations,
         }
@@ -169,7 +166,7 @@ impl Watch {
         self.world.has_rare_paths = true;
     }
 
-    /// Names the configured voters. Until something may change them, majorities are judged by these and not by what nodes report.
+    /// Names the configured voters. Until something may change them, majorities are judged by these and not by reports.
     pub fn expect_voters(&mut self, voters: BTreeSet<BrokerId>) {
         self.world.fixed_voters = Some(voters);
     }
@@ -180,7 +177,7 @@ impl Watch {
         self.world.faults.fail_disk(node, now);
     }
 
-    /// True if a fault of its own disk or a mistake of the operator explains why this node has just stopped with an error.
+    /// True if a fault of its own disk or an operator's mistake explains why this node has just stopped with an error.
     pub fn excuses_stop(&mut self, node: &NodeName) -> bool {
         let (node, world) = (self.world.node(node), &self.world);
         let mistake_at = self.mistake_at.or(self.outsiders.contains(&node).then(|| world.started_at(node)));
@@ -208,6 +205,12 @@ impl Watch {
         }
     }
 
+    /// The first annotation that could not be decoded. The verdicts have not considered it, so the run must not pass.
+    #[doc(hidden)]
+    pub fn unreadable_event(&self) -> Option<String> {
+        self.unreadable.clone()
+    }
+
     /// The latest topic of each name.
     pub fn topics_by_name(&self) -> BTreeMap<String, TopicId> {
         self.world.topics_by_name().clone()
@@ -223,8 +226,8 @@ impl Watch {
         self.world.topic_names().iter().map(name).collect()
     }
 
-    /// Takes the next entry of the trace. A violation ends the run: what follows the first bad event is its consequence. Each
-    /// invariant reports only its first.
+    /// Takes the next entry of the trace. A violation ends the run: what follows the first bad event is its
+    /// consequence. Each invariant reports only its first.
     pub fn observe(&mut self, entry: &Entry) -> Option<Violation> {
         let node = self.world.node(&entry.node);
         // Clients and faults are not rolled back. What was ordered after the backup is, so it counts as not done.
@@ -243,12 +246,14 @@ impl Watch {
             What::Operator(OperatorStep::MistakeMade) => self.mistake_at = Some(entry.time),
             What::Operator(OperatorStep::MistakeCorrected) => self.mistake_at = None,
             What::DiskMended => self.note_avoided(Excuse::DamageRepaired, &entry.node, entry.time),
-            What::Note { .. } => {
-                if let Some(Annotation::Avoided { excuse, node }) = entry.what.annotation() {
-                    self.note_avoided(excuse, &node, entry.time);
-                }
-            }
             _ => {}
+        }
+        self.world.annotation = entry.what.decode_annotation().transpose().unwrap_or_else(|error| {
+            self.unreadable.get_or_insert(format!("the invariants cannot read event {}: {error}", entry.index));
+            None
+        });
+        if let Some(Annotation::Avoided { excuse, node }) = &self.world.annotation {
+            self.note_avoided(*excuse, &node.clone(), entry.time);
         }
         let kind = Frequent::of(&entry.what);
         // Every subscribed invariant sees the entry, even if another has just failed.
@@ -267,7 +272,7 @@ impl Watch {
         {
             self.remade.insert(name.clone());
         }
-        self.calm.observe(entry, node);
+        self.calm.observe(entry, node, self.world.annotation.as_ref());
         self.fates.observe(entry, node, &self.world);
         self.world.apply(entry, node);
         self.fates.observe_log_starts(entry, &self.world);
@@ -382,7 +387,15 @@ impl Watch {
         let retention = minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60));
         let damage = self.damage_of_only_offsets_log();
         self.judge(table, |case| {
-            let resumed = members_go_on::judge(&case, remade, retention, damage.as_ref(), clues, excused);
+            let resumed = members_go_on::judge(
+                &case,
+                remade,
+                retention,
+                &self.world.faults.wrong_clocks(),
+                damage.as_ref(),
+                clues,
+                excused,
+            );
             clues.extend(case.clues(history));
             excused.extend(case.excused.values().cloned());
             [resumed].into_iter().chain(case.into_report().verdicts).collect()

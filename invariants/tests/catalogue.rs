@@ -1,6 +1,6 @@
-//! Every invariant of the catalogue has a violation that was planted for it, and a legal twin of that: one that has not fails here.
+//! Every invariant in the catalogue needs a planted violation and a legal twin of it, or this test fails.
 //!
-//! Those over the trace have theirs below, in a sentence each; those over histories in histories/illegal and histories/legal.
+//! Trace invariants have theirs below, in a sentence each; history invariants in histories/illegal and histories/legal.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -351,8 +351,8 @@ fn damaged_by_one() -> TraceBuilder {
 }
 
 fn with_damaged_file() -> TraceBuilder {
-    let damaged = TraceBuilder::replicated().loses_power(1).hurts(1, Harm::Rotted, "orders-0");
-    damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() }))
+    let damaged = TraceBuilder::replicated().what(1, What::PowerLost).hurts(1, Harm::Rotted, "orders-0");
+    damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() })).what(1, What::NodeStarted)
 }
 
 /// Upload `number` of the first batch is stored, or deleted.
@@ -500,8 +500,8 @@ fn both_sides(commits: bool, vouches: bool, answered: u64) -> Vec<Verdict> {
     builder.watch.finish(&recorder.into_history()).unwrap()
 }
 
-/// A member reads and commits offset 2 of a topic's first partition, and dies. Another one is given `given`, begins at `begins` and goes on for a
-/// minute in which nothing happens.
+/// A member reads and commits offset 2 of a topic's first partition, and dies. Another one is given `given`, begins at
+/// `begins` and goes on for a minute in which nothing happens.
 fn group(given: &[i32], begins: i64) -> Vec<Verdict> {
     let mut builder = TraceBuilder::with(expectations());
     let recorder = Recorder::new(Claims::default());
@@ -580,7 +580,7 @@ fn every_invariant_has_a_planted_violation_and_a_legal_twin() {
 }
 
 #[test]
-fn a_producer_that_keeps_its_epoch_has_one_transaction_after_the_other() {
+fn a_producer_can_run_consecutive_transactions_in_one_epoch() {
     const ONE_DECISION: &str = "a transaction has one decision";
     let first = || TraceBuilder::begin().decides_in_one_epoch(1, 1, true);
     first().ends(2, 1, 5, true).decides_in_one_epoch(1, 1, false).ends(3, 1, 5, true).ends(2, 1, 9, false).keeps();
@@ -593,7 +593,7 @@ fn a_producer_that_keeps_its_epoch_has_one_transaction_after_the_other() {
 }
 
 #[test]
-fn a_marker_that_the_next_leader_writes_at_the_same_offset_is_no_copy() {
+fn a_marker_that_the_next_leader_rewrites_at_the_same_offset_is_not_a_duplicate() {
     let again = || {
         TraceBuilder::begin().decides_in_one_epoch(1, 1, false).ends(3, 1, 5, false).decides_in_one_epoch(2, 1, false)
     };
@@ -602,7 +602,7 @@ fn a_marker_that_the_next_leader_writes_at_the_same_offset_is_no_copy() {
 }
 
 #[test]
-fn what_a_deposed_leader_appends_does_not_wait_for_its_successor() {
+fn an_append_of_a_deposed_leader_does_not_count_as_a_stalled_commit() {
     let pause = Duration::from_secs(3);
     let deposed = || TraceBuilder::begin().leads(1, 1, 0).leads(2, 2, 0).appends(1, 1, 0, 10);
     let following = || deposed().follows(1, 2, 2).truncates(1, 2, 0);
@@ -637,4 +637,17 @@ fn a_broker_removes_only_a_replica_that_was_unassigned_or_deleted() {
     // It has not yet heard that it was added again.
     removes(cancelled().says(1, assigned(4, &[1, 3, 2], &[3]))).keeps();
     removes(moving_to_broker_3().says(1, Event::TopicRemoved { topic: P.topic })).keeps();
+}
+
+#[test]
+fn damage_may_go_unreported_only_in_a_log_not_opened_since_a_power_loss() {
+    let outcome = |builder: TraceBuilder| {
+        let damaged = builder.crashes(1).hurts(1, Harm::Rotted, "orders-0");
+        let inspected = damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() }));
+        let verdicts = inspected.recovers(1, 2).watch.finish(&History::default()).unwrap();
+        crate::trace_builder::outcome(&verdicts, "no loss is silent")
+    };
+    let restarted = || TraceBuilder::replicated().loses_power(1);
+    assert_eq!(outcome(restarted()), Outcome::Allowed);
+    assert_eq!(outcome(restarted().recovers(1, 4)), Outcome::Broken);
 }

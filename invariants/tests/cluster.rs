@@ -1,5 +1,5 @@
-//! Invariants over the trace that speak of more than one broker's log: whom leaders wait for, whom the controller counts on, who
-//! controls. Each is shown to fail on a bad trace, and to hold on its legal twin.
+//! Invariants over the trace that speak of more than one broker's log: whom leaders wait for, whom the controller
+//! counts on, who controls. Each is shown to fail on a bad trace, and to hold on its legal twin.
 
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, outcome};
 use evidence::{Entry, Harm, History, NodeName, What};
@@ -25,7 +25,7 @@ fn asks(builder: TraceBuilder, n: i32, state: i32, members: &[(i32, i64)]) -> Tr
 }
 
 #[test]
-fn an_in_sync_set_has_its_leader_and_only_replicas_each_once() {
+fn an_in_sync_set_contains_its_leader_and_only_distinct_replicas() {
     const INVARIANT: &str = "the in-sync set holds whom it should";
     TraceBuilder::begin().state(1, 0, 3, 1, &[1, 2]).breaks(INVARIANT);
     TraceBuilder::begin().state(1, 0, 1, 1, &[1, 1]).breaks(INVARIANT);
@@ -37,7 +37,7 @@ fn an_in_sync_set_has_its_leader_and_only_replicas_each_once() {
 }
 
 #[test]
-fn a_fenced_broker_leads_nothing_and_is_in_sync_only_if_nobody_leads() {
+fn a_fenced_broker_leads_nothing_and_is_in_sync_only_without_a_leader() {
     const INVARIANT: &str = "the in-sync set holds whom it should";
     let fenced = |broker| Event::BrokerFenced { broker: BrokerId(broker) };
     let two =
@@ -71,7 +71,7 @@ fn a_fenced_broker_leads_nothing_and_is_in_sync_only_if_nobody_leads() {
 }
 
 #[test]
-fn the_process_that_fetched_is_the_one_that_is_taken_in() {
+fn a_follower_joins_the_in_sync_set_only_with_the_proposed_broker_epoch() {
     const INVARIANT: &str = "the in-sync set holds whom it should";
     let two = || with_brokers(TraceBuilder::begin(), 1, &[(1, 10), (2, 11)]).state(1, 0, 1, 1, &[1]);
     asks(two(), 1, 0, &[(1, 10), (2, 9)]).state(1, 1, 1, 1, &[1, 2]).breaks(INVARIANT);
@@ -87,7 +87,7 @@ fn the_process_that_fetched_is_the_one_that_is_taken_in() {
 }
 
 #[test]
-fn a_leader_waits_for_everybody_that_the_controller_counts_on() {
+fn a_leader_waits_for_every_replica_in_the_controllers_in_sync_set() {
     const INVARIANT: &str = "the in-sync set holds whom it should";
     // It asked for broker 3 and forgot; the controller did not.
     let forgot = TraceBuilder::replicated().goes_by(1, 1, &[1, 2], &[1, 2]).appends(3, 1, 0, 10).appends(3, 1, 2, 11);
@@ -97,13 +97,13 @@ fn a_leader_waits_for_everybody_that_the_controller_counts_on() {
     let asked =
         || TraceBuilder::replicated().goes_by(1, 1, &[1, 2], &[1, 2, 3]).appends(3, 1, 0, 10).appends(3, 1, 2, 11);
     asked().state(3, 1, 1, 1, &[1, 2, 3]).goes_by(1, 1, &[1, 2, 3], &[1, 2, 3]).keeps();
-    // The controller may drop a member before the leader knows, and elect another leader that this one has not heard of.
+    // The controller may drop a member before the leader knows, and elect another leader that this one does not know.
     asked().state(3, 1, 1, 1, &[1]).keeps();
     asked().state(3, 1, 2, 2, &[2, 3]).goes_by(1, 1, &[1, 2], &[1, 2]).keeps();
 }
 
 #[test]
-fn a_leader_in_doubt_waits_for_whom_it_asked_for() {
+fn a_leader_waits_for_the_replicas_of_a_proposal_in_doubt() {
     const INVARIANT: &str = "the in-sync set holds whom it should";
     let doubts = || {
         let builder = TraceBuilder::replicated().appends(3, 1, 0, 10);
@@ -118,7 +118,7 @@ fn a_leader_in_doubt_waits_for_whom_it_asked_for() {
 }
 
 #[test]
-fn a_leader_asks_for_nobody_who_lacks_what_it_had_when_it_began() {
+fn a_leader_proposes_no_follower_that_is_behind_the_start_of_its_epoch() {
     const INVARIANT: &str = "the in-sync set holds whom it should";
     let second = || {
         TraceBuilder::replicated()
@@ -134,7 +134,7 @@ fn a_leader_asks_for_nobody_who_lacks_what_it_had_when_it_began() {
 }
 
 #[test]
-fn a_follower_counts_for_what_it_has_in_the_epoch_that_it_follows() {
+fn a_leader_counts_only_what_a_follower_has_synced_in_the_current_epoch() {
     const INVARIANT: &str = "leaders count what followers have";
     TraceBuilder::replicated().counts(1, 1, 2, 6).breaks(INVARIANT);
     TraceBuilder::replicated().counts(1, 1, 2, 4).breaks(INVARIANT); // Not on its disk.
@@ -160,7 +160,7 @@ fn a_follower_counts_for_what_it_has_in_the_epoch_that_it_follows() {
 }
 
 #[test]
-fn offsets_follow_each_other_and_no_mark_lies_beyond_the_log() {
+fn offsets_are_contiguous_and_no_watermark_exceeds_the_log_end() {
     const INVARIANT: &str = "offsets keep their order";
     TraceBuilder::replicated().appends(1, 1, 6, 12).breaks(INVARIANT);
     TraceBuilder::replicated().commits(2, 1, 6).breaks(INVARIANT);
@@ -184,7 +184,7 @@ fn offsets_follow_each_other_and_no_mark_lies_beyond_the_log() {
 }
 
 #[test]
-fn whatever_a_log_takes_a_client_has_sent() {
+fn every_appended_batch_was_sent_by_a_client() {
     const INVARIANT: &str = "nothing comes from nowhere";
     let sent = |crc| TraceBuilder::begin().says(9, Event::BatchSent { partition: P, crc });
     sent(10).appends(1, 1, 0, 11).breaks(INVARIANT);
@@ -309,7 +309,7 @@ fn a_controller_that_was_deposed_notices() {
 }
 
 #[test]
-fn in_the_end_nobody_owes_an_answer() {
+fn every_request_eventually_gets_a_response() {
     const INVARIANT: &str = "what waits is answered";
     let burden = |answers, fetches| What::Witnessed(Event::Burden { answers, fetches });
     let verdict = |entries: &[(u64, What)]| {
@@ -346,7 +346,7 @@ fn in_the_end_nobody_owes_an_answer() {
     // It lives again, and has not opened that log: it may be of a partition that is not its own any more.
     let again = vec![(4, What::NodeCrashed), (5, What::NodeStarted), later(9000)];
     assert_eq!(verdict(&[begin(), again].concat()), Outcome::Kept);
-    // They are answered, or will be; whom it owes is about to be heard to be gone; another quiet phase began; it is not of the core.
+    // They get or will get a response; the client's exit is about to be seen; a new recovery began; not a core node.
     assert_eq!(verdict(&[(0, burden(3, 1)), (1, core()), (500, burden(0, 2)), later(9000)]), Outcome::Kept);
     assert_eq!(verdict(&[(0, burden(3, 1)), (1, core()), later(9000)]), Outcome::Kept);
     assert_eq!(verdict(&[(1, core()), later(9000), (9500, burden(3, 1)), (10_000, burden(0, 1))]), Outcome::Kept);
@@ -373,7 +373,7 @@ fn voters_change_one_at_a_time_and_not_before_a_leader_has_committed() {
 }
 
 #[test]
-fn nothing_is_newer_than_the_finalized_level_and_every_registered_broker_reads_that() {
+fn no_record_exceeds_the_finalized_level_and_every_broker_supports_it() {
     const INVARIANT: &str = "every broker reads the metadata";
     let two = MetadataVersion(2);
     let registers = |builder: TraceBuilder, broker, newest| {

@@ -19,7 +19,7 @@ fn ended(is_commit: bool) -> TraceBuilder {
 }
 
 #[test]
-fn only_committed_records_supersede_and_only_aborted_ones_go_without_that() {
+fn compaction_removes_only_aborted_records_and_those_superseded_by_committed_ones() {
     ended(true).compacts(1, 0, 4, &[2, 3]).keeps();
     ended(true).compacts(1, 0, 4, &[0, 1]).breaks(KEEPS_THE_LAST);
     ended(false).compacts(1, 0, 4, &[0, 1]).keeps();

@@ -1,4 +1,4 @@
-//! The cluster converges after healing: broken on each kind of stall, kept on its twin, allowed for a proven reason alone.
+//! The cluster converges after healing: each kind of stall violates it, its twin does not, and an excuse needs proof.
 
 use evidence::{Annotation, Claims, Effect, Entry, History, NodeName, What};
 use invariants::{Expectations, Outcome, Verdict, Watch};
@@ -89,7 +89,7 @@ impl TraceBuilder {
     }
 }
 
-/// Three brokers hold the partition; broker 1 leads it, and is the controller too. Broker 3 falls out of the in-sync set.
+/// Three brokers hold the partition; broker 1 is leader and controller. Broker 3 falls out of the in-sync set.
 fn begin() -> TraceBuilder {
     let expectations = Expectations {
         claims: Claims::default(),
@@ -127,7 +127,7 @@ fn a_core_that_serves_and_agrees_has_converged() {
 }
 
 #[test]
-fn a_run_without_a_quiet_phase_says_nothing() {
+fn a_run_without_a_recovery_phase_has_an_unknown_verdict() {
     let watch = served().watch;
     let verdicts = watch.finish(&History::new(Claims::default())).unwrap();
     let of = |verdict: &&Verdict| verdict.promise == "the cluster converges after healing";
@@ -135,17 +135,17 @@ fn a_run_without_a_quiet_phase_says_nothing() {
 }
 
 #[test]
-fn a_partition_that_takes_no_record_is_a_stall() {
+fn a_partition_that_accepts_no_record_is_a_stall() {
     broken(begin().appends(1, 0, 5).appends(2, 0, 5).commits(1, 2).commits(2, 2), "orders/0 acknowledged no record");
 }
 
 #[test]
-fn a_record_that_was_taken_before_the_quiet_phase_does_not_count() {
+fn a_record_accepted_before_the_recovery_phase_does_not_count() {
     broken(served().quiet(&[1, 2]), "orders/0 acknowledged no record");
 }
 
 #[test]
-fn a_replica_that_is_not_in_sync_is_a_stall_and_so_is_one_that_is_gone() {
+fn an_out_of_sync_or_missing_replica_is_a_stall() {
     broken(
         served().quiet(&[1, 2, 3]).acks(1).applied(3, 2),
         "orders/0 has broker 1 and broker 2 in sync instead of broker 1 and broker 2 and broker 3 (broker 3 has not \
@@ -156,7 +156,7 @@ fn a_replica_that_is_not_in_sync_is_a_stall_and_so_is_one_that_is_gone() {
 }
 
 #[test]
-fn a_move_that_does_not_end_is_a_stall_unless_somebody_who_comes_is_not_there() {
+fn an_unfinished_reassignment_is_a_stall_unless_an_added_replica_is_down() {
     let moving = |adding| served().assigns(1, 3, &[1, 2, 3], adding);
     broken(
         moving(&[2]),
@@ -166,7 +166,7 @@ fn a_move_that_does_not_end_is_a_stall_unless_somebody_who_comes_is_not_there() 
 }
 
 #[test]
-fn another_log_and_an_uncommitted_end_are_stalls() {
+fn a_different_log_or_an_uncommitted_tail_is_a_stall() {
     broken(
         served().appends(1, 2, 6).commits(1, 4),
         "the log of orders/0 on broker 2 differs from that of its leader, broker 1",
@@ -201,13 +201,13 @@ fn a_partition_without_a_leader_is_a_stall_if_one_of_the_core_may_lead() {
 #[test]
 fn a_partition_whose_only_eligible_replica_is_left_broken_may_stall() {
     let verdict = served().state(1, 3, None, 2, &[3]).state(2, 3, None, 2, &[3]).verdict();
-    let why = "orders/0 has no healthy leader: the only eligible replicas of orders/0 are broker 3, which is left broken; \
-         excused by no-complete-replica (orders/0, 0.0 s to 0.0 s)";
+    let why = "orders/0 has no healthy leader: the only eligible replicas of orders/0 are broker 3, which is left \
+         broken; excused by no-complete-replica (orders/0, 0.0 s to 0.0 s)";
     assert_eq!((verdict.outcome, verdict.detail.as_str()), (Outcome::Allowed, why));
 }
 
 #[test]
-fn a_broker_that_gave_up_excuses_its_partitions_until_it_starts_again() {
+fn a_failed_broker_excuses_its_partitions_until_it_restarts() {
     let gave_up = |builder: TraceBuilder| builder.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
     let verdict = gave_up(served()).verdict();
     assert_eq!(verdict.outcome, Outcome::Allowed);
@@ -225,7 +225,7 @@ fn a_broker_that_gave_up_excuses_its_partitions_until_it_starts_again() {
 }
 
 #[test]
-fn a_broker_that_gave_up_long_ago_excuses_only_what_those_that_are_left_cannot_do() {
+fn a_broker_that_failed_long_ago_excuses_only_what_the_others_cannot_do() {
     let gone = |builder: TraceBuilder| {
         let mut builder = builder.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
         builder.index += 40_000_000;
@@ -248,7 +248,7 @@ fn a_broker_that_gave_up_long_ago_excuses_only_what_those_that_are_left_cannot_d
 }
 
 #[test]
-fn who_lost_the_directory_of_a_replica_must_be_missed_there_and_has_the_rest() {
+fn a_failed_log_directory_excuses_only_its_own_replicas() {
     let loses = |builder: TraceBuilder, of: PartitionId| {
         let fault = Annotation::Fault { id: 0, effects: vec![(Effect::Disk, name(2))] };
         builder
@@ -276,7 +276,7 @@ fn who_lost_the_directory_of_a_replica_must_be_missed_there_and_has_the_rest() {
 }
 
 #[test]
-fn a_stall_names_who_holds_it_up() {
+fn a_stall_names_the_node_that_causes_it() {
     let third = |builder: TraceBuilder| {
         builder.says(3, Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 })
     };

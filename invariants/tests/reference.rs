@@ -1,5 +1,5 @@
-//! The invariants over the history find in small random histories exactly what a slow and obvious reading of their definitions finds;
-//! and in histories that a small lawful cluster leaves, nothing at all.
+//! The invariants over the history find in small random histories exactly what a slow and obvious reading of their
+//! definitions finds; and in histories that a small lawful cluster leaves, nothing at all.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ proptest! {
     }
 
     #[test]
-    fn circles_are_found_where_a_search_of_all_ways_finds_them(transactions in obvious::transactions()) {
+    fn cycle_detection_matches_an_exhaustive_search(transactions in obvious::transactions()) {
         let text = obvious::write_transactions(&transactions);
         let report = judged(&text);
         let grave = |gravity: Gravity| {
@@ -67,7 +67,7 @@ proptest! {
     }
 
     #[test]
-    fn a_lawful_cluster_is_never_accused(plan in model::plan()) {
+    fn a_correct_cluster_has_no_violations(plan in model::plan()) {
         let text = model::Cluster::run(&plan).text();
         let report = judged(&text);
         let accused: Vec<_> = report.findings.iter().filter(|finding| finding.verdict == Gravity::Broken).collect();
@@ -76,7 +76,11 @@ proptest! {
     }
 
     #[test]
-    fn one_fault_in_a_lawful_history_is_found_by_its_name(plan in model::plan(), fault in model::fault(), at in any::<prop::sample::Index>()) {
+    fn one_anomaly_in_a_valid_history_is_reported_by_name(
+        plan in model::plan(),
+        fault in model::fault(),
+        at in any::<prop::sample::Index>(),
+    ) {
         let mut cluster = model::Cluster::run(&plan);
         if let Some(name) = cluster.spoil(fault, at) {
             let text = cluster.text();

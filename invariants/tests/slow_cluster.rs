@@ -1,7 +1,7 @@
-//! Invariants that speak of time, of quiet phases and of whom the controller counts on say of any trace what slow and obvious references say.
+//! Invariants about time, recovery phases and in-sync sets agree with slow, obvious references on any trace.
 //!
-//! A trace is a plan that is carried out: brokers are elected, settle on one state, fall, are cut off, owe answers and give up, and now and
-//! then one tells what nobody would. So every invariant is broken now and then, and kept far more often.
+//! A trace follows a plan: brokers are elected, converge, crash, are cut off, owe responses and fail, and sometimes one
+//! reports an impossible event. So every invariant is sometimes violated, and holds far more often.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -303,7 +303,8 @@ impl Teller {
             Event::PartitionChanged {
                 partition: P,
                 leader: Some(BrokerId(leader)),
-                leader_epoch: epoch,
+                // No controller lowers it.
+                leader_epoch: LeaderEpoch(self.epoch()),
                 partition_epoch: next,
                 in_sync,
             },
@@ -347,7 +348,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 5_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_watch_says_what_the_references_say(plan in plan()) {
+    fn the_checker_agrees_with_the_reference_implementations(plan in plan()) {
         let trace = carried_out(&plan);
         let (watch, references) = judged(&trace);
         prop_assert_eq!(watch, references, "{:#?}", trace);
@@ -355,7 +356,7 @@ proptest! {
 }
 
 #[test]
-fn each_invariant_is_broken_by_some_of_these_traces_and_kept_by_more() {
+fn each_invariant_fails_on_some_generated_traces_and_holds_on_more() {
     const TRACES: usize = 600;
     let mut runner = TestRunner::deterministic();
     let mut broken: BTreeMap<&str, usize> = BTreeMap::new();

@@ -1,8 +1,8 @@
-//! Invariants over small random traces, against references that are slow and obvious: each looks at the whole trace again for every
-//! event, and keeps nothing in between.
+//! Invariants over small random traces, against references that are slow and obvious: each looks at the whole trace
+//! again for every event, and keeps nothing in between.
 //!
-//! A trace is a plan that is carried out: somebody leads, others copy, sync, commit, die and come again, and now and then
-//! one tells what nobody would. So every invariant is broken now and then, and kept far more often.
+//! In a generated trace, brokers lead, fetch, sync, commit, crash and restart, and sometimes report a wrong event. So
+//! each invariant is sometimes violated, and usually holds.
 
 use std::collections::BTreeMap;
 
@@ -289,7 +289,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 5_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_watch_says_what_the_references_say(plan in plan()) {
+    fn the_checker_agrees_with_the_reference_implementations(plan in plan()) {
         let trace = carried_out(&plan);
         let (watch, references) = judged(&trace);
         prop_assert_eq!(watch, references, "{:#?}", trace);
@@ -297,7 +297,7 @@ proptest! {
 }
 
 #[test]
-fn each_invariant_is_broken_by_some_of_these_traces_and_kept_by_more() {
+fn each_invariant_fails_on_some_generated_traces_and_holds_on_more() {
     const TRACES: usize = 600;
     let mut runner = TestRunner::deterministic();
     let mut broken: BTreeMap<&str, usize> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Each invariant over the trace is shown to fail on a bad trace, and to hold on its legal twin: logs, epochs, acknowledgements.
+//! Each trace invariant fails on a bad trace, and holds on its legal twin: logs, epochs, acknowledgements.
 
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, outcome};
 use evidence::{Harm, History, StoredBatch, What};
@@ -8,7 +8,7 @@ use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId, ProducerId}
 use crate::trace_builder;
 
 #[test]
-fn a_run_that_nobody_witnessed_is_unknown() {
+fn a_run_without_trace_events_has_an_unknown_verdict() {
     let verdicts = TraceBuilder::begin().keeps();
     assert!(verdicts.iter().all(|verdict| verdict.outcome == Outcome::Unknown), "{verdicts:?}");
 }
@@ -19,81 +19,30 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1).commits(2, 1, 2).commits(2, 1, 4);
     let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
-    let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 74);
-    // Of what nobody bore witness here, nothing is claimed.
-    let unknown = [
-        "leaders count what followers have",
-        "throttles spare those in sync",
-        "nothing comes from nowhere",
-        "indexes equal a scan",
-        "disks hold what logs say",
-        "damage stays with its log",
-        "no loss is silent",
-        "retention takes only what it may",
-        "producer state equals its rebuild",
-        "compaction keeps the last value of each key",
-        "readers get past what compaction took",
-        "snapshots stand for what was committed",
-        "the quorum commits by majority",
-        "voters change one at a time",
-        "every broker reads the metadata",
-        "a deposed controller steps down",
-        "a coordinator tells what is committed",
-        "a coordinator's state equals its rebuild",
-        "transactions are what the log tells",
-        "a transaction has one decision",
-        "a transaction has its own records alone",
-        "every transaction is decided in time",
-        "a fatal error has a cause",
-        "logs lie where they were ordered to",
-        "retention acts in time",
-        "compaction acts in time",
-        "resource use levels off",
-        "a lifted throttle holds nobody back",
-        "leaders are given back",
-        "the metadata have the version that was ordered",
-        "nodes come and go as ordered",
-        "one failure stays one failure",
-        "batches are compressed as ordered",
-        "what waits is answered",
-        "a reassignment completes with its replicas in sync",
-        "keys, headers and timestamps are read as written",
-        "a consumer is told when its log diverges",
-        "segments roll when they are full",
-        "a partition with enough intact replicas takes writes",
-        "without a fault the in-sync set does not shrink",
-        "listed offsets are true",
-        "lookups by time find the first record",
-        "repeated refusals have a cause",
-        "transactional ids expire only when idle",
-        "a record has one holder at a time",
-        "a confirmed accept or reject is final",
-        "delivery counts never fall or pass the limit",
-        "share groups get only committed records",
-        "a share group finishes every record",
-        "bytes written per acknowledgement are bounded",
-        "access follows the ACLs",
-        "nothing is served without a valid login",
-        "quotas hold",
-        "confirmed changes of ACLs, users and quotas are committed",
-        "accounted memory stays within its budget",
-        "acknowledged records are never deleted without an order",
-        "a restored cluster reuses no leader epoch or producer id",
-        "an active task has one owner",
-        "tiered storage keeps its records",
-        "tiered storage settles",
-        "repeated refusals have a cause",
-        "lookups by time find the first record",
+    // The others have no evidence in this trace.
+    let judged: std::collections::BTreeMap<_, _> =
+        trace.filter(|one| one.outcome != Outcome::Unknown).map(|one| (one.promise, one.outcome)).collect();
+    let kept = [
+        "metadata agrees",
+        "acks are honest",
+        "nothing but a fault holds up commits",
+        "the committed prefix never changes",
+        "an elected leader has every committed record",
+        "epochs never fall",
+        "the high watermark waits for every in-sync replica",
+        "the in-sync set holds whom it should",
+        "one leader an epoch",
+        "replicas agree below the high watermark",
+        "a truncation spares what is committed",
+        "what counts as durable is synced",
+        "offsets keep their order",
+        "recovery keeps all that was synced",
     ];
-    for verdict in trace {
-        let expected = if unknown.contains(&verdict.promise) { Outcome::Unknown } else { Outcome::Kept };
-        assert_eq!(verdict.outcome, expected, "{verdict:?}");
-    }
+    assert_eq!(judged, kept.map(|name| (name, Outcome::Kept)).into());
 }
 
 #[test]
-fn two_leaders_in_one_epoch_break_and_a_zombie_of_an_older_epoch_does_not() {
+fn two_leaders_in_one_epoch_are_a_violation_and_an_older_zombie_is_not() {
     const INVARIANT: &str = "one leader an epoch";
     TraceBuilder::begin().leads(1, 3, 0).leads(2, 3, 0).breaks(INVARIANT);
     TraceBuilder::begin().quorum_leader(1, 3).quorum_leader(2, 3).breaks(INVARIANT);
@@ -105,7 +54,7 @@ fn two_leaders_in_one_epoch_break_and_a_zombie_of_an_older_epoch_does_not() {
 }
 
 #[test]
-fn epochs_fall_in_no_life_and_votes_outlive_restarts() {
+fn epochs_never_decrease_within_a_process_and_votes_survive_restarts() {
     const INVARIANT: &str = "epochs never fall";
     TraceBuilder::begin().votes(1, 5, 2).votes(1, 5, 3).breaks(INVARIANT);
     TraceBuilder::begin().votes(1, 5, 2).loses_power(1).votes(1, 5, 3).breaks(INVARIANT);
@@ -136,7 +85,7 @@ fn epochs_fall_in_no_life_and_votes_outlive_restarts() {
 #[test]
 fn a_committed_batch_is_never_replaced() {
     const INVARIANT: &str = "the committed prefix never changes";
-    // Broker 2 commits something else where broker 1 had committed a batch. That its log lacks the batch is told at its election.
+    // Broker 2 commits another batch where broker 1 had committed one. The missing batch is reported at its election.
     let builder = TraceBuilder::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
     let other = builder.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2);
     let verdicts = other.watch.finish(&History::default()).unwrap();
@@ -238,7 +187,7 @@ fn the_high_watermark_waits_for_every_replica_that_may_be_in_sync() {
 }
 
 #[test]
-fn a_truncation_takes_no_committed_batch() {
+fn a_truncation_removes_no_committed_batch() {
     const INVARIANT: &str = "a truncation spares what is committed";
     TraceBuilder::replicated().commits(1, 1, 4).truncates(2, 4, 2).breaks(INVARIANT);
     TraceBuilder::replicated().truncates(2, 4, 0).breaks(INVARIANT);
@@ -252,11 +201,11 @@ fn a_truncation_takes_no_committed_batch() {
         || TraceBuilder::replicated().state(1, 1, 1, 2, &[1]).leads(1, 2, 4).goes_by(1, 2, &[1], &[1]).commits(1, 2, 4);
     alone().truncates(2, 4, 2).keeps();
     alone().follows(2, 2, 1).truncates(2, 4, 2).breaks(INVARIANT);
-    // What it cut, and another leader's batch in its place, were not safe yet: with the power gone either may stand there.
+    // Neither the truncation nor the new leader's batch was synced: after a power loss either batch may be there.
     let cut = || TraceBuilder::replicated().appends(3, 0, 2, 67).syncs(3, 4).truncates(3, 4, 2).appends(3, 1, 2, 11);
     cut().commits(1, 1, 4).loses_power(3).recovers(3, 4).truncates(3, 4, 2).keeps();
     cut().syncs(3, 4).commits(1, 1, 4).loses_power(3).recovers(3, 4).truncates(3, 4, 2).breaks(INVARIANT);
-    // Broker 1 was deposed with a batch that nobody has; its successor came further since. It cuts below the high watermark.
+    // Broker 1 was deposed with an unreplicated batch; its successor moved on. It truncates below the high watermark.
     let builder =
         TraceBuilder::replicated().appends(1, 1, 4, 12).state(2, 1, 2, 2, &[2]).leads(2, 2, 4).commits(2, 2, 4);
     let further = builder.appends(2, 2, 4, 20).appends(2, 2, 6, 21).commits(2, 2, 8);
@@ -282,7 +231,7 @@ fn the_claim_of_unclean_elections_does_not_excuse_a_clean_one() {
 }
 
 #[test]
-fn a_truncation_may_take_what_was_committed_by_whom_an_unclean_election_had_given_up() {
+fn a_truncation_may_remove_commits_of_a_leader_deposed_by_an_unclean_election() {
     const INVARIANT: &str = "a truncation spares what is committed";
     // Broker 2 is elected with all that is committed; broker 1 has not heard of it, and commits another batch.
     let leads = |builder: TraceBuilder, in_sync: &[i32]| {
@@ -314,7 +263,7 @@ fn a_truncation_may_take_what_was_committed_by_whom_an_unclean_election_had_give
 }
 
 #[test]
-fn recovery_may_lose_what_was_not_synced_and_only_with_the_power() {
+fn recovery_may_lose_only_unsynced_data_and_only_after_a_power_loss() {
     const INVARIANT: &str = "recovery keeps all that was synced";
     TraceBuilder::replicated().loses_power(1).recovers(1, 2).breaks(INVARIANT);
     TraceBuilder::replicated().crashes(2).recovers(2, 2).breaks(INVARIANT); // The page cache outlives the process.
@@ -324,7 +273,7 @@ fn recovery_may_lose_what_was_not_synced_and_only_with_the_power() {
 }
 
 #[test]
-fn an_index_that_differs_from_its_batches_is_blamed_on_the_broker_unless_the_world_hurt_them() {
+fn an_index_that_differs_from_its_batches_is_a_violation_without_a_disk_fault() {
     const INVARIANT: &str = "indexes equal a scan";
     let compared = |are_equal| Event::IndexesCompared { partition: P, are_equal };
     TraceBuilder::replicated().says(1, compared(false)).breaks(INVARIANT);
@@ -333,7 +282,7 @@ fn an_index_that_differs_from_its_batches_is_blamed_on_the_broker_unless_the_wor
 }
 
 #[test]
-fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
+fn a_disk_holds_the_batches_that_its_broker_wrote_undamaged() {
     const INVARIANT: &str = "disks hold what logs say";
     let ground = TraceBuilder::replicated;
     ground().stores(1, 0, &[10, 11]).stores(2, 0, &[10, 11]).keeps();
@@ -406,7 +355,7 @@ fn a_crash_may_hide_that_a_compacted_file_was_swapped_in() {
 }
 
 #[test]
-fn disks_agree_with_each_other_below_the_high_watermark_but_for_what_compaction_made() {
+fn disks_agree_below_the_high_watermark_except_for_compaction() {
     const INVARIANT: &str = "disks hold what logs say";
     let committed = || TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).commits(2, 1, 4);
     let keyed = || committed().keys(1, 1, 0, &[(1, false), (1, false), (1, false), (2, false)]);
@@ -434,7 +383,7 @@ fn disks_agree_with_each_other_below_the_high_watermark_but_for_what_compaction_
 }
 
 #[test]
-fn recovery_is_not_blamed_for_what_the_world_destroyed_there_and_for_nothing_else() {
+fn recovery_is_excused_only_for_data_that_a_disk_fault_destroyed() {
     const INVARIANT: &str = "recovery keeps all that was synced";
     for harm in [Harm::Rotted, Harm::Lost, Harm::Misdirected, Harm::MovedAway, Harm::Wiped] {
         TraceBuilder::replicated().hurts(1, harm, "orders-0").crashes(1).recovers(1, 0).keeps();
@@ -450,14 +399,14 @@ fn recovery_is_not_blamed_for_what_the_world_destroyed_there_and_for_nothing_els
 }
 
 #[test]
-fn a_hurt_log_excuses_no_leader_that_lacks_what_was_committed() {
+fn a_damaged_log_excuses_no_leader_that_lacks_committed_records() {
     const INVARIANT: &str = "an elected leader has every committed record";
     let hurt = TraceBuilder::replicated().hurts(2, Harm::Lost, "orders-0").loses_power(2).recovers(2, 0);
     hurt.leads(2, 2, 0).breaks(INVARIANT);
 }
 
 #[test]
-fn metadata_is_the_same_wherever_it_is_equally_far() {
+fn nodes_at_the_same_offset_have_the_same_metadata() {
     const INVARIANT: &str = "metadata agrees";
     TraceBuilder::begin().applied(1, 5, 77).applied(2, 5, 78).breaks(INVARIANT);
     TraceBuilder::begin().applied(1, 5, 77).crashes(1).applied(1, 5, 78).breaks(INVARIANT);
@@ -468,7 +417,7 @@ fn metadata_is_the_same_wherever_it_is_equally_far() {
 }
 
 #[test]
-fn a_snapshot_stands_for_what_was_committed_and_is_there_when_its_node_comes_back() {
+fn a_snapshot_matches_committed_state_and_survives_a_restart() {
     const INVARIANT: &str = "snapshots stand for what was committed";
     let joins =
         |builder: TraceBuilder| builder.says(1, Event::QuorumJoined { voters: brokers(&[1]), fetch_timeout_ms: 1000 });
@@ -506,7 +455,7 @@ fn a_snapshot_stands_for_what_was_committed_and_is_there_when_its_node_comes_bac
 }
 
 #[test]
-fn a_stretch_that_nobody_witnessed_proves_nothing() {
+fn offsets_without_trace_events_cause_no_violation() {
     // Broker 2's log is longer after recovery than anything that it told.
     let builder =
         TraceBuilder::replicated().crashes(2).recovers(2, 6).state(2, 1, 2, 2, &[2]).leads(2, 2, 6).commits(2, 2, 6);

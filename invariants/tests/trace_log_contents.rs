@@ -5,7 +5,7 @@ use evidence::{Harm, What};
 use model::{Event, LeaderEpoch, LogStartReason, Offset, ProducerId, Timestamp};
 
 #[test]
-fn a_log_start_moves_only_where_it_may() {
+fn a_log_start_advances_only_for_a_valid_reason() {
     const INVARIANT: &str = "retention takes only what it may";
     let age = |latest, now| LogStartReason::Age { latest: Timestamp(latest), now: Timestamp(now), retention_ms: 100 };
     let size = |kept_bytes| LogStartReason::Size { kept_bytes, retention_bytes: 1_000 };
@@ -51,7 +51,7 @@ fn a_log_start_moves_only_where_it_may() {
 }
 
 #[test]
-fn a_log_goes_back_only_where_an_unclean_election_gave_it_up() {
+fn a_log_moves_back_only_after_an_unclean_election() {
     const INVARIANT: &str = "retention takes only what it may";
     const SPARES: &str = "a truncation spares what is committed";
     let size = LogStartReason::Size { kept_bytes: 1_000, retention_bytes: 1_000 };
@@ -94,7 +94,7 @@ fn a_log_goes_back_only_where_an_unclean_election_gave_it_up() {
 }
 
 #[test]
-fn compaction_takes_what_is_superseded_and_tombstones_in_time() {
+fn compaction_removes_superseded_records_and_expired_tombstones() {
     const INVARIANT: &str = "compaction keeps the last value of each key";
     let ground = |last_is_tombstone| {
         TraceBuilder::replicated()
@@ -119,7 +119,7 @@ fn compaction_takes_what_is_superseded_and_tombstones_in_time() {
     unfinished(ground(false)).compacts(1, 0, 4, &[1, 2, 3]).keeps();
     // Of records whose keys nobody told, nothing is claimed.
     TraceBuilder::replicated().commits(1, 1, 4).compacts(1, 0, 4, &[]).keeps();
-    // Broker 1 leads again by an unclean election, and its own records count at the offsets at which its successor had others.
+    // Broker 1 leads again by an unclean election, and its own records count where its successor had others.
     let older = TraceBuilder::unclean().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10);
     let older = older.keys(1, 1, 0, &[(1, false), (2, false)]);
     let given_up = older.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2);
@@ -131,7 +131,7 @@ fn compaction_takes_what_is_superseded_and_tombstones_in_time() {
 #[test]
 fn compaction_is_judged_by_the_committed_record_and_not_by_a_truncated_one() {
     const INVARIANT: &str = "compaction keeps the last value of each key";
-    // Epoch 1 wrote keys 1, 2 | 1, 3. Broker 3 lacks the second batch, writes keys 2, 4 there in epoch 2, and is replaced.
+    // Epoch 1 wrote keys 1, 2 | 1, 3. Broker 3 lacks batch two, writes keys 2, 4 there in epoch 2, and is replaced.
     let replaced = || {
         let written =
             TraceBuilder::replicated().keys(1, 1, 0, &[(1, false), (2, false), (1, false), (3, false)]).syncs(2, 4);
@@ -146,7 +146,7 @@ fn compaction_is_judged_by_the_committed_record_and_not_by_a_truncated_one() {
     replaced().compacts(2, 0, 4, &[0, 2, 3]).breaks(INVARIANT);
     replaced().compacts(2, 0, 4, &[1, 2]).breaks(INVARIANT);
 
-    // The batch that replaces a truncated one may report no keys: a marker, or records of a leader that does not compact yet.
+    // A truncated batch's replacement may report no keys: a marker, or records of a leader that does not compact yet.
     let overwritten = || {
         let written = TraceBuilder::replicated().keys(1, 1, 0, &[(1, false), (2, false), (1, false), (3, false)]);
         let lost = written.loses_power(2).recovers(2, 2).state(2, 1, 2, 2, &[2]).leads(2, 2, 2);
@@ -174,7 +174,7 @@ fn replicas_that_were_compacted_at_different_times_agree_and_other_epochs_do_not
 }
 
 #[test]
-fn producers_are_known_by_their_log_and_by_nothing_else() {
+fn producer_state_must_equal_its_rebuild_from_the_log() {
     const INVARIANT: &str = "producer state equals its rebuild";
     let two =
         || TraceBuilder::begin().numbers(1, 0, 0).knows(1, &[(0, 0)]).numbers(1, 2, 2).knows(1, &[(0, 0), (2, 2)]);
@@ -187,7 +187,7 @@ fn producers_are_known_by_their_log_and_by_nothing_else() {
     two().knows(1, &[(0, 0), (2, 2), (4, 4)]).breaks(INVARIANT);
     two().knows(1, &[(0, 0), (3, 2)]).breaks(INVARIANT);
     TraceBuilder::begin().knows(1, &[(0, 0)]).breaks(INVARIANT);
-    // What was cut is not known, what comes in its place is; each node by its own log; a disk that was emptied knows nobody.
+    // Truncated batches are forgotten and their replacements known, per node's log. A wiped disk knows no producer.
     two().truncates(1, 4, 2).knows(1, &[(0, 0)]).numbers(1, 2, 2).knows(1, &[(0, 0), (2, 2)]).keeps();
     two().loses_power(1).recovers(1, 2).knows(1, &[(0, 0)]).knows(2, &[]).keeps();
     two().crashes(1).recovers(1, 4).knows(1, &[(0, 0), (2, 2)]).keeps();
@@ -266,7 +266,7 @@ fn a_log_that_is_reset_beyond_its_end_knows_a_producer_by_the_next_marker() {
 }
 
 #[test]
-fn producers_are_not_known_by_what_compaction_took_once_an_unclean_election_took_the_rest() {
+fn producer_state_may_lack_compacted_batches_after_an_unclean_election() {
     const INVARIANT: &str = "producer state equals its rebuild";
     let whole = || {
         let written = TraceBuilder::unclean().replicate().numbers(1, 0, 0).numbers(1, 2, 2);
@@ -286,7 +286,7 @@ fn producers_are_not_known_by_what_compaction_took_once_an_unclean_election_took
     let later = || five.iter().fold(faded(), |builder, &(base, first)| builder.numbers(1, base, first));
     later().knows(1, &five).keeps();
     later().knows(1, &five[1..]).breaks(INVARIANT);
-    // Where nothing was compacted, or only what went, the first one is known as ever; and both are as long as the last one is there.
+    // If compaction took nothing, or only the truncated batch, the first stays known; both do while the last remains.
     cut(whole()).knows(1, &[]).breaks(INVARIANT);
     cut(whole().compacts(1, 2, 4, &[])).knows(1, &[]).breaks(INVARIANT);
     cut(whole().compacts(1, 2, 4, &[])).knows(1, &[(0, 0)]).keeps();

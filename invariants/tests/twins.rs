@@ -1,4 +1,4 @@
-//! Every anomaly is found in its example, and in none of its legal twins: histories/illegal and histories/legal, side by side.
+//! Every anomaly is found in its example, and in none of its legal twins: histories/illegal and histories/legal.
 //!
 //! A file is called after its anomaly, and perhaps after what is special about it: `poll-skip.retention.jsonl`.
 
@@ -74,7 +74,7 @@ fn every_anomaly_is_found_in_its_example() {
 }
 
 #[test]
-fn no_legal_twin_is_accused() {
+fn no_legal_twin_is_reported_as_a_violation() {
     let mut seen = BTreeSet::new();
     for (anomaly, name, report) in judged("legal") {
         let grave = report.findings.iter().find(|finding| finding.verdict == Gravity::Broken);

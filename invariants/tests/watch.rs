@@ -110,7 +110,7 @@ impl TraceBuilder {
 }
 
 #[test]
-fn without_faults_every_partition_takes_records_within_the_bound() {
+fn without_faults_every_partition_accepts_records_within_the_bound() {
     TraceBuilder::begin().sends(0, 900).sends(900, 1000).comes_out(AVAILABLE, Outcome::Kept);
     let verdict = TraceBuilder::begin().sends(0, 10).sends(20, 1500).comes_out(AVAILABLE, Outcome::Broken);
     assert!(verdict.detail.contains("1.480 s"), "{}", verdict.detail);
@@ -124,14 +124,14 @@ fn without_faults_every_partition_takes_records_within_the_bound() {
 }
 
 #[test]
-fn while_a_fault_goes_on_nobody_is_held_to_the_bound() {
+fn the_bound_does_not_apply_during_a_fault() {
     TraceBuilder::begin().fault(100, 5000).sends(0, 10).sends(200, 5900).comes_out(AVAILABLE, Outcome::Kept);
     TraceBuilder::begin().fault(100, 5000).sends(0, 10).sends(200, 6100).comes_out(AVAILABLE, Outcome::Broken);
     TraceBuilder::begin().fault(100, 5000).doubts(200, 4000).comes_out(AVAILABLE, Outcome::Unknown);
 }
 
 #[test]
-fn a_broker_that_is_down_is_a_fault_and_a_client_that_sleeps_is_none() {
+fn a_stopped_broker_counts_as_a_fault_and_a_stopped_client_does_not() {
     let down = |node: &str| {
         let builder = TraceBuilder::begin().what(0, node, What::NodeStarted);
         let builder = if node.starts_with("broker") {
@@ -151,7 +151,7 @@ fn a_broker_that_is_down_is_a_fault_and_a_client_that_sleeps_is_none() {
 }
 
 #[test]
-fn more_losses_of_power_than_the_budget_excuse_a_loss_where_disks_are_not_waited_for() {
+fn power_losses_beyond_the_budget_excuse_a_loss_if_acks_do_not_wait_for_syncs() {
     let lost = |flush_on_commit, crash_budget| {
         let expectations = Expectations {
             claims: Claims { crash_budget, ..Claims::default() },
@@ -238,7 +238,7 @@ fn another_batch_at_the_offset_is_not_the_record() {
 }
 
 #[test]
-fn a_client_reads_what_is_committed_and_hears_what_a_broker_vouched_for() {
+fn clients_read_only_committed_records_and_get_only_acks_that_brokers_sent() {
     const READ: &str = "clients read only what is committed";
     const HEARD: &str = "clients hear only what brokers vouched for";
     let epoch = LeaderEpoch(1);
@@ -304,7 +304,7 @@ pub(crate) fn keeping_up(has_fault: bool, read_ms: u64) -> Verdict {
 }
 
 #[test]
-fn a_consumer_that_polls_in_vain_for_seconds_needs_a_fault_to_explain_it() {
+fn seconds_of_empty_polls_are_a_violation_without_a_fault() {
     assert_eq!(keeping_up(false, 2_000).outcome, Outcome::Kept);
     assert_eq!(keeping_up(false, 10_000).outcome, Outcome::Broken);
     assert_eq!(keeping_up(true, 10_000).outcome, Outcome::Unknown);

@@ -188,11 +188,15 @@ word!(
     "send, poll, txn, assign, subscribe, assigned, revoked, lost, commit, committed, end, delete or crash as f",
     |text| Kind::ALL.into_iter().find(|kind| kind.name() == text)
 );
-word!(MicroName -> Step, "[\"send\",key,value], [\"send\",key,[offset,value]], [\"poll\"] or [\"poll\",{key:[[offset,value],…]}]", |text| match text {
-    "send" => Some(Step::Send),
-    "poll" => Some(Step::Poll),
-    _ => None,
-});
+word!(
+    MicroName -> Step,
+    "[\"send\",key,value], [\"send\",key,[offset,value]], [\"poll\"] or [\"poll\",{key:[[offset,value],…]}]",
+    |text| match text {
+        "send" => Some(Step::Send),
+        "poll" => Some(Step::Poll),
+        _ => None,
+    }
+);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Step {

@@ -45,7 +45,7 @@ pub struct Records {
     records: IndexSet<Record, FixedState>,
     /// The operation that sent it.
     pub(super) senders: Vec<u32>,
-    /// By key and offset: what was last said to stand there. It most likely stands there still, and need not be searched for.
+    /// The value last seen at each key and offset. It is most likely still there, which saves a search.
     guesses: Vec<Vec<Guess>>,
 }
 
@@ -111,8 +111,8 @@ impl Sought<'_> {
     }
 }
 
-/// A record that may stand at an offset, [`NONE`] if none was told to. What it carries is held here too if that is a number, as it
-/// mostly is: the next offset's lies beside it, where the record itself lies far away.
+/// A record that may stand at an offset, [`NONE`] if none was told to. What it carries is held here too if that is a
+/// number, as it mostly is: the next offset's lies beside it, where the record itself lies far away.
 #[derive(Clone, Copy, Debug)]
 struct Guess {
     record: u32,
@@ -249,7 +249,7 @@ fn guess(guesses: &mut Vec<Vec<Guess>>, key: usize, offset: i64) -> Option<&mut 
     Some(&mut guesses[offset])
 }
 
-/// A number that is no 64-bit integer, so that one number has one text. Digits beyond what a float holds stay as they are.
+/// Canonical text of a number that is not a 64-bit integer. Digits beyond a float's precision are kept.
 fn number(json: &str) -> String {
     const FLOAT_DIGITS_MAX: usize = 17;
     let is_float = json.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E'));

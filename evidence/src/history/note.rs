@@ -1,4 +1,4 @@
-//! Notes: what is known about a history's clients and logs beyond requests and responses. `docs/histories.md` has their format.
+//! Notes: data on a history's clients and logs beyond requests and responses. `docs/histories.md` has their format.
 //!
 //! [`History`] cannot gain a field without breaking released programs, so in memory its first operation carries them,
 //! in the `rebalance_log`.
@@ -89,7 +89,7 @@ pub enum Note {
         acknowledged: u64,
         consumed: u64,
     },
-    /// The replicas of these partitions were observed. Only the notes below explain an anomaly in them, and no claim does.
+    /// The replicas of these partitions were observed. Only the notes below explain an anomaly in them; claims do not.
     Traced {
         keys: Vec<String>,
     },
@@ -104,7 +104,7 @@ pub enum Note {
         client: String,
         periods: Vec<Range<Time>>,
     },
-    /// The batches that this client sent with `acks=0` at these times were never committed, and a disturbance explains that.
+    /// Batches this client sent with `acks=0` at these times were never committed, and a disturbance explains that.
     Dropped {
         client: String,
         key: String,
@@ -131,7 +131,7 @@ pub enum Note {
         bases: Vec<i64>,
         length: i64,
     },
-    /// A replica has forgotten a producer that was idle for the configured time, which is this period.
+    /// A replica has forgotten a producer within this period: it expired, or a reset skipped its first batch.
     ProducerExpired {
         key: String,
         idle: Range<Time>,

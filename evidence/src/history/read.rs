@@ -1,4 +1,4 @@
-//! Reads a history line by line, each checked against those before, into a table; nothing of a line is kept that no invariant asks for.
+//! Reads a history into a table, checking each line against earlier ones. It keeps only what invariants need.
 
 use std::io::{self, BufRead, Read};
 

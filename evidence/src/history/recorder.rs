@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "is used after its info")]
-    fn a_process_never_acts_after_its_info() {
+    fn a_process_cannot_invoke_after_an_info_event() {
         let recorder = Recorder::new(Claims::default());
         let process = recorder.process();
         recorder.invoke(Time(1), process, Action::Poll(vec![MicroOperation::Poll]));

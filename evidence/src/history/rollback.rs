@@ -1,8 +1,8 @@
 //! The history of a run in which a backup was restored.
 //!
-//! A restore discards what was written after the backup, and the offsets are used again. Exactly those records are removed from the
-//! history, so the rest is judged as strictly as any other: records acknowledged before the backup or sent after the restore must
-//! survive, and consumers that kept running must not skip any of them.
+//! A restore discards what was written after the backup, and the offsets are used again. Exactly those records are
+//! removed from the history, so the rest is judged as strictly as any other: records acknowledged before the backup or
+//! sent after the restore must survive, and consumers that kept running must not skip any of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use model::Time;
 use super::{Action, History, Key, MicroOperation, Outcome, Value};
 
 impl History {
-    /// Removes, from sends and polls, every record that was sent before `restored` and not acknowledged before `backup`.
+    /// Removes, from sends and polls, every record sent before `restored` and not acknowledged before `backup`.
     pub fn forget_rolled_back(&mut self, backup: Time, restored: Time) {
         let mut discarded: BTreeSet<(Key, Value)> = BTreeSet::new();
         let mut kept: BTreeMap<(Key, Value), i64> = BTreeMap::new();

@@ -309,7 +309,7 @@ impl Table {
         Ok(())
     }
 
-    /// Room for so many times what is held: columns that grow are copied, and their old pages given back and asked for again.
+    /// Reserves `times` the current size: a growing column is copied, and its old pages are freed and requested again.
     pub(super) fn make_room(&mut self, times: usize) {
         fn more<T>(column: &mut Vec<T>, times: usize) {
             let _too_much = column.try_reserve_exact(column.len().saturating_mul(times));

@@ -1,4 +1,4 @@
-//! From what a group or a transaction did wrong to the change in its coordinator's state. Fields have the names that `trial inspect` shows.
+//! Traces a group's or transaction's failure to a change in its coordinator. Fields are named as in `trial inspect`.
 
 use std::ops::Range;
 
@@ -11,7 +11,11 @@ impl<'a> Tracer<'a> {
     pub(super) fn assignment(&mut self, group: Option<&str>, seen: Time) -> Option<()> {
         let last = self.of_group(group, seen).next_back()?;
         let mut later = self.after(last.event).iter().rev().filter(|entry| entry.time <= seen);
-        let role = find!(later, Event::BecameLeader { partition, .. } | Event::CoordinatorLoaded { partition, .. } if partition == last.partition);
+        let role = find!(
+            later,
+            Event::BecameLeader { partition, .. } | Event::CoordinatorLoaded { partition, .. }
+                if partition == last.partition
+        );
         if let Some(elected) = find!(role.into_iter(), Event::BecameLeader { .. }) {
             return self.link(elected, format!("it never loads {}", last.field.subject));
         }
@@ -99,7 +103,9 @@ impl<'a> Tracer<'a> {
                 ids.filter_map(|id| states(id).next_back()).find(|last| has(last, "Prepare") || has(last, "Ongoing"))?
             }
         };
-        let load = find!(self.after(last.event).iter(), Event::CoordinatorLoaded { partition, .. } if partition == last.partition);
+        let load = find!(
+            self.after(last.event).iter(), Event::CoordinatorLoaded { partition, .. } if partition == last.partition
+        );
         match load.filter(|_| has(last, "Prepare")) {
             Some(load) => self.link(load, format!("it never finishes {}, which is decided", last.field.subject)),
             None => self.link_change(last),

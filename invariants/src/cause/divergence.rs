@@ -15,6 +15,7 @@ impl Tracer<'_> {
         let (past, mut world) = (self.before(index), World::default());
         for entry in past {
             let node = world.node(&entry.node);
+            world.annotation = entry.what.annotation();
             world.apply(entry, node);
         }
         let follower = world.replica(id, world.known_node(node)?)?;
@@ -26,7 +27,8 @@ impl Tracer<'_> {
         self.link(written, note);
         let reconciled = find!(
             own().take_while(|entry| written.index < entry.index),
-            Event::Truncated { partition, .. } | Event::LogsParted { partition, .. } | Event::BecameFollower { partition, .. }
+            Event::Truncated { partition, .. } | Event::LogsParted { partition, .. }
+            | Event::BecameFollower { partition, .. }
                 if partition == id
         );
         if let Some(entry) = reconciled {

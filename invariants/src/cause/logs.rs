@@ -20,7 +20,12 @@ impl<'a> Tracer<'a> {
         if let Some(audit) = unsynced {
             self.link(audit, "the log counts as synced from here on, and is not");
             let before = on(&entry.node, past).rev().skip_while(|later| audit.time <= later.time);
-            let mut writes = before.filter(|earlier| matches!(earlier.what, What::Witnessed(Appended { partition, .. } | Synced { partition, .. }) if partition == id));
+            let mut writes = before.filter(|earlier| {
+                matches!(
+                    earlier.what,
+                    What::Witnessed(Appended { partition, .. } | Synced { partition, .. }) if partition == id
+                )
+            });
             return self.link(writes.next()?, "the last write or sync of this log before that");
         }
         let synced_ends = earlier().filter_map(|entry| match entry.what {
@@ -111,7 +116,9 @@ impl<'a> Tracer<'a> {
 
     pub(super) fn lost(&mut self, key: &Key, offset: Offset, node: Option<&NodeName>) -> Option<()> {
         let id = self.partition(key)?;
-        let acked = find!(self.entries.iter(), Acked { partition, base, end, .. } if partition == id && (base..end).contains(&offset))?;
+        let acked = find!(
+            self.entries.iter(), Acked { partition, base, end, .. } if partition == id && (base..end).contains(&offset)
+        )?;
         let removal = on(node.unwrap_or(&acked.node), self.after(acked.index)).find(|entry| match entry.what {
             What::Witnessed(Event::ReplicaRemoved { partition }) => partition == id,
             What::Witnessed(Truncated { partition, to, .. } | Recovered { partition, log_end: to, .. }) => {
@@ -164,7 +171,9 @@ impl<'a> Tracer<'a> {
 
     pub(super) fn growth(&mut self, id: PartitionId, node: &NodeName) -> Option<()> {
         let mut own = on(node, self.entries).rev();
-        let last = find!(own, Event::CompactionEnded { partition } | Event::LogStartAdvanced { partition, .. } if partition == id)?;
+        let last = find!(
+            own, Event::CompactionEnded { partition } | Event::LogStartAdvanced { partition, .. } if partition == id
+        )?;
         self.link(last, "the log's last clean-up, which frees too little");
         self.compaction(last, id)
     }
@@ -182,6 +191,8 @@ impl<'a> Tracer<'a> {
 
 /// Where the batch that was last appended at `offset` was first appended.
 pub(super) fn leaders_append(entries: &[Entry], id: PartitionId, offset: Offset) -> Option<&Entry> {
-    let last = find!(entries.iter().rev(), Appended { partition, base, end, .. } if partition == id && (base..end).contains(&offset))?;
+    let last = find!(
+        entries.iter().rev(), Appended { partition, base, end, .. } if partition == id && (base..end).contains(&offset)
+    )?;
     entries.iter().find(|entry| entry.what == last.what)
 }

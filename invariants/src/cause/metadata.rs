@@ -12,14 +12,16 @@ use super::{StateChange, Tracer, find, on, symptom};
 
 const METADATA: PartitionId = PartitionId::METADATA;
 
-/// The trace does not say which request a metadata record is for. One that comes later than this is taken to be for another.
+/// The trace does not say which request a metadata record is for. One later than this is taken to be for another.
 const DECISION_MAX: Duration = Duration::from_millis(100);
 
 impl<'a> Tracer<'a> {
     pub(super) fn election(&mut self, entry: &'a Entry, id: PartitionId, epoch: LeaderEpoch) -> Option<()> {
         // A broker that leads in the same epoch as before its restart was not elected again.
         let mut earlier = on(&entry.node, self.before(entry.index)).rev();
-        let last_role = find!(earlier, Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. } if partition == id);
+        let last_role = find!(
+            earlier, Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. } if partition == id
+        );
         let applied = find!(self.in_process(entry), Event::PartitionChanged { partition, .. } if partition == id)?;
         let decision = self.metadata_append(applied)?;
         let resumes = find!(last_role.iter(), Event::BecameLeader { epoch: led, .. } if led == epoch)
@@ -102,7 +104,9 @@ impl<'a> Tracer<'a> {
     }
 
     pub(super) fn loaded_snapshot(&mut self, entry: &Entry, offset: Offset, loaded: u64) -> Option<()> {
-        let taken = find!(self.before(entry.index).iter(), SnapshotTaken { end, digest, .. } if end == offset && digest != loaded)?;
+        let taken = find!(
+            self.before(entry.index).iter(), SnapshotTaken { end, digest, .. } if end == offset && digest != loaded
+        )?;
         self.link(taken, "the snapshot was made of a different image");
         self.snapshot_content(taken, offset)
     }
@@ -139,7 +143,10 @@ impl<'a> Tracer<'a> {
     }
 
     pub(super) fn unfinished_order(&mut self, topic: Option<&str>) -> Option<()> {
-        let is_meant = |request: &Entry| matches!(&request.what, What::Ordered { order, .. } if topic.is_none() || order.topic() == topic);
+        let is_meant = |request: &Entry| {
+            matches!(&request.what,
+                What::Ordered { order, .. } if topic.is_none() || order.topic() == topic)
+        };
         let is_done = |id| self.entries.iter().any(|entry| entry.what == What::OrderDone { id });
         let (request, _) = orders(self.entries).find(|(request, id)| is_meant(request) && !is_done(*id))?;
         self.link(request, symptom::UNCONFIRMED)

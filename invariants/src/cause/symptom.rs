@@ -1,4 +1,4 @@
-//! The notes of links that say where a failure shows, and not what produced it. A chain that ends with one has found no cause.
+//! Notes of links that say where a failure shows, not what produced it. A chain that ends with one has found no cause.
 
 pub(super) const SHOWS: &str = "the failure shows here";
 pub(super) const WRONG_RESPONSE: &str = "a client gets the response that is wrong";

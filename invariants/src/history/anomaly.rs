@@ -3,7 +3,7 @@
 //! | claim | what it allows |
 //! |---|---|
 //! | acks = 1 or 0 | losses, torn transactions, sends acknowledged out of order, an end below what was acknowledged |
-//! | unclean election, or as many crashes as replicas in sync | also that what was committed vanishes, its offsets are reused, and deleted records come back |
+//! | unclean election, or crashes ≥ in-sync replicas | also lost committed records, reused offsets, undone deletions |
 //! | not idempotent | duplicates, sends acknowledged out of order |
 //! | read_uncommitted | reads of aborted and undecided transactions, cycles through them |
 //! | a subscription | skips and repetitions between polls |

@@ -1,4 +1,4 @@
-//! Available again within a bound after healing (L1 and L2 of the references: bounded claims make liveness a safety check).
+//! Available again within a bound after healing (L1 and L2 of the references: a bound makes liveness a safety check).
 //!
 //! A *calm* is a period in which no fault is active and every node that ever reported a broker event is up. Violated
 //! if, in a calm, producers keep trying a key for longer than the bound without an acknowledgement. The time counts
@@ -51,7 +51,7 @@ struct Interval {
 }
 
 impl Calm {
-    pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId) {
+    pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId, annotation: Option<&Annotation>) {
         self.end = self.end.max(entry.time);
         if let What::Witnessed(Event::SecurityChanged { change, .. }) = &entry.what
             && let SecurityChange::Quota { entity, key, rate } = &**change
@@ -71,7 +71,7 @@ impl Calm {
             | What::LogKept { .. }
             | What::DiskMeasured { .. }
             | What::Probed(_) => false,
-            what => what.annotation().is_none(),
+            _ => annotation.is_none(),
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
             self.unrest.push(entry.time);
@@ -82,7 +82,7 @@ impl Calm {
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => Change::Down(node),
             What::NodeStarted if self.is_real => Change::Down(node),
             What::NodeStarted | What::NodeResumed => Change::Up(node),
-            What::Note { .. } if self.is_real && entry.what.annotation() == Some(Annotation::Responds) => {
+            What::Note { .. } if self.is_real && annotation == Some(&Annotation::Responds) => {
                 self.note_witness(node);
                 Change::Up(node)
             }
@@ -246,7 +246,7 @@ fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool)
     attempts
 }
 
-/// The times in which attempts on some key were failing, in order. A producer that waits for one key does not try the others.
+/// The periods when attempts on some key failed, in order. A producer that waits for one key does not try the others.
 fn failing(attempts: &BTreeMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Interval> {
     let failed = attempts.values().flatten().filter(|attempt| !attempt.is_acknowledged);
     let failed: BTreeSet<(Time, Time)> =

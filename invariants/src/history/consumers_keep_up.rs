@@ -1,8 +1,8 @@
 //! Consumers keep up: without a fault, a consumer that polls gets each committed record of its partitions soon.
 //!
-//! Violated if a consumer polls for [`DELAY_MAX`] without getting a record that was acknowledged before, and gets it later. Only
-//! periods without faults, leader changes and admin requests are judged. Partitions with transactions are not, because an open
-//! transaction holds consumers back, and neither are records whose acknowledgement does not mean that they are committed.
+//! Violated if a consumer polls for [`DELAY_MAX`] without getting an already acknowledged record, and gets it later.
+//! Only periods without faults, leader changes and admin requests are judged. Partitions with transactions are not, as
+//! an open transaction holds consumers back, nor are records whose ack does not imply a commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -21,8 +21,8 @@ const NAME: &str = "a group settles, and every partition has an owner";
 /// a member that its coordinator has lost power.
 const SETTLED: Duration = Duration::from_secs(15);
 
-/// The longest time between two polls of a simulated member. A transaction can take longer without any fault being active: each connection
-/// that an earlier fault left half-open costs a request timeout when it is next used.
+/// The longest time between two polls of a simulated member. A transaction can take longer without any fault being
+/// active: each connection that an earlier fault left half-open costs a request timeout when it is next used.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 
 /// A client in a group.
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_subscribes_again_still_was_an_owner_before() {
+    fn resubscribing_does_not_erase_earlier_ownership() {
         let (keys, assignment) = (r#"["orders/0"]"#, r#"{"group":"g","generation":1,"keys":["orders/0"]}"#);
         let steps = [("subscribe", keys, 0), ("assigned", assignment, 1), ("subscribe", keys, 60)];
         let members = members_of(

@@ -65,7 +65,7 @@ mod tests {
         impact(&Table::of(&History::read(lines.as_bytes()).expect("a history")).expect("a table"))
     }
 
-    /// Two records at offsets 0 and 1, the first of which no reader sees; then nothing is acknowledged for eight seconds.
+    /// Records at offsets 0 and 1, the first of which no reader sees; then nothing is acknowledged for eight seconds.
     const LOSS: &str = r#"{"history":1,"claims":{"acks":1}}
 {"index":0,"time":1000000000,"process":0,"type":"invoke","f":"send","value":[["send","orders/0",7]]}
 {"index":1,"time":1100000000,"process":0,"type":"ok","f":"send","value":[["send","orders/0",[0,7]]]}
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_is_deleted_before_anybody_reads_it_is_expired_and_not_lost() {
+    fn a_record_that_is_deleted_unread_counts_as_expired_and_not_lost() {
         let start = r#"{"index":6,"time":12000000000,"process":2,"type":"invoke","f":"end"}
 {"index":7,"time":12100000000,"process":2,"type":"ok","f":"end","value":{"orders/0":[1,2]}}
 "#;

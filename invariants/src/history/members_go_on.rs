@@ -5,8 +5,9 @@
 //! recreated topic, whose offsets were deleted, or on a real cluster whose claims allow the loss of committed records.
 //! The ledger excuses a commit that was lost, and a committed offset that was out of range.
 //!
-//! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older
-//! offset is also excused if a fault has damaged the only copy of `__consumer_offsets` between the commit and the lookup.
+//! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older offset
+//! is also excused if a fault damaged the only copy of `__consumer_offsets` between commit and lookup. So is any start
+//! if a clock was wrong in that time and the group's generations started over, showing that it expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -57,6 +58,10 @@ struct Activity {
     last: Option<u64>,
     /// The times without any that were long enough for its offsets to expire.
     gaps: Vec<Range<u64>>,
+    /// The last generation that assigned each key.
+    generations: BTreeMap<u32, i64>,
+    /// When a key got a new owner without a higher generation.
+    restarts: Vec<Time>,
 }
 
 impl Activity {
@@ -70,6 +75,7 @@ pub(crate) fn judge(
     case: &Case<'_>,
     remade: &BTreeSet<String>,
     retention: Duration,
+    wrong_clocks: &[Range<Time>],
     damaged_offsets: Option<&Excused>,
     clues: &mut Clues,
     excused: &mut Vec<Excused>,
@@ -133,6 +139,15 @@ pub(crate) fn judge(
                 ));
                 continue;
             }
+            let has_expired = |wrong: &&Range<Time>| {
+                let since = wrong.start.max(during.start);
+                during.start <= wrong.end
+                    && groups[&beginning.group].restarts.iter().any(|at| (since..=during.end).contains(at))
+            };
+            if let Some(wrong) = wrong_clocks.iter().find(has_expired).filter(|_| retention < Duration::MAX) {
+                allowed.push(Excused::new(Excuse::WrongClock, None, Some(key.into()), wrong.start, during.end));
+                continue;
+            }
             let may_be_lost = |damage: &&Excused| (last.from..=beginning.to).contains(&damage.from.0);
             if let Some(damage) = damaged_offsets.filter(may_be_lost).filter(|_| beginning.offset < last.offset) {
                 let (node, log) = (damage.node.clone(), damage.partition.clone());
@@ -194,14 +209,20 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap
                     groups.entry(member.group).or_default().note(member.polled, retention);
                 }
             }
-            (Kind::Assigned, Some(Detail::Membership { group, keys, .. })) => {
+            (Kind::Assigned, Some(Detail::Membership { group, keys, generation })) => {
+                let activity = groups.entry(*group).or_default();
+                for key in keys.iter().filter(|key| !member.has.contains(key)) {
+                    if Some(*generation) <= activity.generations.insert(*key, *generation) {
+                        activity.restarts.push(Time(case.when(completion)));
+                    }
+                }
                 // It fetched the offset within the poll that reported the assignment.
                 let given =
                     keys.iter().filter(|key| !member.has.contains(key)).map(|key| (*key, (*group, member.polled)));
                 member.given.extend(given);
                 member.has.extend(keys);
                 member.group = *group;
-                groups.entry(*group).or_default().note(case.when(completion), retention);
+                activity.note(case.when(completion), retention);
             }
             (Kind::Revoked | Kind::Lost, Some(Detail::Membership { keys, .. })) => {
                 for key in keys {

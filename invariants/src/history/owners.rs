@@ -30,7 +30,7 @@ struct Holds {
     by_process: BTreeMap<u32, BTreeSet<(u32, u32)>>,
     /// Processes that end at the current time. Their clients may continue at once as new processes.
     ending: BTreeSet<u32>,
-    /// The first assignment of each new highest generation, by group. A sleeping member may report an old one much later.
+    /// The first assignment of each new highest generation, by group. A sleeping member may report an old one late.
     reached: BTreeMap<(u32, i64), u32>,
 }
 
@@ -60,7 +60,10 @@ pub(super) fn judge(case: &mut Case<'_>) {
     for moment in turns.chunk_by(|a, b| a.when == b.when) {
         // Simultaneous events have no known order, so assume that releases come first.
         moment.iter().for_each(|turn| holds.let_go(case, *turn));
-        let ends = |turn: &&Turn| matches!(case.row(turn.operation), row if row.outcome == Outcome::Info || row.kind == Kind::Crash);
+        let ends = |turn: &&Turn| {
+            matches!(case.row(turn.operation),
+                row if row.outcome == Outcome::Info || row.kind == Kind::Crash)
+        };
         holds.ending = moment.iter().filter(ends).map(|turn| case.row(turn.operation).process).collect();
         moment.iter().for_each(|turn| take(case, &mut holds, *turn));
         moment.iter().for_each(|turn| commit(case, &holds, *turn));

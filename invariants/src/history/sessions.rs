@@ -394,7 +394,8 @@ impl LookUp {
             self.find(case, by, by_acknowledgement, |process, key| {
                 let LookUp { end: returned, .. } = self;
                 format!(
-                    "process {process} {how} {key} up to offset {end}, but a later lookup returned end offset {returned}"
+                    "process {process} {how} {key} up to offset {end}, \
+                     but a later lookup returned end offset {returned}"
                 )
             });
             return true;

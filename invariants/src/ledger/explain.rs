@@ -5,7 +5,7 @@
 //! | a record is lost | the election that discarded it; with `acks=0`, a disturbance while it was under way |
 //! | it is there twice | its own retries; with idempotence, a retry and an election that replaced one of the copies |
 //! | it is overtaken | its loss or its retry |
-//! | a consumer skips or repeats | an election that replaced those offsets, or a reset from a position that was out of range |
+//! | a consumer skips or repeats | an election that replaced those offsets, or a reset from an out-of-range position |
 //! | a group's offsets go back | a loss in its partition of `__consumer_offsets` |
 
 use std::collections::BTreeSet;

@@ -146,7 +146,7 @@ fn in_words(allowance: Option<Allowance>, claim: Option<&'static str>) -> Option
         Excuse::UncleanElection => Some("an unclean election"),
         Excuse::NotSynced => Some("a power loss with flush.policy=os"),
         Excuse::RolledBackDisk => Some("an old disk with min.insync.replicas=1"),
-        Excuse::ExpiredProducer => Some("producer.id.expiration.ms"),
+        Excuse::ExpiredProducer => Some("producer.id.expiration.ms or retention"),
         Excuse::Retry => Some("a producer without idempotence"),
         Excuse::DestroyedRecords => Some("damage to the last copy"),
         _ => claim,
@@ -188,7 +188,7 @@ impl<'a> Counter<'a> {
     }
 
     fn is_acknowledged(&self, row: &Row, sent: Sent) -> bool {
-        // The terms may be a stricter claim. Of our own producers, only an idempotent one can get a response without an offset.
+        // The terms may be a stricter claim. Of our producers, only idempotent ones get responses without an offset.
         let client = self.ledger.client(row);
         let may_lack_offset = client.terms.acks != Acks::None && (!client.is_declared || client.terms.idempotent);
         has_succeeded(row, sent) && (sent.offset().is_some() || may_lack_offset)

@@ -18,7 +18,7 @@ pub struct Step {
     pub what: String,
 }
 
-/// The steps of the record at `offset`, in order. Of several records there, it takes one that was discarded, or else the first.
+/// The steps of the record at `offset`, in order. Of several records there, it takes a discarded one, else the first.
 pub fn story(table: &Table, entries: &[Entry], key: &Key, partition: PartitionId, offset: Offset) -> Vec<Step> {
     let ledger = Ledger::new(table);
     let record = table.keys.find(&key.0).and_then(|key| ledger.record_at(key, offset.0));

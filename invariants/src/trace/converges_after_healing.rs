@@ -5,8 +5,8 @@
 //! with identical, fully committed logs. It has accepted a record, and has finished any reassignment whose new replicas
 //! are up. A replica in a failed or full log directory does not count.
 //!
-//! A stall is excused if no replica in the core is in sync or [electable](World::is_electable). It is also excused if a disk fault has
-//! stopped a node of the core, and the rest are fewer than `min.insync.replicas`, or no majority, or had less than [`NOTICED`] without it.
+//! A stall is excused if no core replica is in sync or [electable](World::is_electable), or if a disk fault stopped a
+//! core node and the rest are below `min.insync.replicas`, no majority, or had less than [`NOTICED`] without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use evidence::internal::{Discarded, Note, Replaced};
 use evidence::{Annotation, Effect, Entry, Excuse, NodeName, Order, What};
-use model::{Event, LeaderEpoch, Offset, PartitionId, Time};
+use model::{Event, LeaderEpoch, Offset, PartitionId, ProducerId, Time};
 
 use super::shadow::Batch;
 use super::world::Partition;
@@ -46,6 +46,12 @@ struct Log {
     leaders: BTreeMap<LeaderEpoch, (NodeId, Time, u64)>,
     starts: Vec<(Time, i64)>,
     expired: BTreeSet<Time>,
+    /// Where and when the batch with sequence 0 of each producer epoch was last written.
+    first_batches: BTreeMap<(ProducerId, i16), (Offset, Time)>,
+    /// The last reset of each replica, unless the partition was tiered: the leader then sends its producer state.
+    resets: BTreeMap<NodeId, Offset>,
+    /// From one write of a first batch to the next, by a replica whose reset had skipped it.
+    skipped_producers: Vec<Range<Time>>,
     /// The replaced leaders that have missed a deletion: the offsets that they kept, and when they stepped down.
     deposed: Vec<(NodeId, Range<i64>, Time)>,
 }
@@ -82,10 +88,10 @@ impl Fates {
             } if settings.iter().any(|(name, value)| may_refuse_records(name, value)) => {
                 self.refusing.entry(topic.clone()).or_insert(now);
             }
-            what => {
-                if let Some(Annotation::Fault { id, mut effects }) = what.annotation() {
-                    effects.retain(|(effect, _)| *effect != Effect::Clock);
-                    let hit: Vec<NodeName> = effects.into_iter().map(|(_, name)| name).collect();
+            _ => {
+                if let Some(Annotation::Fault { id, ref effects }) = world.annotation {
+                    let hit = effects.iter().filter(|(effect, _)| *effect != Effect::Clock);
+                    let hit: Vec<NodeName> = hit.map(|(_, name)| name.clone()).collect();
                     if !hit.iter().any(|name| world.known_node(name).and_then(|node| world.broker(node)).is_some()) {
                         self.faults.entry(id).and_modify(|(_, clients)| *clients = Some(hit));
                     }
@@ -97,6 +103,25 @@ impl Fates {
     fn witnessed(&mut self, event: &Event, entry: &Entry, node: NodeId, world: &World) {
         match *event {
             Event::ProducerForgotten { partition, .. } => _ = self.log(partition).expired.insert(entry.time),
+            Event::LogBegunAnew { partition, to } if world.remote(partition).is_none() => {
+                _ = self.log(partition).resets.insert(node, to)
+            }
+            Event::LogStartAdvanced { partition, to, .. }
+                if world.remote(partition).is_none()
+                    && world.replica(partition, node).is_some_and(|replica| replica.end < to) =>
+            {
+                _ = self.log(partition).resets.insert(node, to)
+            }
+            Event::ProducerAppended { partition, producer, producer_epoch, first_sequence: 0, base, .. } => {
+                let log = self.log(partition);
+                let (first, at) = log.first_batches.entry((producer, producer_epoch)).or_insert((base, entry.time));
+                if *first < base && log.resets.get(&node).is_some_and(|to| *first < *to) {
+                    log.skipped_producers.push(*at..entry.time);
+                }
+                if *first != base {
+                    (*first, *at) = (base, entry.time);
+                }
+            }
             Event::BatchSent { partition, crc } => self.log(partition).sent.push((node, entry.time, crc)),
             Event::BatchRecompressed { partition, sent, crc } => self.log(partition).recompressed.push((sent, crc)),
             Event::Acked { partition, epoch, base, end, acks } => {
@@ -225,6 +250,9 @@ impl Fates {
             }
             notes.extend(log.repeated.iter().map(|one| Note::Replaced(Replaced { key: key.clone(), ..one.clone() })));
             notes.extend(log.copies(state).map(|(length, bases)| Note::Copies { key: key.clone(), bases, length }));
+            notes.extend(
+                log.skipped_producers.iter().map(|idle| Note::ProducerExpired { key: key.clone(), idle: idle.clone() }),
+            );
             if let Some(expiration) = world.orders.configured_duration("producer.id.expiration.ms") {
                 let periods = log.expired.iter().map(|at| Time::ZERO + at.since(Time::ZERO + expiration)..*at);
                 notes.extend(periods.map(|idle| Note::ProducerExpired { key: key.clone(), idle }));

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_is_somebodys_evidence() {
+    fn every_frequent_event_kind_is_used_by_an_invariant() {
         let facts = facts();
         let kinds: Vec<_> = facts.iter().map(|event| Frequent::of(&What::Witnessed(event.clone()))).collect();
         assert_eq!(kinds, Frequent::ALL.iter().copied().map(Some).collect::<Vec<_>>());

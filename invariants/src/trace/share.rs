@@ -84,7 +84,7 @@ impl<R: Rule> Checked<R> {
 }
 
 impl Leader<'_> {
-    /// True if records from `start` on, or their share state, can have been part of an allowed loss since the group began.
+    /// True if records from `start` on, or their share state, may be part of an allowed loss since the group began.
     fn is_affected_by_loss(&self, start: Offset, began: Time) -> bool {
         let Leader { world, partition, node } = *self;
         let since = world

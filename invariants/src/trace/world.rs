@@ -39,7 +39,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use evidence::{Excused, NodeName};
+use evidence::audit::Audit;
+use evidence::{Annotation, Excused, NodeName};
+use model::remote::RemoteEvent;
 use model::{BrokerId, LeaderEpoch, MetadataVersion, Offset, PartitionId, Time, TopicId};
 
 pub(crate) use self::excuses::Excusable;
@@ -67,6 +69,8 @@ impl NodeId {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct World {
+    /// That of the entry that is being observed, decoded once for all invariants.
+    pub(crate) annotation: Option<Annotation>,
     /// The partitions of `__transaction_state` that may have each producer's state.
     transaction_logs: BTreeMap<model::ProducerId, BTreeSet<PartitionId>>,
     unclean_election: bool,
@@ -161,6 +165,14 @@ impl World {
             self.brokers.insert(broker, id);
         }
         id
+    }
+
+    pub(crate) fn audit(&self) -> Option<&Audit> {
+        if let Some(Annotation::Audit(audit)) = &self.annotation { Some(audit) } else { None }
+    }
+
+    pub(crate) fn remote_event(&self) -> Option<RemoteEvent> {
+        if let Some(Annotation::Remote(event)) = &self.annotation { Some(event.clone()) } else { None }
     }
 
     /// True if this topic was deleted. A node that was down then drops its log at startup, without a trace event.

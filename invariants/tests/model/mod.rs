@@ -1,4 +1,4 @@
-//! A small lawful cluster: two logs, producers, readers and a group, every step chosen by chance; and faults to spoil its history with.
+//! A small correct cluster with random steps (two logs, producers, consumers, a group), and faults for its history.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};

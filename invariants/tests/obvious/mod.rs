@@ -269,8 +269,8 @@ pub(crate) fn write_register(items: &[Item]) -> String {
     text
 }
 
-/// Tries every order: each item takes effect between its question and its answer, appends go to the end of the log or beyond,
-/// and a look-up names an end that nothing before it reaches.
+/// Tries every order: each item takes effect between its question and its answer, appends go to the end of the log or
+/// beyond, and a look-up names an end that nothing before it reaches.
 pub(crate) fn is_linearizable(items: &[Item]) -> bool {
     fn goes_on(items: &[Item], done: &mut Vec<bool>, floor: i64) -> bool {
         if done.iter().all(|done| *done) {

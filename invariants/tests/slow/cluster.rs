@@ -1,5 +1,5 @@
-//! The invariants that speak of time, of quiet phases and of whom the controller counts on, from their definitions: is one broken at one place
-//! of a trace, or when it is over?
+//! The invariants that speak of time, of quiet phases and of whom the controller counts on, from their definitions: is
+//! one broken at one place of a trace, or when it is over?
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -102,7 +102,7 @@ fn somebody_is_out_of_place(before: &[NodeEvent], node: i32, event: &Event) -> b
     }
 }
 
-/// Against what came before it: who joins is another process than the one that fetched, or its leader does not wait for all.
+/// True if a joining replica is not the process that fetched earlier, or its leader does not wait for all replicas.
 fn changes_wrongly(before: &[NodeEvent], node: i32, partition: PartitionId, state: &State<'_>) -> bool {
     let Some(newest) = newest(before, partition).filter(|newest| newest.number < state.number) else {
         return newest(before, partition).is_none() && is_not_waited_for(before, partition, state);

@@ -1,4 +1,4 @@
-//! What a trace tells, by definitions that are slow and obvious: each looks at the whole trace again, and keeps nothing in between.
+//! Slow, obvious definitions over a trace: each scans the whole trace again and keeps no state.
 
 pub(crate) mod cluster;
 pub(crate) mod references;

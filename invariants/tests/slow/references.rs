@@ -419,7 +419,7 @@ fn an_ack_lies(before: &[NodeEvent], node: i32, event: &Event) -> bool {
         || begins_nowhere
 }
 
-/// Judged once, when a trace is over: is there a disk that holds something else than its broker wrote, or two that differ?
+/// Checked once, at the end of a trace: does a disk differ from what its broker wrote, or from another disk?
 pub(crate) fn disks_differ(trace: &[NodeEvent], of: PartitionId) -> bool {
     let mut sound: Vec<(i32, Offset, Vec<Batch>)> = Vec::new();
     for (at, (node, what)) in trace.iter().enumerate() {

@@ -60,7 +60,7 @@ pub(crate) fn retained(files: i64) -> TraceBuilder {
     topic(&settings).says(1, start).after(Duration::from_secs(5)).keeps_files(1, files)
 }
 
-/// Only the last value of each key is to be kept, and broker 1 has so many files as they were written; broker 3 has done its part.
+/// A compacted topic: broker 1 has this many uncompacted files, and broker 3 has finished compacting.
 pub(crate) fn compacted(files: i64) -> TraceBuilder {
     let (from, to, now) = (Offset(0), Offset(0), Timestamp(0));
     let done = Event::Compacted { partition: P, from, to, now, delete_retention_ms: 0 };

@@ -1,7 +1,7 @@
-//! A reassignment completes only when its new replicas are in sync, and all target replicas if there are fewer than before (KAFKA-19975).
+//! A reassignment completes only with its new replicas in sync, and all targets if the set shrinks (KAFKA-19975).
 //!
-//! Completing it earlier removes replicas that have every record in favour of some that do not. Nothing is lost until the next
-//! failure, so this checks the margin itself.
+//! Completing it earlier removes replicas that have every record in favour of some that do not. Nothing is lost until
+//! the next failure, so this checks the margin itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 

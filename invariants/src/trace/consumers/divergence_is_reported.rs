@@ -1,10 +1,10 @@
 //! A consumer is told when its log diverges (KIP-320).
 //!
-//! Violated if a consumer continues with a batch of an epoch that began below its position. Its last record is then not in the log
-//! that it now reads, and it has skipped the records that replaced it. An unclean election excuses the loss, but not the silence.
+//! Violated if a consumer continues with an epoch that began below its position. Its last record is then not in the
+//! current log, and it has skipped its replacements. An unclean election excuses the loss, but not the silence.
 //!
-//! Once those records are deleted, the consumer misses nothing that it could have read, and no broker can tell: the epoch then starts at
-//! the log start offset, as after Kafka's `LeaderEpochFileCache.truncateFromStart`.
+//! Once those records are deleted, the consumer misses nothing that it could have read, and no broker can tell: the
+//! epoch then starts at the log start offset, as after Kafka's `LeaderEpochFileCache.truncateFromStart`.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! ListOffsets returns the offsets that a leader's log had during the request.
 //!
-//! Violated if the latest offset is not committed, or is behind what its leader or an earlier one had committed before the
-//! request (KIP-207); or if no replica's log started at or around the earliest offset. As in Kafka, a deposed leader may
-//! still respond, and an open transaction holds the latest offset back.
+//! Violated if the latest offset is not committed, or is behind what its leader or an earlier one had committed before
+//! the request (KIP-207); or if no replica's log started at or around the earliest offset. As in Kafka, a deposed
+//! leader may still respond, and an open transaction holds the latest offset back.
 
 use std::collections::BTreeMap;
 
@@ -32,14 +32,14 @@ impl Requests {
                 bounds.end_min = bounds.end_min.min(state.committed_before(epoch));
             }
         }
-        match entry.what.annotation()? {
+        match before.annotation.as_ref()? {
             Annotation::OffsetsRequested { topic, index } => {
-                let partition = before.topics_by_name().get(&topic).map(|&topic| PartitionId { topic, index });
+                let partition = before.topics_by_name().get(topic).map(|&topic| PartitionId { topic, index: *index });
                 self.0.remove(&node);
                 self.0.insert(node, Bounds::new(partition?, before)?);
                 None
             }
-            other => Some((self.0.get(&node)?.clone(), other)),
+            other => Some((self.0.get(&node)?.clone(), other.clone())),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Keys, headers and timestamps are read as they were written, also after compaction and recompression.
 //!
-//! A history has only values, so simulated consumers compare the rest with what the producers sent, and report the result.
+//! A history has only values, so simulated consumers compare the rest with what was sent, and report the result.
 
 use evidence::{Entry, What};
 use model::Event;

@@ -33,11 +33,11 @@ const PERSISTENT: Duration = Duration::from_secs(10);
 /// Refusals that are further apart are separate events: a slow member may have lost its session in between.
 const GAP_MAX: Duration = Duration::from_millis(2_500);
 
-/// The same for the heartbeats of consumer, share and streams groups, which continue while a member works. Their default
-/// interval is shorter, and the poll interval of simulated members is longer.
+/// The same for the heartbeats of consumer, share and streams groups, which continue while a member works. Their
+/// default interval is shorter, and the poll interval of simulated members is longer.
 const HEARTBEAT_GAP_MAX: Duration = Duration::from_secs(7);
 
-/// The timeouts that may pass one after the other before a cluster has noticed all effects of a fault, and their defaults.
+/// The timeouts that may pass in sequence before a cluster has noticed all effects of a fault, and their defaults.
 const TIMEOUTS: [(&str, Duration); 2] =
     [("request.timeout.ms", Duration::from_secs(5)), ("broker.session.timeout.ms", Duration::from_secs(9))];
 
@@ -165,8 +165,8 @@ impl RefusalsHaveACause {
         if let Some(Series { first, first_event, last, count }) = frequent.or(persistent) {
             let (name, [first, last]) = (world.name(*client), [first, last].map(|time| time.0 as f64 / 1e9));
             let why = format!(
-                "{request} of {name} for {key} was refused {count} times between {first:.3} s and {last:.3} s, last with \
-                 {error}, and nothing explains that"
+                "{request} of {name} for {key} was refused {count} times between {first:.3} s and {last:.3} s, last \
+                 with {error}, and nothing explains that"
             );
             let clue = match kind {
                 Kind::Completing => Clue::OpenTransaction { producer: None, since: Time::ZERO },
@@ -218,7 +218,7 @@ impl Invariant for RefusalsHaveACause {
             }
             _ => {}
         }
-        match Audit::of(&entry.what) {
+        match before.audit().cloned() {
             Some(Audit::Refused { key, request, error }) => {
                 self.on_refusal((node, key, request), &error, entry, before)
             }

@@ -1,8 +1,8 @@
 //! An active task of a streams group has one owner, and a process has a task only once.
 //!
-//! A member that was removed runs its tasks until it learns of that. So two members that run a task at the same time are a
-//! violation only if the coordinator accepts a later heartbeat of each, without a join in between. A deposed coordinator
-//! may still accept heartbeats, so those count only while every partition of the offsets topic has at most one leader.
+//! A removed member runs its tasks until it learns of that. So two members that run a task at once are a violation only
+//! if the coordinator accepts a later heartbeat of each, without a join in between. A deposed coordinator may still
+//! accept heartbeats, so those count only while every partition of the offsets topic has at most one leader.
 
 use std::collections::BTreeMap;
 
@@ -112,7 +112,7 @@ impl Invariant for TasksHaveOneOwner {
             What::Witnessed(Event::BecameLeader { partition, .. }) if before.is_internal(*partition) => {
                 self.members.values_mut().for_each(|member| member.sent = None);
             }
-            what => match what.annotation() {
+            _ => match before.annotation.clone() {
                 Some(Annotation::StreamsHeartbeat { group, process, epoch, active, standby }) => {
                     if epoch <= 0 {
                         self.overlaps.retain(|pair, _| !pair.contains(&node));

@@ -1,11 +1,11 @@
-//! Nothing but a fault holds up commits: what is written to a partition is committed within [`PAUSE_MAX`], whatever an administrator changes
-//! elsewhere meanwhile.
+//! Nothing but a fault holds up commits: what is written to a partition is committed within [`PAUSE_MAX`], whatever an
+//! administrator changes elsewhere meanwhile.
 //!
 //! Checked for a leader with enough in-sync replicas, once no fault has delayed a server for [`RECOVERY`]. The timer
 //! restarts when a replica becomes leader or follower.
 //!
-//! As in Kafka, a follower adds a partition only to its next fetch. So a scenario that raises `replica.fetch.wait.max.ms` allows a pause
-//! that is longer by as much.
+//! As in Kafka, a follower adds a partition only to its next fetch. So a scenario that raises
+//! `replica.fetch.wait.max.ms` allows a pause that is longer by as much.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;

@@ -35,7 +35,8 @@ impl Invariant for CommittedPrefixNeverChanges {
             None => Ok(()),
             Some(_) if before.excuses_epoch(epoch, node, partition) => Ok(()),
             Some((ours, committed)) => Err(format!(
-                "{}, leader of {partition} in epoch {epoch}, commits {ours}, but {committed} was committed there before",
+                "{}, leader of {partition} in epoch {epoch}, commits {ours}, \
+                 but {committed} was committed there before",
                 before.name(node)
             )),
         }

@@ -1,12 +1,12 @@
-//! An elected leader has every committed record (leader completeness: Raft; for partitions, election from the in-sync set).
+//! An elected leader has every committed record (leader completeness: Raft; for partitions, in-sync election).
 //!
-//! Violated if a leader of epoch e begins with a log that ends before, or differs from, what leaders of epochs *before*
-//! e committed. A broker that learns late that it was elected may lack what later epochs committed: it is a zombie
-//! already, and legal. After an allowed unclean election, or the loss of the last unsynced copy, the loss is counted instead.
-//! Also violated if an unclean election passes over a live replica that the controller can know to be complete.
+//! Violated if a leader of epoch e starts with a log that ends before, or differs from, what leaders of epochs *before*
+//! e committed. A broker that learns late of its election may lack what later epochs committed: it is a legal zombie.
+//! After an allowed unclean election, or the loss of the last unsynced copy, the loss is counted instead. Also violated
+//! if an unclean election passes over a live replica that the controller can know to be complete.
 //!
-//! A disk that is put back from a snapshot of the broker's last run cannot be told from one after a crash, so that broker may be
-//! elected once for each partition. It must hand over before anything committed is lost, which other invariants judge.
+//! A disk restored from a snapshot of the broker's last run looks like one after a crash, so that broker may be elected
+//! once per partition. It must hand over before anything committed is lost, which other invariants judge.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +51,8 @@ impl ElectedLeaderIsComplete {
         };
         if !world.allows_unclean_election(partition) {
             return Err(format!(
-                "{partition}: broker {leader} is elected without all committed records, but no unclean election is allowed"
+                "{partition}: broker {leader} is elected without all committed records, \
+                 but no unclean election is allowed"
             ));
         }
         match world.electable(partition).find(is_live) {
@@ -112,7 +113,7 @@ impl Invariant for ElectedLeaderIsComplete {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         if matches!(entry.what, What::NodeStarted) {
             self.stopping.remove(&node);
-        } else if entry.what.annotation() == Some(Annotation::ShutdownRequested) {
+        } else if before.annotation == Some(Annotation::ShutdownRequested) {
             self.stopping.insert(node);
         }
         match entry.what {

@@ -1,5 +1,5 @@
-//! The high watermark waits for every in-sync replica (Kafka's `MajorityReachedHighWatermark`, for the in-sync set; hachikuji's
-//! `StrongIsr`).
+//! The high watermark waits for every in-sync replica (Kafka's `MajorityReachedHighWatermark`, for the in-sync set;
+//! hachikuji's `StrongIsr`).
 //!
 //! Violated if (a) a leader advances it past the log end of a possibly in-sync replica, including itself; (b) a leader
 //! advances it with fewer than `min.insync.replicas` in sync (KIP-966); (c) a replica joins the in-sync set with a log

@@ -12,6 +12,8 @@ use crate::trace::{Invariant, NodeId, World};
 /// A follower may wait on a dead connection until its request times out. `replica.lag.time.max.ms` is added.
 const AFTER_FAULTS: Duration = Duration::from_secs(45);
 const LAG_MAX: &str = "replica.lag.time.max.ms";
+/// Traced if the nodes differ.
+const SHORTEST_LAG_MAX: &str = "replica.lag.time.shortest.ms";
 pub(super) const FETCH_WAIT_DEFAULT: Duration = Duration::from_millis(500);
 const ROUND_TRIP: Duration = Duration::from_millis(100);
 /// A rare path pauses for 300 ms, and one fetch can meet three of them.
@@ -25,7 +27,8 @@ pub(crate) struct InSyncSetIsStable {
 fn is_lag_limit_short(world: &World) -> bool {
     let fetch_wait = world.orders.configured_duration("replica.fetch.wait.max.ms").unwrap_or(FETCH_WAIT_DEFAULT);
     let pauses = if world.has_rare_paths { INJECTED_PAUSES } else { ROUND_TRIP };
-    world.orders.configured_duration(LAG_MAX).is_some_and(|lag_max| lag_max <= fetch_wait + pauses)
+    let shortest = [SHORTEST_LAG_MAX, LAG_MAX].into_iter().find_map(|key| world.orders.configured_duration(key));
+    shortest.is_some_and(|lag_max| lag_max <= fetch_wait + pauses)
 }
 
 fn is_calm(entry: &Entry, world: &World) -> bool {

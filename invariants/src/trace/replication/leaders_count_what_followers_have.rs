@@ -1,4 +1,4 @@
-//! Leaders count what followers have (TLA+ `ValidFetcherState`: a leader fetches from nobody, a follower from its log's end).
+//! Leaders count what followers have (TLA+ `ValidFetcherState`: a leader fetches from nobody, a follower from its end).
 //!
 //! Violated if a leader counts (a) itself, or a broker that leads in the same epoch; (b) a follower that never followed
 //! this epoch, and so may truncate what was counted (KIP-320); (c) more than the follower has held since its last

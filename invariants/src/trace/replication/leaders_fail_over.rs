@@ -1,8 +1,8 @@
 //! A partition with enough intact replicas takes writes, also while other nodes are down or isolated.
 //!
-//! Violated if it has no working leader for [`bound`], although all that time these were healthy: a majority of the voters,
-//! and `min.insync.replicas` replicas with every committed record, one of which is electable. Slow disks and partial
-//! network faults can stall a partition for as long as they last, so the time counts from their end.
+//! Violated if it has no working leader for [`bound`], although all that time these were healthy: a majority of the
+//! voters, and `min.insync.replicas` replicas with every committed record, one of which is electable. Slow disks and
+//! partial network faults can stall a partition for as long as they last, so the time counts from their end.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -96,7 +96,8 @@ impl Invariant for LeadersFailOver {
                 self.clue = Some(Clue::Unsettled(partition));
                 let complete: Vec<String> = complete.iter().map(|broker| format!("broker {broker}")).collect();
                 return Err(format!(
-                    "{} has taken no writes for {} s, although the quorum has a majority and all committed records are on {}",
+                    "{} has taken no writes for {} s, although the quorum has a majority and all committed \
+                     records are on {}",
                     before.words(partition),
                     outage.as_secs(),
                     complete.join(" and ")

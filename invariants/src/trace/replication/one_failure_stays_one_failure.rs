@@ -1,4 +1,4 @@
-//! One failure stays one failure: a broker that is down stops neither new partitions nor, in a cluster that has grown, the groups.
+//! One failure stays one failure: a dead broker stops neither new partitions nor, in a grown cluster, the groups.
 //!
 //! Violated if (a) the run's only fault is one crashed node, a majority of the voters is up, and requested partitions
 //! are not added within [`LIMIT`]; (b) the replication factor of `__consumer_offsets` is automatic, and at the end one

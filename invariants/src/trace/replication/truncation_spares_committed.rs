@@ -1,16 +1,15 @@
 //! A truncation spares what is committed (KIP-101, KIP-279; the comment in Kafka's `ConsistentCommittedData`).
 //!
-//! Violated if a node truncates or discards (a) a batch of the canonical log, unless only an epoch after the one that it
-//! follows has committed it; (b) anything while it leads; (c) anything
-//! because of a response from an epoch that it does not follow: a late response describes a different log
-//! (KAFKA-18991). Truncating below the true high watermark is legal if the removed batches are not the committed ones,
-//! as with a deposed leader's tail. Followers that truncated to their own lagging high watermark used to lose
-//! acknowledged records.
-//! (a) is not checked if a fault has damaged the log on this node: a corrupt epoch makes it diverge. Discarding a
-//! damaged log is not checked here; the in-sync set invariant checks that its node was out of the set.
+//! Violated if a node truncates or discards (a) a batch of the canonical log, unless only an epoch after the one that
+//! it follows has committed it; (b) anything while it leads; (c) anything because of a response from an epoch that it
+//! does not follow: a late response describes a different log (KAFKA-18991). Truncating below the true high watermark
+//! is legal if the removed batches are not the committed ones, as with a deposed leader's tail. Followers that
+//! truncated to their own lagging high watermark used to lose acknowledged records. (a) is not checked if a fault has
+//! damaged the log on this node: a corrupt epoch makes it diverge. Discarding a damaged log is not checked here; the
+//! in-sync set invariant checks that its node was out of the set.
 //!
-//! A leader that has lost unsynced records may begin without them. That does not allow a follower to truncate them while
-//! the leader could still hand the partition over to it.
+//! A leader that has lost unsynced records may begin without them. That does not allow a follower to truncate them
+//! while the leader could still hand the partition over to it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -53,7 +53,7 @@ impl FatalErrorsHaveACause {
 
     /// True if state that this error depends on may have been lost.
     fn is_excused(&self, kind: FatalError, client: NodeId, world: &World) -> bool {
-        // A producer gets over a lost sequence with its next epoch. A coordinator that has lost epochs can be many behind.
+        // A producer fixes a lost sequence with its next epoch. A coordinator that has lost epochs can be many behind.
         let is_over = |loss| {
             !matches!(kind, FatalError::Fenced { .. })
                 && self.noticed.get(&(client, loss)).is_some_and(|at| IN_FLIGHT_MAX < world.now.since(*at))

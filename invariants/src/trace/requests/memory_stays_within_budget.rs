@@ -1,4 +1,4 @@
-//! Accounted memory stays within its budget (`memory.budget.bytes`), however many clients there are and however slow they are.
+//! Accounted memory stays within its budget (`memory.budget.bytes`), however many or slow the clients are.
 //!
 //! Violated if the highest use that a node reports is above its budget. The one oversized request that a node serves
 //! beside its budget is not part of that figure. A replica cannot refuse the producer state of its log, nor take memory

@@ -9,8 +9,8 @@ use model::{Acl, Event, Offset, QuotaEntity, QuotaKey, ScramMechanism, SecurityC
 pub(super) struct History {
     changes: Vec<SecurityChange>,
     offsets: Vec<Offset>,
-    /// By node, and under `None` for the node that is furthest. It never falls: a node that restarts must not go back to
-    /// what it had replaced.
+    /// By node, and under `None` for the node that is furthest. It never falls: a node that restarts must not go back
+    /// to what it had replaced.
     applied: BTreeMap<Option<NodeName>, Vec<(Time, usize)>>,
 }
 

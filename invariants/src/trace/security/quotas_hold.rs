@@ -65,7 +65,8 @@ impl Invariant for QuotasHold {
             if self.started.get(broker).is_none_or(|started| *started < since) && rate * seconds < total as f64 {
                 let (took, key) = (entry.time.since(since), key.name());
                 return Err(format!(
-                    "{broker} gave {user} {total} bytes in {took:?} with a throttle time of {throttle_ms} ms, but {key} is {rate}"
+                    "{broker} gave {user} {total} bytes in {took:?} with a throttle time of {throttle_ms} ms, \
+                     but {key} is {rate}"
                 ));
             }
         }

@@ -1,4 +1,4 @@
-//! A confirmed accept or reject is final: it is stored, every later leader loads it, and the record is not delivered again.
+//! A confirmed accept or reject is final: it is stored, every later leader loads it, and the record is not redelivered.
 //!
 //! A deposed leader that does not know it yet may still deliver the record, as in Kafka. It can confirm nothing.
 

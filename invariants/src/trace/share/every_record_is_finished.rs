@@ -1,8 +1,8 @@
 //! A share group finishes every record: it has no lag after healing, and skips nothing on the way.
 //!
-//! An offset may be stored as finished only if a member accepted or rejected it, it reached the delivery limit, or it has
-//! no record for the group. No record is delivered before the start offset is stored, or the next leader could choose a
-//! later one.
+//! An offset may be stored as finished only if a member accepted or rejected it, it reached the delivery limit, or it
+//! has no record for the group. No record is delivered before the start offset is stored, or the next leader could
+//! choose a later one.
 
 use std::ops::Range;
 

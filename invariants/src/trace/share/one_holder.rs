@@ -1,4 +1,4 @@
-//! A record has one holder at a time, and only that member's acknowledgement counts. A lock ends neither early nor late.
+//! A record has one holder at a time, and only the holder's acknowledgement counts. A lock ends neither early nor late.
 //!
 //! Locks are not stored, so this holds for each leader from the moment that it loads the state.
 

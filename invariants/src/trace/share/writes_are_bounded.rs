@@ -55,7 +55,8 @@ impl WritesAreBounded {
             return Ok(());
         }
         Err(format!(
-            "{} has {bytes} bytes of {STATE_TOPIC}, but {writes} writes that change {ranges} ranges need at most {bound}",
+            "{} has {bytes} bytes of {STATE_TOPIC}, but {writes} writes that change {ranges} ranges need \
+             at most {bound}",
             world.name(node)
         ))
     }

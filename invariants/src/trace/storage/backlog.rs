@@ -92,7 +92,7 @@ impl Backlog {
             }
             _ => {}
         }
-        match entry.what.annotation()? {
+        match world.annotation.clone()? {
             Annotation::Fault { id, effects } => {
                 let local = effects.iter().filter(|(effect, _)| LOCAL_EFFECTS.contains(effect));
                 let nodes: Vec<NodeId> = local.filter_map(|(_, name)| world.known_node(name)).collect();

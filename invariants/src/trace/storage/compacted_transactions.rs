@@ -1,4 +1,4 @@
-//! The transactions of one partition, as `compaction_keeps_the_last` needs them: which records count, and which markers must stay.
+//! A partition's transactions, as `compaction_keeps_the_last` needs them: which records count and which markers stay.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -64,7 +64,7 @@ impl Transactions {
         }
     }
 
-    /// Each committed marker within `offsets`: its producer, and the offsets from that producer's previous marker up to it.
+    /// Each committed marker within `offsets`: its producer, and the offsets from its previous marker up to it.
     pub(super) fn ended_in(
         &self,
         offsets: Range<Offset>,

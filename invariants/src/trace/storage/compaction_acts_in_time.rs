@@ -10,8 +10,8 @@
 //! committed that long ago, although there was no fault meanwhile and its cleaner compacted nothing else: another log
 //! has held it up.
 //!
-//! Also violated if a log stays above `min.cleanable.dirty.ratio` while its cleaner has time to sleep and to look again.
-//! That holds for every compaction, whether or not the log is written meanwhile: see [`Backlog`].
+//! Also violated if a log stays above `min.cleanable.dirty.ratio` while its cleaner has time to sleep and to look
+//! again. That holds for every compaction, whether or not the log is written meanwhile: see [`Backlog`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -123,12 +123,13 @@ impl CompactionActsInTime {
         }
         let (words, name, seconds) = (world.words(partition), world.name(node), sample.time.since(since).as_secs());
         let why = format!(
-            "{words}: the cleaner of {name} was idle, although the log has been due for {seconds} s and has {bytes} bytes to compact"
+            "{words}: the cleaner of {name} was idle, although the log has been due for {seconds} s and has {bytes} \
+             bytes to compact"
         );
         Some((why, world.ignored_settings(world.topic_names().get(&partition.topic)?, partition, node)))
     }
 
-    /// What was committed a backoff and [`SLACK`] before the node's idle time ended, if nothing kept it from compacting that.
+    /// What was committed a backoff and [`SLACK`] before the node's idle time ended, if nothing blocked compaction.
     fn committed_while_idle(&self, partition: PartitionId, node: NodeId, world: &World) -> Option<Offset> {
         let (replica, &(idle_from, idle_to)) = (world.replica(partition, node)?, self.idle.get(&node)?);
         let since = compacted_since(world, world.topic_names().get(&partition.topic)?)?;

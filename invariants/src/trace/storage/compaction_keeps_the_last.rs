@@ -5,13 +5,13 @@
 //! the compacting nodes' wall clocks; or if (d) it keeps a record at an offset that it never had. Once one node has
 //! legally removed a record, others may at any time. Records with untraced keys are not checked.
 //!
-//! Aborted records may go at any time, and neither they nor those of an open transaction supersede anything. A marker must stay (e)
-//! while a record of its transaction is left, (f) for as long as a tombstone, and (g) until every replica that has a batch of its
-//! transaction has the marker too.
+//! Aborted records may go at any time, and neither they nor those of an open transaction supersede anything. A marker
+//! must stay (e) while a record of its transaction is left, (f) for as long as a tombstone, and (g) until every replica
+//! that has a batch of its transaction has the marker too.
 //!
-//! Leaders of different epochs may write different records at one offset. The one that counts is in the committed log, and need not be
-//! the later one: a leader can be replaced before it replicates anything. After an unclean election more than one may have been
-//! committed, so records at or before such an offset prove nothing.
+//! Leaders of different epochs may write different records at one offset. The one that counts is in the committed log,
+//! and need not be the later one: a leader can be replaced before it replicates anything. After an unclean election
+//! more than one may have been committed, so records at or before such an offset prove nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -50,8 +50,8 @@ impl Invariant for DamageStaysWithItsLog {
                     return Err(format!("{partition}: {name} stopped although only this log was damaged: {error}"));
                 }
             }
-            what if !self.damaged.is_empty() => {
-                let Some(Annotation::Fault { effects, .. }) = what.annotation() else { return Ok(()) };
+            _ if !self.damaged.is_empty() => {
+                let Some(Annotation::Fault { effects, .. }) = &before.annotation else { return Ok(()) };
                 let is_hit = |node: &&NodeId| effects.contains(&(Effect::DiskFailure, before.name(**node).clone()));
                 self.later_faults.extend(self.damaged.keys().filter(is_hit).map(|node| (*node, entry.time)));
             }

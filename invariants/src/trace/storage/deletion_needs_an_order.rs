@@ -1,12 +1,12 @@
 //! Acknowledged records that exist on some disk are never deleted without an order.
 //!
-//! Judged by what an operator reads from the disks before, during and after a procedure, not by what brokers report: a node that
-//! has lost its metadata cannot say which records it deletes. Violated if a committed, acknowledged record was on a
-//! disk at one inspection and is on none at the next. A directory that was set aside still counts.
+//! Judged by what an operator reads from the disks before, during and after a procedure, not by what brokers report: a
+//! node that has lost its metadata cannot say which records it deletes. Violated if a committed, acknowledged record
+//! was on a disk at one inspection and is on none at the next. A directory that was set aside still counts.
 //!
-//! Legal: the topic was deleted; retention, DeleteRecords or compaction removed the record, or an unclean election gave it up (other
-//! invariants judge these); or a fault or the operator destroyed the copy. Claims that allow an unclean election excuse nothing
-//! unless there was one.
+//! Legal: the topic was deleted; retention, DeleteRecords or compaction removed the record, or an unclean election gave
+//! it up (other invariants judge these); or a fault or the operator destroyed the copy. Claims that allow an unclean
+//! election excuse nothing unless there was one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ use crate::trace::{Invariant, NodeId, World};
 pub(crate) struct DeletionNeedsAnOrder {
     /// The result of the last inspection, without the logs that were destroyed since.
     found: Vec<FoundLog>,
-    /// What was acknowledged at any inspection, even if a leader with a rolled-back disk has replaced it in the canonical log.
+    /// What was acked at any inspection, even if a leader with a rolled-back disk replaced it in the canonical log.
     acknowledged: BTreeMap<PartitionId, Acknowledged>,
     /// The highest log start offset that any replica has had.
     starts: BTreeMap<PartitionId, Offset>,

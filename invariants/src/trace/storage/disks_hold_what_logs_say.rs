@@ -28,7 +28,7 @@ pub(crate) struct DisksHoldWhatLogsSay {
     /// A broker ignores a damaged checkpoint, so it may outlast a reset of its log, until the next one is due.
     damaged_checkpoints: BTreeSet<(NodeId, String)>,
     forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
-    /// Nodes whose batches may have other boundaries than they reported: a power loss can undo a compaction, and a crash can hide one.
+    /// Nodes whose batch bounds may differ from those reported: a power loss can undo a compaction, a crash hide one.
     with_other_boundaries: BTreeSet<NodeId>,
     stored: BTreeMap<PartitionId, Vec<Stored>>,
     judged: u64,

@@ -33,7 +33,7 @@ impl Invariant for DurableIsSynced {
         if let What::Witnessed(Event::Synced { .. }) = entry.what {
             self.judged += 1;
         } else if self.first.is_none()
-            && let Some(Audit::NotDurable { partition, reason }) = Audit::of(&entry.what)
+            && let Some(&Audit::NotDurable { partition, ref reason }) = before.audit()
             && !before.excuses(Excuse::DamagedLog, node, partition)
         {
             let (words, name, at) = (before.words(partition), before.name(node), entry.time.0 as f64 / 1e9);

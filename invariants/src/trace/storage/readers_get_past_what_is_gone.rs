@@ -1,7 +1,8 @@
 //! Consumers get past compacted ranges: a fetch response has the next remaining records, or reaches the high watermark.
 //!
 //! Violated if a response has only empty batches that end below its high watermark. Kafka clients take that for an
-//! oversized record, or repeat the same fetch.
+//! oversized record, or repeat the same fetch. A repair can leave such batches just below the last stable offset, where
+//! a `read_committed` response must end.
 
 use evidence::{Entry, What};
 use model::Event;
@@ -23,7 +24,9 @@ impl Invariant for ReadersGetPastWhatIsGone {
             return Ok(());
         };
         self.judged += 1;
-        if *records == 0 && to < high_watermark {
+        let is_stable_end =
+            || before.replicas(*partition).any(|(_, one)| one.transactions.stable_offset(*high_watermark) == *to);
+        if *records == 0 && to < high_watermark && !is_stable_end() {
             let (words, name) = (before.words(*partition), before.name(node));
             return Err(format!(
                 "{words}: {name} fetched from offset {from} and got only empty batches up to {to}, although the high \

@@ -4,8 +4,8 @@
 //! second quarter by more than [`TOLERANCE`] and [`SLACK_BYTES`]. The first quarter is for warming up. What grows at a
 //! constant rate from zero has more than doubled by then.
 //!
-//! Each directory is judged by itself, so that a small log cannot grow in the shadow of a large one. Computing takes no simulated time, so
-//! the load time of a coordinator is measured as the size of the log that it replays.
+//! Each directory is judged by itself, so that a small log cannot grow in the shadow of a large one. Computing takes no
+//! simulated time, so the load time of a coordinator is measured as the size of the log that it replays.
 
 use std::collections::BTreeMap;
 

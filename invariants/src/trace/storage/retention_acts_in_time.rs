@@ -71,7 +71,8 @@ impl RetentionActsInTime {
         }
         let (words, name, seconds) = (world.words(partition), world.name(node), waited.as_secs());
         let why = format!(
-            "{words}: {name} keeps the records below {end}, which have been past {setting} for {seconds} s (checked every {every:?})"
+            "{words}: {name} keeps the records below {end}, which have been past {setting} for {seconds} s (checked \
+             every {every:?})"
         );
         Some((why, world.ignored_settings(world.topic_names().get(&partition.topic)?, partition, node)))
     }

@@ -142,7 +142,7 @@ impl Invariant for RetentionTakesWhatItMay {
             }
             // `tiered storage keeps its records` checks the remote log, and its leader follows it.
             What::Note { .. } => {
-                let (partition, start) = match entry.what.remote_event() {
+                let (partition, start) = match before.remote_event() {
                     Some(RemoteEvent::Applied { partition, log }) => (partition, log.start),
                     Some(RemoteEvent::ContinuesAfterRemoteLog { partition, to }) => {
                         self.given_up.insert((partition, node), to);

@@ -1,7 +1,7 @@
 //! A log starts a new segment when the active one has `segment.bytes`, and not much earlier.
 //!
-//! Retention and compaction work on whole segments, so they do nothing in a log that never rolls. Only a log that has been its
-//! partition's leader throughout is checked: a follower appends many batches at once, and a truncation ends a segment early.
+//! Retention and compaction work on whole segments, so they do nothing in a log that never rolls. Only a log that has
+//! always led is checked: a follower appends many batches at once, and a truncation ends a segment early.
 
 use std::time::Duration;
 

@@ -1,11 +1,11 @@
 //! Tiered storage keeps its records (KIP-405): every committed offset from the log start on is on the brokers, or in an
 //! object of the partition's own history.
 //!
-//! Violated if (a) the remote log grows by offsets that are not committed, or that no object has; (b) an object is
-//! deleted that the remote log needs; (c) local retention deletes what is not in the remote log; (d) the remote log
-//! starts later than retention or DeleteRecords allow; (e) a leader's log lacks the end of the remote log, so that it
-//! would write other records at those offsets; (f) a replica deletes records whose copy it has not listed in the store; (g) a
-//! broker deletes an object although it has seen a running clone. Reported ages are trusted, but sizes are those of the objects.
+//! Violated if (a) the remote log grows by offsets that are uncommitted or in no object; (b) an object is deleted that
+//! the remote log needs; (c) local retention deletes what the remote log lacks; (d) the remote log starts later than
+//! retention or DeleteRecords allow; (e) a leader's log lacks the end of the remote log, so it would write other
+//! records at those offsets; (f) a replica deletes records whose copy it has not listed in the store; (g) a broker
+//! deletes an object after seeing a running clone. Reported ages are trusted, but sizes come from the objects.
 
 use std::collections::BTreeMap;
 
@@ -193,7 +193,7 @@ impl Invariant for TieredStorageKeepsItsRecords {
         if let What::Witnessed(event) = &entry.what {
             return self.witnessed(event, node, before);
         }
-        let Some(event) = entry.what.remote_event() else { return Ok(()) };
+        let Some(event) = before.remote_event() else { return Ok(()) };
         self.objects.observe(&event);
         let (partition, result) = match event {
             RemoteEvent::Applied { partition, log } => (partition, self.committed(partition, &log, node, before)),

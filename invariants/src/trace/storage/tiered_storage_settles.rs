@@ -2,8 +2,8 @@
 //!
 //! Violated if (a) the store has an object of a deleted topic, below the log start offset, or within the remote log
 //! without being needed there; (b) a leader has a closed segment that is not uploaded; (c) a leader has an uploaded
-//! segment that `local.retention.bytes` does not allow; (d) the store has more than `retention.bytes` allows. Objects from
-//! before a restore are kept on purpose. (b) is not checked behind an open transaction, and (b) and (c) not after
+//! segment that `local.retention.bytes` does not allow; (d) the store has more than `retention.bytes` allows. Objects
+//! from before a restore are kept on purpose. (b) is not checked behind an open transaction, and (b) and (c) not after
 //! damage or a disk fault.
 
 use evidence::Entry;
@@ -106,8 +106,8 @@ impl Invariant for TieredStorageSettles {
         false
     }
 
-    fn observe(&mut self, entry: &Entry, _: NodeId, _: &World) -> Result<(), String> {
-        match entry.what.remote_event() {
+    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+        match before.remote_event() {
             Some(RemoteEvent::Settled) => self.settled_at = Some(entry.index),
             Some(event) => self.objects.observe(&event),
             None => {}

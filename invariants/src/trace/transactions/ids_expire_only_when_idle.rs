@@ -1,7 +1,7 @@
 //! A transactional id expires only after `transactional.id.expiration.ms` without a transaction.
 //!
-//! An expiry excuses the fatal error of the id's producer, so it must be checked itself. It is excused if a replica of the
-//! transaction log has had a wrong clock, or may have lost records.
+//! An expiry excuses the fatal error of the id's producer, so it must be checked itself. It is excused if a replica of
+//! the transaction log has had a wrong clock, or may have lost records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

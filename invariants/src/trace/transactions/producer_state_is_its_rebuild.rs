@@ -228,8 +228,8 @@ impl Invariant for ProducerStateIsItsRebuild {
                 self.logs.extend(partitions.filter_map(|partition| self.saved.remove_entry(&(partition, node))));
                 return Ok(());
             }
-            what => {
-                if let Some(RemoteEvent::AdoptsProducers { partition, producers }) = what.remote_event() {
+            _ => {
+                if let Some(RemoteEvent::AdoptsProducers { partition, producers }) = before.remote_event() {
                     self.log(partition, node).maybe_forgotten.extend(producers);
                 }
                 return Ok(());
@@ -322,7 +322,8 @@ impl Invariant for ProducerStateIsItsRebuild {
                     let name = before.name(node);
                     let difference = listed.and_then(|listed| difference(&listed, &rebuilt)).unwrap_or_default();
                     return Err(format!(
-                        "{partition}: the producer state of {name} differs from its log (offsets {start}..{end}){difference}"
+                        "{partition}: the producer state of {name} differs from its log (offsets \
+                         {start}..{end}){difference}"
                     ));
                 }
             }

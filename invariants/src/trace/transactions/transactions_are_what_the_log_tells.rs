@@ -5,8 +5,8 @@
 //! aborted records. Not checked for transactions that start below the log start, or if a fault has damaged the log on
 //! this node.
 //!
-//! Compaction removes the batches of a transaction from the first on. A replica may then know it by a later first offset, and need not
-//! know it once the last batch is gone.
+//! Compaction removes the batches of a transaction from the first on. A replica may then know it by a later first
+//! offset, and need not know it once the last batch is gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 

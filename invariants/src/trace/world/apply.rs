@@ -57,7 +57,7 @@ impl World {
             }
             What::Operator(OperatorStep::DiskPutBack { directories }) => self.put_back(node, directories),
             What::Operator(OperatorStep::DisksInspected { logs }) => self.note_destroyed(node, logs),
-            What::Note { .. } => entry.what.remote_event().into_iter().for_each(|event| self.apply_remote(event, node)),
+            What::Note { .. } => self.remote_event().into_iter().for_each(|event| self.apply_remote(event, node)),
             What::Operator(_)
             | What::NodePaused
             | What::NodeResumed

@@ -1,7 +1,7 @@
 //! The replicas that a correct controller can elect, whichever in-sync set this one has chosen.
 //!
-//! A replica that was in sync is electable until a leader with `min.insync.replicas` in sync asks to go on without it.
-//! After that no controller can know whether it is complete. Nor can one after the replica may have lost data, until it rejoins.
+//! An in-sync replica stays electable until a leader with `min.insync.replicas` in sync asks to drop it. After that no
+//! controller can know whether it is complete. Nor can one after the replica may have lost data, until it rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -18,7 +18,11 @@ impl World {
             return true;
         }
         let Some(name) = self.topic_names.get(&partition.topic) else { return false };
-        let is_requested = |order: &Order| matches!(order, Order::Rescue { topic, partitions } if topic == name && partitions.contains(&partition.index));
+        let is_requested = |order: &Order| {
+            matches!(
+                order, Order::Rescue { topic, partitions } if topic == name && partitions.contains(&partition.index)
+            )
+        };
         let is_enabled = match self.orders.setting(name, SETTING) {
             Some((values, _)) => values.iter().any(|value| value.trim().eq_ignore_ascii_case("true")),
             None => self.orders.configured(SETTING).is_some(),

@@ -1,6 +1,7 @@
 //! What the simulator has done to each node. Nothing here is taken from a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use evidence::{Annotation, Effect, Entry, Harm, What};
 use model::Time;
@@ -16,8 +17,8 @@ pub(crate) struct Faults {
     failed_disks: BTreeMap<NodeId, Time>,
     /// Since when a disk has damaged bytes.
     damaged_disks: BTreeMap<NodeId, Time>,
-    /// The nodes whose clocks each fault has changed, and when it ended.
-    clocks: BTreeMap<(u32, NodeId), Option<Time>>,
+    /// The nodes whose clocks each fault has changed, and for which time.
+    clocks: BTreeMap<(u32, NodeId), Range<Time>>,
     /// Servers that are stopped or paused.
     down: BTreeSet<NodeId>,
     /// When a server last stopped or started, or a fault that can hold servers up began or ended.
@@ -43,7 +44,11 @@ impl Faults {
     }
 
     pub(crate) fn has_had_wrong_clock(&self, node: NodeId, since: Time) -> bool {
-        self.clocks.iter().any(|((_, of), ended)| *of == node && ended.is_none_or(|ended| since <= ended))
+        self.clocks.iter().any(|((_, of), period)| *of == node && since <= period.end)
+    }
+
+    pub(crate) fn wrong_clocks(&self) -> Vec<Range<Time>> {
+        self.clocks.values().cloned().collect()
     }
 
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
@@ -62,8 +67,8 @@ impl Faults {
 
 impl World {
     pub(super) fn apply_fault(&mut self, entry: &Entry, node: NodeId) {
-        if let Some(Annotation::Fault { id, effects }) = entry.what.annotation() {
-            let effects = effects.iter().map(|(effect, name)| (*effect, self.node(name))).collect();
+        if let Some(Annotation::Fault { id, ref effects }) = self.annotation {
+            let effects = effects.clone().iter().map(|(effect, name)| (*effect, self.node(name))).collect();
             return self.begin_fault(id, effects);
         }
         let is_server = self.broker(node).is_some();
@@ -78,7 +83,7 @@ impl World {
                     .clocks
                     .iter_mut()
                     .filter(|((of, _), _)| *of == id)
-                    .for_each(|(_, ended)| *ended = Some(entry.time));
+                    .for_each(|(_, period)| period.end = entry.time);
                 faults.active.remove(&id).is_some()
             }
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
@@ -110,7 +115,7 @@ impl World {
         for &(effect, node) in &effects {
             self.faults.first.entry((effect, node)).or_insert(self.now);
             if effect == Effect::Clock {
-                self.faults.clocks.insert((id, node), None);
+                self.faults.clocks.insert((id, node), self.now..Time(u64::MAX));
             }
             if effect == Effect::DiskFailure {
                 self.faults.fail_disk(node, self.now);

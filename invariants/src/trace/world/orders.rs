@@ -100,7 +100,7 @@ impl Orders {
         created.map(|created| changed.min(created))
     }
 
-    /// The same as [`Orders::configured`], for a key in milliseconds. Timeouts are traced only if they are not the default.
+    /// Like [`Orders::configured`], for a key in milliseconds. Timeouts are traced only if they are not the default.
     pub(crate) fn configured_duration(&self, key: &str) -> Option<Duration> {
         self.configured(key)?.parse().ok().map(Duration::from_millis)
     }

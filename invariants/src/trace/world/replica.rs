@@ -46,7 +46,7 @@ pub(crate) struct Replica {
     pub(crate) in_sync_at_most: BTreeSet<BrokerId>,
     /// The log has not been opened since a power loss.
     pub(crate) lost_power: bool,
-    /// What has taken records in a way that looks like a crash, if it has neither led nor rejoined the in-sync set since.
+    /// What removed records in a way that looks like a crash, if it has neither led nor rejoined the in-sync set since.
     pub(super) silent_loss: Option<evidence::Excuse>,
     /// The lowest truncation since the last sync. A power loss may bring the old tail back in place of later appends.
     pub(crate) cut_unsafely: Option<Offset>,

@@ -86,7 +86,7 @@ impl TransactionLog {
     }
 
     /// The last stable offset of the log below `end`, or zero if that is unknown.
-    pub(super) fn stable_offset(&self, end: Offset) -> Offset {
+    pub(crate) fn stable_offset(&self, end: Offset) -> Offset {
         let mut below = self.clone();
         below.cut(end);
         below.summary().map_or(Offset::ZERO, |all| all.open.values().map(|(first, _)| *first).min().unwrap_or(end))
