@@ -1,9 +1,7 @@
 //! The catalogue: every scenario file of the project, by theme, carried inside the program.
 
 use crate::error::ScenarioError;
-use crate::expect::Expect;
-use crate::extended::ExtendedScenario;
-use crate::scenario::Scenario;
+use crate::spec::Spec;
 
 /// One file of the catalogue.
 #[derive(Clone, Copy, Debug)]
@@ -13,9 +11,6 @@ pub struct ScenarioFile {
     pub text: &'static str,
 }
 
-/// The earlier name of [`ScenarioFile`].
-pub type Tale = ScenarioFile;
-
 impl ScenarioFile {
     /// The file's name without its theme and ending.
     pub fn name(&self) -> &'static str {
@@ -23,24 +18,12 @@ impl ScenarioFile {
         file.strip_suffix(".toml").unwrap_or(file)
     }
 
-    /// The part of the file that a [`Scenario`] can hold. If that is not all of it, the goals and bounds are dropped too.
-    ///
-    /// # Errors
-    /// Never for the files of this project: a test reads them all.
-    pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        let mut scenario = self.extended()?;
-        if !scenario.is_base() {
-            scenario.expect = Expect { allowed: scenario.expect.tolerated().cloned().collect(), ..Expect::default() };
-        }
-        Ok(scenario.base)
-    }
-
     /// The whole file.
     ///
     /// # Errors
-    /// As [`ScenarioFile::scenario`].
-    pub fn extended(&self) -> Result<ExtendedScenario, ScenarioError> {
-        ExtendedScenario::parse(self.path, self.text)
+    /// Never for the files of this project: a test reads them all.
+    pub fn spec(&self) -> Result<Spec, ScenarioError> {
+        Spec::parse(self.path, self.text)
     }
 }
 

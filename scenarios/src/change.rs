@@ -176,9 +176,9 @@ impl TryFrom<ChangeFile> for Change {
         ]
         .into_iter()
         .flatten();
-        let help = "write one of delete_topic, remake_topic, add_partitions, alter_topic, reassign, cancel_reassignment, \
-                    lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, extreme_requests, run_program, \
-                    add_voter, remove_voter, unregister_broker and update_features";
+        let help = "write one of delete_topic, remake_topic, add_partitions, alter_topic, reassign, \
+                    cancel_reassignment, lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, \
+                    extreme_requests, run_program, add_voter, remove_voter, unregister_broker and update_features";
         let kind = kinds.next().ok_or_else(|| WordError::new("the change has no action", help).pack())?;
         if kinds.next().is_some() {
             return Err(WordError::new("the change has more than one action", help).pack());

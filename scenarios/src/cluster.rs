@@ -43,8 +43,8 @@ pub struct Cluster {
     /// How long the workload and the faults last, instead of as long as the longest client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration: Option<Span>,
-    /// Configuration keys for every node, each name in quotes: those of docs/configuration.md, except ids, addresses and
-    /// directories.
+    /// Configuration keys for every node, each name in quotes: those of docs/configuration.md, except ids, addresses
+    /// and directories.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, ConfigValue>,
 }

@@ -1,7 +1,7 @@
 //! The course: lessons in order. Each asks a question, has a scenario that answers it, and a line of that to change.
 //!
-//! A lesson is a folder of `scenarios/course`: `lesson.toml` for its words, and `scenario.toml` as a student would write it. All are carried
-//! inside the program. Absent from here: running them.
+//! A lesson is a folder of `scenarios/course`: `lesson.toml` for its words, and `scenario.toml` as a student would
+//! write it. All are carried inside the program. Absent from here: running them.
 
 use std::ops::Range;
 
@@ -242,7 +242,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_lesson_reads() {
+    fn every_lesson_parses() {
         assert_eq!(course().unwrap().len(), LESSONS.len());
     }
 

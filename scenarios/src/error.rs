@@ -3,7 +3,7 @@
 use miette::{Diagnostic, LabeledSpan, NamedSource, SourceCode};
 use thiserror::Error;
 
-/// One mistake in a file: where it is, what it is, and what to write instead. As a `miette` diagnostic it shows the lines.
+/// One error in a file, with its location and what to write instead. As a `miette` diagnostic it shows the lines.
 #[derive(Clone, Debug, Error)]
 #[error("{}:{}:{}: {}", .0.file, .0.line, .0.column, .0.message)]
 pub struct ScenarioError(Box<Placed>);

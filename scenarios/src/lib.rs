@@ -1,16 +1,17 @@
 //! The scenario language: parsing, writing, random generation and the catalogue of scenario files.
 //!
 //! ```text
-//! text --parse--> Scenario --to_toml--> text      random(seed, profile) --> Scenario      catalogue() --> the .toml files
+//! text --Spec::parse--> Spec --to_toml--> text      Spec::random(seed, profile)      catalogue() --> the .toml files
 //! ```
-//! [`ExtendedScenario`] has the same functions for the whole language, and [`Scenario`] is its released part.
+//! A [`Spec`] is a whole scenario, and [`Scenario`] is the part of it with the older keys.
 //! `course()` are the lessons: scenarios with a question, an explanation and a line to change.
 //!
-//! A scenario says what the world is, who works in it, what goes wrong and what must come of it. Its ranges are drawn, and its
-//! selectors resolved, by whoever runs it. Absent from here: running, time, files, the broker.
+//! A scenario describes a cluster, its clients, its faults and its expectations. The runner chooses values from its
+//! ranges and resolves its selectors. This crate runs nothing, and uses no clock, file or broker.
 
 mod catalogue;
 mod change;
+mod released;
 #[macro_use]
 mod check;
 mod cluster;
@@ -18,7 +19,6 @@ mod course;
 mod document;
 mod error;
 mod expect;
-mod extended;
 mod fault;
 mod group;
 mod log_dir_moves;
@@ -32,12 +32,13 @@ mod security;
 mod set;
 mod settings;
 mod shrink;
+mod spec;
 mod streams;
 mod words;
 mod workload;
 mod write;
 
-pub use catalogue::{ScenarioFile, Tale, catalogue};
+pub use catalogue::{ScenarioFile, catalogue};
 pub use change::{AddPartitions, AlterTopic, Change, ChangeKind, Reassign};
 pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Topic};
 pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
@@ -45,31 +46,28 @@ pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 pub use document::Document;
 pub use error::ScenarioError;
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
-pub use extended::ExtendedScenario;
 pub use fault::{
     Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
-    Direction, DiskError, DiskFault, ExtendedFault, ExtendedKind, Fault, FaultKind, FileDamage, Flap, LateRequests,
-    Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault,
-    Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken, Trigger, Unmounted,
-    When, Wiped,
+    Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, LateRequests, Lies,
+    Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault, Reconfigure,
+    Requests, Roll, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use log_dir_moves::LogDirMove;
 pub use old::Old;
 pub use quiet::Quiet;
 pub use random::{Generator, Profile, random, scenarios, with_exclusions};
+pub use released::*;
 pub use scenario::{Format, Phase, Scenario, schema};
 pub use security::{SaslMechanism, Security, SecurityAction, SecurityChange};
 pub use set::Setting;
 pub use shrink::{Happened, Step, unroll};
+pub use spec::Spec;
 pub use streams::StreamsGroup;
 pub use words::{
     Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
 };
 pub use workload::*;
-
-/// The earlier name of [`INVARIANTS`].
-pub const PROMISES: &[&str] = INVARIANTS;
 
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::check::{Checked, known_topic, wrong};
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::words::{Range, Throughput};
 
 /// Moves every replica of a topic to one log directory of its broker (AlterReplicaLogDirs). The request is repeated
@@ -32,7 +32,7 @@ impl fmt::Display for LogDirMove {
     }
 }
 
-pub(crate) fn check(scenario: &ExtendedScenario) -> Checked {
+pub(crate) fn check(scenario: &Spec) -> Checked {
     for (place, LogDirMove { topic, to, .. }) in scenario.log_dir_moves.iter().enumerate() {
         known_topic(scenario, path!["log_dir_moves", place, "topic"], topic)?;
         let count = scenario.cluster.log_dirs;

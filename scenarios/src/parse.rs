@@ -7,8 +7,8 @@ use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 use crate::error::{Mistake, ScenarioError};
-use crate::extended::{Additions, ExtendedScenario};
 use crate::scenario::{Format, Scenario};
+use crate::spec::{Additions, Spec};
 use crate::words::{WordError, nearest};
 use crate::{check, quoted};
 
@@ -20,9 +20,9 @@ impl Scenario {
     ///
     /// # Errors
     /// The first mistake: of TOML, of a key or a value, or of sense (a fault on a partition that no topic has, …).
-    /// A key that only [`ExtendedScenario`] can hold is an error too.
+    /// A key that only [`Spec`] can hold is an error too.
     pub fn parse(file_name: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        Ok(ExtendedScenario::parse_by(read_base, &[], check::first_mistake, file_name, text)?.base)
+        Ok(Spec::parse_by(read_base, &[], check::first_mistake, file_name, text)?.base)
     }
 
     /// The same of a cluster whose clients are real ones: the scenario needs neither topics nor clients of its own.
@@ -30,35 +30,35 @@ impl Scenario {
     /// # Errors
     /// As [`Scenario::parse`].
     pub fn parse_ground(file_name: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        Ok(ExtendedScenario::parse_by(read_base, &[], check::first_mistake_of_ground, file_name, text)?.base)
+        Ok(Spec::parse_by(read_base, &[], check::first_mistake_of_ground, file_name, text)?.base)
     }
 }
 
-impl ExtendedScenario {
+impl Spec {
     /// Reads any scenario file. `file_name` is for messages.
     ///
     /// # Errors
     /// The first mistake, with its place in the text.
-    pub fn parse(file_name: &str, text: &str) -> Result<ExtendedScenario, ScenarioError> {
-        ExtendedScenario::parse_by(read_extended, Additions::KEYS, check::first_mistake, file_name, text)
+    pub fn parse(file_name: &str, text: &str) -> Result<Spec, ScenarioError> {
+        Spec::parse_by(read_spec, Additions::KEYS, check::first_mistake, file_name, text)
     }
 
     /// The same for a cluster with external clients, which needs no topics or clients of its own.
     ///
     /// # Errors
-    /// As [`ExtendedScenario::parse`].
-    pub fn parse_ground(file_name: &str, text: &str) -> Result<ExtendedScenario, ScenarioError> {
-        ExtendedScenario::parse_by(read_extended, Additions::KEYS, check::first_mistake_of_ground, file_name, text)
+    /// As [`Spec::parse`].
+    pub fn parse_ground(file_name: &str, text: &str) -> Result<Spec, ScenarioError> {
+        Spec::parse_by(read_spec, Additions::KEYS, check::first_mistake_of_ground, file_name, text)
     }
 
     /// `added_keys` are the top-level keys that `read` accepts besides those of `Scenario`.
     fn parse_by(
         read: Reader,
         added_keys: &[&str],
-        first_mistake: impl Fn(&ExtendedScenario) -> Option<check::Found>,
+        first_mistake: impl Fn(&Spec) -> Option<check::Found>,
         file_name: &str,
         text: &str,
-    ) -> Result<ExtendedScenario, ScenarioError> {
+    ) -> Result<Spec, ScenarioError> {
         let mut tree = parse_tree(file_name, text)?;
         // Before anything else: of another format even the keys may be others.
         if let Some(format) = tree.get_ref().get("format")
@@ -109,18 +109,18 @@ pub(crate) fn refusal(file_name: &str, text: &str, span: Range<usize>, message: 
     ScenarioError::new(file_name, text, span, mistake)
 }
 
-type Reader = fn(Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error>;
+type Reader = fn(Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error>;
 
-fn read_base(tree: Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error> {
-    Scenario::deserialize(toml::de::Deserializer::from(tree)).map(ExtendedScenario::from)
+fn read_base(tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
+    Scenario::deserialize(toml::de::Deserializer::from(tree)).map(Spec::from)
 }
 
-fn read_extended(tree: Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error> {
+fn read_spec(tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
     let span = tree.span();
     let (additions, base): (DeTable, DeTable) =
         tree.into_inner().into_iter().partition(|(key, _)| Additions::KEYS.contains(&&**key.get_ref()));
     let reader = |table| toml::de::Deserializer::from(Spanned::new(span.clone(), table));
-    Ok(ExtendedScenario::new(Scenario::deserialize(reader(base))?, Additions::deserialize(reader(additions))?))
+    Ok(Spec::new(Scenario::deserialize(reader(base))?, Additions::deserialize(reader(additions))?))
 }
 
 /// `2.0` is a whole number, where people expect one.

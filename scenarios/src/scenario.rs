@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use crate::change::Change;
 use crate::cluster::{Cluster, Topic};
 use crate::expect::{Claims, Expect};
-use crate::extended::Additions;
 use crate::fault::{Fault, FaultKind, OperatorFault};
 use crate::group::Group;
 use crate::old::Old;
 use crate::quiet::Quiet;
 use crate::security::Security;
+use crate::spec::Additions;
 use crate::words::{Range, Selector, WordError};
 use crate::workload::{self, Consumer, Job, Pipeline, Producer, Worker, Workload};
 
@@ -134,8 +134,8 @@ impl JsonSchema for Format {
 const LENGTH_DEFAULT: Duration = Duration::from_secs(30);
 
 impl Scenario {
-    /// How long workload and faults last: as `cluster.duration` says, or as long as the longest client and all phases. What comes after
-    /// (healing, reading to the end) is the run's own.
+    /// How long workload and faults last: as `cluster.duration` says, or as long as the longest client and all phases.
+    /// What comes after (healing, reading to the end) is the run's own.
     pub fn length(&self) -> Duration {
         if let Some(duration) = self.cluster.duration {
             return duration.0;

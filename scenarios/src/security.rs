@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::words::Range;
 
-/// Gives the cluster SASL and an authorizer. Producers, consumers and the operator stay super users on a listener of their
-/// own.
+/// Gives the cluster SASL and an authorizer. Producers, consumers and the operator stay super users on a listener of
+/// their own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Security {
@@ -19,8 +19,8 @@ pub struct Security {
     /// `connections.max.reauth.ms`. Default: sessions do not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<crate::words::Span>,
-    /// Users without ACLs, and their mechanisms. Each keeps logging in with right and wrong credentials, and sends requests
-    /// of every API for the topics, and for groups and transactional ids of the same names.
+    /// Users without ACLs, and their mechanisms. Each keeps logging in with right and wrong credentials, and sends
+    /// requests of every API for the topics, and for groups and transactional ids of the same names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub guests: BTreeMap<String, SaslMechanism>,
     /// An administrator makes these one after the other.
@@ -67,8 +67,8 @@ pub struct SecurityChange {
     /// Deletes the password of such a guest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delete_user: Option<String>,
-    /// Sets a user's quota, "alice producer_byte_rate 2000", or without the number removes it. Producers and consumers are
-    /// the user ANONYMOUS.
+    /// Sets a user's quota, "alice producer_byte_rate 2000", or without the number removes it. Producers and consumers
+    /// are the user ANONYMOUS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<String>,
 }

@@ -116,7 +116,8 @@ impl Setting {
 mod tests {
     use super::*;
 
-    const TEXT: &str = "title = \"t\" # kept\n[cluster]\nbrokers = 3\n\n[[producers]]\ntopic = \"orders\"\n\n[[faults]]\nat = \"1s\"\npartition = { split = \"broker 1\" }\n";
+    const TEXT: &str = "title = \"t\" # kept\n[cluster]\nbrokers = 3\n\n[[producers]]\ntopic = \"orders\"\n\n\
+        [[faults]]\nat = \"1s\"\npartition = { split = \"broker 1\" }\n";
 
     fn set(setting: &str) -> Result<String, String> {
         let setting: Setting = setting.parse().map_err(|error: WordError| error.to_string())?;
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_put_in_place_of_another_and_all_else_stays() {
+    fn setting_a_value_changes_nothing_else() {
         assert_eq!(set("cluster.brokers=5").unwrap(), TEXT.replace("brokers = 3", "brokers =5").replace("=5", "= 5"));
         assert!(set("title=other").unwrap().contains("title = \"other\""));
         assert!(set("producers.0.rate=50/s").unwrap().contains("topic = \"orders\"\nrate = \"50/s\"\n"));
@@ -134,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_is_not_there_is_named() {
+    fn an_unknown_path_is_reported() {
         assert_eq!(set("cluster.brokers").unwrap_err(), "\"cluster.brokers\" is not of the form key=value");
         assert_eq!(set("=3").unwrap_err(), "\"\" is not a valid key");
         assert_eq!(set("producers.4.rate=1/s").unwrap_err(), "--set producers.4.rate=1/s: there is no item 4");

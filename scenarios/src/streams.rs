@@ -7,7 +7,7 @@ use crate::Scenario;
 use crate::change::ChangeKind;
 use crate::check::{Checked, between, wrong};
 use crate::cluster::one;
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::workload::{is_false, is_one};
 
 /// Makes a group a streams group (KIP-1071). Its topology has a subtopology for each topic that its members read.
@@ -42,7 +42,7 @@ pub(crate) fn may_be_internal(scenario: &Scenario, topic: &str) -> bool {
     scenario.topic(topic).is_none() && (topic.ends_with("-changelog") || topic.ends_with("-repartition"))
 }
 
-pub(crate) fn check(scenario: &ExtendedScenario) -> Checked {
+pub(crate) fn check(scenario: &Spec) -> Checked {
     let internal: Vec<String> = scenario.streams_groups.iter().flat_map(|one| one.internal_topics(scenario)).collect();
     for (place, change) in scenario.changes.iter().enumerate() {
         if let ChangeKind::ElectUnclean(topic) = &change.kind

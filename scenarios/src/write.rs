@@ -4,17 +4,17 @@ use std::fmt::Write;
 
 use toml::{Table, Value};
 
-use crate::extended::ExtendedScenario;
 use crate::scenario::Scenario;
+use crate::spec::Spec;
 
 impl Scenario {
     /// The file that `parse` reads back as this scenario.
     pub fn to_toml(&self) -> String {
-        ExtendedScenario::from(self.clone()).to_toml()
+        Spec::from(self.clone()).to_toml()
     }
 }
 
-impl ExtendedScenario {
+impl Spec {
     /// The file that `parse` reads back as this scenario.
     pub fn to_toml(&self) -> String {
         let table = self.to_table();
@@ -62,10 +62,7 @@ fn section(text: &mut String, header: &str, table: &Table) {
 }
 
 fn line(text: &mut String, key: &str, value: &Value) {
-    let bare = key.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-');
-    if bare {
-        let _ = writeln!(text, "{key} = {value}");
-    } else {
-        let _ = writeln!(text, "\"{key}\" = {value}");
-    }
+    // The library quotes the key if it must.
+    let written = Table::from_iter([(key.to_owned(), Value::from(0))]).to_string();
+    let _ = writeln!(text, "{} = {value}", written.trim_end_matches(" = 0\n"));
 }

@@ -10,7 +10,8 @@ use crate::schema_check;
 /// A scenario whose `[cluster.config]` has `lines`, from line 9 on.
 fn text(lines: &str) -> String {
     format!(
-        "title = \"Keys\"\nteaches = \"Keys.\"\n\ntopics = [{{ name = \"orders\", partitions = 1, replicas = 3, min_insync_replicas = 2 }}]\n\
+        "title = \"Keys\"\nteaches = \"Keys.\"\n\ntopics = [{{ name = \"orders\", partitions = 1, replicas = 3, \
+         min_insync_replicas = 2 }}]\n\
          [[producers]]\ntopic = \"orders\"\n\
          rate = \"10/s\"\n[cluster.config]\n{lines}\n"
     )
@@ -101,7 +102,7 @@ fn kafkas_alternative_names_work_and_cannot_bypass_the_simulator() {
 }
 
 #[test]
-fn a_rule_between_keys_is_reported_with_its_place() {
+fn a_broken_rule_between_keys_is_reported_with_its_location() {
     let error = parse("\"num.partitions\" = 2\n\"group.max.session.timeout.ms\" = 500").unwrap_err();
     assert_eq!(error.place(), (10, 34));
     let expected = "group.min.session.timeout.ms is 1000, too large for group.max.session.timeout.ms (500)";
@@ -115,7 +116,7 @@ fn a_rule_between_keys_is_reported_with_its_place() {
 }
 
 #[test]
-fn what_a_real_node_refuses_as_unsafe_is_simulated_with_a_warning() {
+fn an_unsafe_configuration_is_simulated_with_a_warning() {
     let lines = "\"broker.session.timeout.ms\" = 1000\n\"producer.id.expiration.ms\" = 2592000000";
     let scenario = parse(lines).unwrap();
     let config = scenario.cluster.node_config();

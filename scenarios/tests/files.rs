@@ -1,7 +1,7 @@
 //! Scenario files: the catalogue reads, is whole and keeps to the schema; every kind of mistake has its message.
 
 use proptest::prelude::*;
-use scenarios::{ExtendedScenario, catalogue};
+use scenarios::{Spec, catalogue};
 
 use crate::schema_check;
 
@@ -35,7 +35,7 @@ reach = ["leader changed"]
 "#;
 
 fn refusal(text: &str) -> String {
-    let error = ExtendedScenario::parse("tale.toml", text).expect_err(text);
+    let error = Spec::parse("tale.toml", text).expect_err(text);
     let theme = miette::GraphicalTheme::unicode_nocolor();
     let mut shown = String::new();
     miette::GraphicalReportHandler::new_themed(theme).with_width(110).render_report(&mut shown, &error).unwrap();
@@ -56,22 +56,22 @@ macro_rules! mistakes {
 }
 
 mistakes! {
-    a_rack_where_no_broker_stands: "topics = [\"orders\"]\n" => "topics = [\"orders\"]\nrack = \"north\"\n";
-    an_unknown_key_is_answered_with_the_nearest: "brokers = 3" => "brokrs = 3";
-    an_unknown_key_far_from_all_is_answered_with_the_list: "brokers = 3" => "xyzzy = 3";
+    a_rack_without_brokers: "topics = [\"orders\"]\n" => "topics = [\"orders\"]\nrack = \"north\"\n";
+    a_misspelled_key_gets_a_suggestion: "brokers = 3" => "brokrs = 3";
+    an_unknown_key_gets_the_list_of_keys: "brokers = 3" => "xyzzy = 3";
     an_unknown_table_is_refused: "[expect]" => "[expects]";
-    an_unknown_fault_is_answered_with_the_nearest: "crash = " => "crsh = ";
+    a_misspelled_fault_gets_a_suggestion: "crash = " => "crsh = ";
     an_unknown_key_of_an_inline_table_is_refused: "sleeps = { every" => "sleeps = { evry";
     a_missing_key_is_named: "title = \"A tale\"\n" => "";
     a_number_where_a_time_belongs: "at = \"4s\"" => "at = 4";
     a_time_without_a_unit: "at = \"4s\"" => "at = \"4\"";
     a_range_that_goes_backward: "5s..9s" => "9s..5s";
-    a_rate_of_nothing: "200/s" => "0/s";
-    a_selector_with_a_slip: "leader of orders/0" => "leadr of orders/0";
-    a_selector_of_nobody: "leader of orders/0" => "the big one";
-    a_partition_that_no_topic_has: "leader of orders/0" => "leader of orders/3";
-    a_topic_that_is_not_there: "leader of orders/0" => "leader of order/0";
-    a_broker_that_is_not_there: "leader of orders/0" => "broker 4";
+    a_zero_rate: "200/s" => "0/s";
+    a_misspelled_selector: "leader of orders/0" => "leadr of orders/0";
+    an_unknown_selector: "leader of orders/0" => "the big one";
+    an_unknown_partition: "leader of orders/0" => "leader of orders/3";
+    an_unknown_topic: "leader of orders/0" => "leader of order/0";
+    an_unknown_broker: "leader of orders/0" => "broker 4";
     more_replicas_than_brokers: "partitions = 3" => "replicas = 5";
     more_in_sync_than_replicas: "partitions = 3" => "replicas = 1";
     a_fault_after_the_end: "at = \"4s\"" => "at = \"31s\"";
@@ -80,56 +80,62 @@ mistakes! {
     a_fault_with_bounds_and_one_time: "at = \"4s\"" => "at = \"4s\"\nbetween = \"4s..5s\"";
     a_fault_without_a_kind: "crash = \"leader of orders/0\"\n" => "";
     a_fault_with_two_kinds: "for = \"6s\"" => "pause = \"broker 1\"\nfor = \"6s\"";
-    a_fault_that_comes_without_pause: "at = \"4s\"" => "every = \"0s..5s\"";
-    a_cut_with_nobody_on_the_other_side: "crash = \"leader of orders/0\"" => "partition = { split = \"all brokers\" }";
-    a_direction_that_is_none: "crash = \"leader of orders/0\"" => "hold = { split = \"broker 1\", direction = \"bth\" }";
+    a_fault_with_a_zero_interval: "at = \"4s\"" => "every = \"0s..5s\"";
+    a_split_with_an_empty_side: "crash = \"leader of orders/0\"" => "partition = { split = \"all brokers\" }";
+    an_unknown_direction: "crash = \"leader of orders/0\"" => "hold = { split = \"broker 1\", direction = \"bth\" }";
     a_client_has_no_disk: "crash = \"leader of orders/0\"" => "full_disk = \"consumer 1\"";
     a_sleep_without_a_time: "every = \"5s..9s\", " => "";
     a_wrong_acks: "rate = \"200/s\"" => "acks = \"some\"";
-    an_idempotent_producer_that_does_not_wait: "rate = \"200/s\"" => "acks = \"1\"\nidempotent = true";
+    idempotence_without_acks_all: "rate = \"200/s\"" => "acks = \"1\"\nidempotent = true";
     a_producer_of_an_unknown_topic: "topic = \"orders\"" => "topic = \"ordrs\"";
     two_ways_to_choose_a_partition: "rate = \"200/s\"" => "keys = 3\npartition = 0";
-    a_configuration_key_with_a_slip: "duration = \"30s\"" => "[cluster.config]\n\"replica.lag.time.ms\" = 3000";
+    a_misspelled_configuration_key: "duration = \"30s\"" => "[cluster.config]\n\"replica.lag.time.ms\" = 3000";
     a_configuration_key_without_quotes: "duration = \"30s\"" => "config.replica.lag.time.max.ms = 3000";
     a_configuration_value_of_the_wrong_kind: "duration = \"30s\"" => "config.\"max.connections\" = \"many\"";
-    an_expectation_that_nothing_reaches: "leader changed" => "leader chnged";
-    a_promise_that_nobody_makes: "reach = [\"leader changed\"]" => "broken = [\"acknowledged records survived\"]";
-    a_run_of_no_time: "30s" => "0s";
-    a_topic_twice: "[[producers]]" => "[[topics]]\nname = \"orders\"\n\n[[producers]]";
-    a_name_that_no_topic_can_have: "name = \"orders\"" => "name = \"orders/eu\"";
+    an_unknown_expectation: "leader changed" => "leader chnged";
+    an_unknown_invariant: "reach = [\"leader changed\"]" => "broken = [\"acknowledged records survived\"]";
+    a_run_of_zero_duration: "30s" => "0s";
+    a_duplicate_topic: "[[producers]]" => "[[topics]]\nname = \"orders\"\n\n[[producers]]";
+    an_invalid_topic_name: "name = \"orders\"" => "name = \"orders/eu\"";
     broken_toml: "partitions = 3" => "partitions = ";
     another_format: "title = \"A tale\"" => "format = 2\ntitle = \"A tale\"";
-    a_format_that_is_no_number: "title = \"A tale\"" => "format = \"one\"\ntitle = \"A tale\"";
-    a_phase_that_is_not_there: "at = \"4s\"" => "at = \"4s\"\nduring = \"storm\"";
-    a_phase_with_a_slip: "crash = \"leader of orders/0\"\nfor = \"6s\"" => "during = \"strom\"\ncrash = \"broker 1\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"";
-    a_phase_twice: "[expect]" => "[[phases]]\nname = \"storm\"\nfor = \"9s\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"\n[expect]";
-    a_phase_of_no_time: "[expect]" => "[[phases]]\nname = \"storm\"\nfor = \"0s\"\n[expect]";
+    a_non_numeric_format: "title = \"A tale\"" => "format = \"one\"\ntitle = \"A tale\"";
+    an_unknown_phase: "at = \"4s\"" => "at = \"4s\"\nduring = \"storm\"";
+    a_misspelled_phase: "crash = \"leader of orders/0\"\nfor = \"6s\""
+        => "during = \"strom\"\ncrash = \"broker 1\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"";
+    a_duplicate_phase: "[expect]"
+        => "[[phases]]\nname = \"storm\"\nfor = \"9s\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"\n[expect]";
+    a_phase_of_zero_duration: "[expect]" => "[[phases]]\nname = \"storm\"\nfor = \"0s\"\n[expect]";
     phases_that_outlast_the_run: "[expect]" => "[[phases]]\nname = \"storm\"\nfor = \"20s..31s\"\n[expect]";
-    a_fault_after_the_end_of_its_phase: "at = \"4s\"\ncrash = \"leader of orders/0\"\nfor = \"6s\"" => "at = \"9s\"\nduring = \"storm\"\ncrash = \"broker 1\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"";
+    a_fault_after_the_end_of_its_phase: "at = \"4s\"\ncrash = \"leader of orders/0\"\nfor = \"6s\""
+        => "at = \"9s\"\nduring = \"storm\"\ncrash = \"broker 1\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"";
     a_bandwidth_without_a_unit: "crash = \"leader of orders/0\"" => "bandwidth = { of = \"broker 1\", rate = \"100\" }";
-    a_reset_that_lasts: "crash = \"leader of orders/0\"" => "reset = { of = \"broker 1\" }";
+    a_reset_with_a_duration: "crash = \"leader of orders/0\"" => "reset = { of = \"broker 1\" }";
     a_ring_of_three: "crash = \"leader of orders/0\"" => "ring = \"all brokers\"";
     a_bridge_of_clients: "crash = \"leader of orders/0\"" => "bridge = \"consumer 1\"";
-    a_flap_that_never_rests: "crash = \"leader of orders/0\"" => "flap = { of = \"broker 1\", up = \"1ms\", down = \"1s\" }";
+    a_flap_that_is_too_fast: "crash = \"leader of orders/0\""
+        => "flap = { of = \"broker 1\", up = \"1ms\", down = \"1s\" }";
     a_swizzle_without_steps: "crash = \"leader of orders/0\"" => "swizzle = { of = \"all brokers\" }";
-    a_selector_of_several_with_a_slip: "leader of orders/0" => "broker 1 and brokr 2";
-    one_of_several_that_is_not_there: "leader of orders/0" => "broker 1 and broker 9";
+    a_misspelled_selector_in_a_list: "leader of orders/0" => "broker 1 and brokr 2";
+    an_unknown_broker_in_a_list: "leader of orders/0" => "broker 1 and broker 9";
     more_brokers_than_there_are: "leader of orders/0" => "any 4 brokers";
-    a_promise_that_must_break_and_may: "reach = [\"leader changed\"]" => "broken = [\"metadata agrees\"]\nallowed = [\"metadata agrees\"]";
-    a_failover_in_no_time: "reach = [\"leader changed\"]" => "failover_at_most = \"0s\"";
-    a_voter_that_is_no_controller: "[expect]" => "[[changes]]\nat = \"1s\"\nadd_voter = 9\n[expect]";
-    an_election_that_the_claims_forbid: "[expect]" => "[[changes]]\nat = \"1s\"\nelect_unclean = \"orders\"\n[claims]\nunclean_election = false\n[expect]";
-    a_claim_that_is_none: "[expect]" => "[claims]\nunclean_elections = true\n[expect]";
-    an_isolation_that_is_none: "[expect]" => "[claims]\nisolation = \"read_comitted\"\n[expect]";
-    one_table_where_there_may_be_several: "[[producers]]" => "[producers]";
-    several_tables_where_there_is_one: "[cluster]" => "[[cluster]]";
+    an_invariant_both_broken_and_allowed: "reach = [\"leader changed\"]"
+        => "broken = [\"metadata agrees\"]\nallowed = [\"metadata agrees\"]";
+    a_zero_failover_bound: "reach = [\"leader changed\"]" => "failover_at_most = \"0s\"";
+    a_voter_that_is_not_a_controller: "[expect]" => "[[changes]]\nat = \"1s\"\nadd_voter = 9\n[expect]";
+    an_election_that_the_claims_forbid: "[expect]"
+        => "[[changes]]\nat = \"1s\"\nelect_unclean = \"orders\"\n[claims]\nunclean_election = false\n[expect]";
+    an_unknown_claim: "[expect]" => "[claims]\nunclean_elections = true\n[expect]";
+    an_unknown_isolation_level: "[expect]" => "[claims]\nisolation = \"read_comitted\"\n[expect]";
+    a_table_instead_of_an_array: "[[producers]]" => "[producers]";
+    an_array_instead_of_a_table: "[cluster]" => "[[cluster]]";
     the_second_fault_without_a_time: "[expect]" => "[[faults]]\ncrash = \"broker 1\"\nfor = \"1s\"\n[expect]";
     a_number_that_is_not_whole: "partitions = 3" => "partitions = 3.5";
-    a_key_twice: "brokers = 3" => "brokers = 3\nbrokers = 4";
+    a_duplicate_key: "brokers = 3" => "brokers = 3\nbrokers = 4";
 }
 
 #[test]
-fn a_tale_without_clients_has_nothing_to_do() {
+fn a_scenario_without_clients_is_refused() {
     insta::assert_snapshot!(refusal("title = \"t\"\nteaches = \"l\"\n[[topics]]\nname = \"orders\"\n"));
 }
 
@@ -144,19 +150,16 @@ fn a_huge_file_is_refused_before_it_is_read() {
 }
 
 #[test]
-fn a_whole_number_may_have_a_point() {
+fn an_integer_may_have_a_decimal_point() {
     let written = GOOD.replace("partitions = 3", "partitions = 3.0");
-    assert_eq!(
-        ExtendedScenario::parse("tale.toml", &written).unwrap(),
-        ExtendedScenario::parse("tale.toml", GOOD).unwrap()
-    );
+    assert_eq!(Spec::parse("tale.toml", &written).unwrap(), Spec::parse("tale.toml", GOOD).unwrap());
 }
 
 #[test]
 fn values_may_be_written_as_in_kafkas_files() {
     let with = |keys: &str| GOOD.replace("rate = ", &format!("{keys}\nrate = ")).replace("orders", "7");
     let quoted = with("acks = 'ALL'\nidempotent = 'true'\nretries = \"5\"").replace("= 3", "= '3'");
-    let parse = |text: &str| ExtendedScenario::parse("first.toml", text).unwrap();
+    let parse = |text: &str| Spec::parse("first.toml", text).unwrap();
     assert_eq!(parse(&quoted), parse(&with("idempotent = true\nretries = 5")));
     assert!(refusal(&with("retries = 'five'")).contains("write a whole number"));
 }
@@ -165,22 +168,22 @@ fn values_may_be_written_as_in_kafkas_files() {
 fn acks_may_be_a_number_as_in_kafka() {
     for (number, word) in [("-1", "all"), ("1", "1"), ("0", "0")] {
         let with = |acks: &str| GOOD.replace("rate = ", &format!("acks = {acks}\nrate = "));
-        let parse = |text: String| ExtendedScenario::parse("first.toml", &text).unwrap();
+        let parse = |text: String| Spec::parse("first.toml", &text).unwrap();
         assert_eq!(parse(with(number)), parse(with(&format!("\"{word}\""))));
         schema_check::check(&toml::from_str(&with(number)).unwrap()).unwrap();
     }
 }
 
 #[test]
-fn a_mistake_says_its_line_and_column() {
-    let error = ExtendedScenario::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
+fn an_error_has_its_line_and_column() {
+    let error = Spec::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
     assert_eq!(error.place(), (21, 6));
     assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a duration");
 }
 
 #[test]
 fn a_misspelled_newer_table_gets_a_suggestion() {
-    let error = ExtendedScenario::parse("tale.toml", &GOOD.replace("[expect]", "[trafic]")).unwrap_err();
+    let error = Spec::parse("tale.toml", &GOOD.replace("[expect]", "[trafic]")).unwrap_err();
     let help = miette::Diagnostic::help(&error).unwrap().to_string();
     assert!(help.starts_with("did you mean `traffic`?") && help.ends_with("log_dir_moves, traffic)"), "{help}");
 }
@@ -188,9 +191,9 @@ fn a_misspelled_newer_table_gets_a_suggestion() {
 #[test]
 fn every_scenario_of_the_catalogue_parses_and_round_trips() {
     for file in catalogue() {
-        let scenario = file.extended().unwrap_or_else(|error| panic!("{error}"));
+        let scenario = file.spec().unwrap_or_else(|error| panic!("{error}"));
         let text = scenario.to_toml();
-        assert_eq!(ExtendedScenario::parse(file.path, &text).unwrap(), scenario, "{text}");
+        assert_eq!(Spec::parse(file.path, &text).unwrap(), scenario, "{text}");
         assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", file.path);
     }
 }
@@ -230,26 +233,24 @@ fn the_schema_refuses_what_the_reader_refuses() {
 }
 
 #[test]
-fn a_scenario_is_written_as_people_write_it() {
-    insta::assert_snapshot!(ExtendedScenario::parse("tale.toml", GOOD).unwrap().to_toml());
+fn a_scenario_is_serialized_as_idiomatic_toml() {
+    insta::assert_snapshot!(Spec::parse("tale.toml", GOOD).unwrap().to_toml());
 }
 
 #[test]
 fn the_short_name_of_an_invariant_means_the_invariant() {
     let text = GOOD.replace("reach = [\"leader changed\"]", "broken = [\"acked records survive\"]");
-    assert_eq!(ExtendedScenario::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
+    assert_eq!(Spec::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
 }
 
 #[test]
 fn a_run_is_as_long_as_its_longest_client() {
-    let length = |from: &str, to: &str| {
-        ExtendedScenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs()
-    };
+    let length = |from: &str, to: &str| Spec::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
     assert_eq!(length("", ""), 30);
     assert_eq!(length("duration = \"30s\"", ""), 30);
     let text =
         GOOD.replace("duration = \"30s\"", "").replace("\"200/s\"", "\"1/s\"\nstarts = \"2s\"\nfor = \"9s..11s\"");
-    assert_eq!(ExtendedScenario::parse("tale.toml", &text).unwrap().length().as_secs(), 13);
+    assert_eq!(Spec::parse("tale.toml", &text).unwrap().length().as_secs(), 13);
 }
 
 proptest! {
@@ -258,7 +259,7 @@ proptest! {
     fn no_text_makes_the_reader_or_its_message_panic(at in 0..GOOD.len(), cut in 0..40_usize, put in "[\\PC\n]{0,12}") {
         let start = (0..=at).rev().find(|place| GOOD.is_char_boundary(*place)).unwrap();
         let text = format!("{}{put}{}", &GOOD[..start], GOOD.get(start + cut..).unwrap_or(""));
-        if ExtendedScenario::parse("tale.toml", &text).is_err() {
+        if Spec::parse("tale.toml", &text).is_err() {
             prop_assert!(refusal(&text).contains("tale.toml"));
         }
     }
@@ -266,8 +267,8 @@ proptest! {
 
 /// A fault's description names its random stream. If it changes, users' seeds no longer replay their runs.
 #[test]
-fn the_descriptions_of_faults_stay_as_they_are() {
-    let faults = catalogue().iter().flat_map(|file| file.extended().unwrap().all_faults());
+fn fault_descriptions_are_stable() {
+    let faults = catalogue().iter().flat_map(|file| file.spec().unwrap().all_faults());
     let descriptions: std::collections::BTreeSet<String> = faults.map(|fault| fault.kind.to_string()).collect();
     for pinned in include_str!("fault_descriptions.txt").lines() {
         assert!(descriptions.contains(pinned), "no fault of the catalogue is described as {pinned:?} any more");

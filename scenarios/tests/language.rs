@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::{ExtendedScenario, Profile, Range, Reach, When, catalogue, schema};
+use scenarios::{Profile, Range, Reach, Spec, When, catalogue, schema};
 
 use crate::schema_check;
 
@@ -37,9 +37,8 @@ fn every_example_of_the_page_is_a_scenario() {
     let examples = examples();
     assert!(examples.len() > 8);
     for text in examples {
-        let scenario =
-            ExtendedScenario::parse("docs/scenarios.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-        assert_eq!(ExtendedScenario::parse("again.toml", &scenario.to_toml()).unwrap(), scenario);
+        let scenario = Spec::parse("docs/scenarios.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        assert_eq!(Spec::parse("again.toml", &scenario.to_toml()).unwrap(), scenario);
     }
 }
 
@@ -68,16 +67,16 @@ fn the_schema_accepts_the_catalogue_every_example_and_hundreds_of_random_scenari
     catalogue().iter().for_each(|file| check(file.path, file.text));
     examples().iter().for_each(|text| check("docs/scenarios.md", text));
     for profile in Profile::ALL {
-        (0..150).for_each(|seed| check("random", &ExtendedScenario::random(seed, *profile).to_toml()));
+        (0..150).for_each(|seed| check("random", &Spec::random(seed, *profile).to_toml()));
     }
 }
 
-fn example(extra: &str) -> ExtendedScenario {
+fn example(extra: &str) -> Spec {
     let text = format!(
-        "title = \"t\"\nteaches = \"l\"\n[[phases]]\nname = \"calm\"\nfor = \"5s..8s\"\n[[phases]]\nname = \"storm\"\nfor = \"10s\"\n\
-         [[topics]]\nname = \"orders\"\n{extra}"
+        "title = \"t\"\nteaches = \"l\"\n[[phases]]\nname = \"calm\"\nfor = \"5s..8s\"\n[[phases]]\nname = \"storm\"\n\
+         for = \"10s\"\n[[topics]]\nname = \"orders\"\n{extra}"
     );
-    ExtendedScenario::parse("t.toml", &text).unwrap_or_else(|error| panic!("{error}"))
+    Spec::parse("t.toml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]

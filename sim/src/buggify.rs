@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_is_in_use_in_one_run_of_four_and_fires_as_often_as_it_says() {
+    fn a_site_is_enabled_in_one_run_of_four_and_fires_at_its_probability() {
         let runs: Vec<usize> = (0..200).map(|seed| fired(true, seed)).collect();
         let in_use: Vec<usize> = runs.into_iter().filter(|fired| 0 < *fired).collect();
         assert!((30..70).contains(&in_use.len()), "{} of 200", in_use.len());
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_fires_when_it_is_off_or_over() {
+    fn nothing_fires_when_buggify_is_disabled_or_has_ended() {
         assert!((0..50).all(|seed| fired(false, seed) == 0));
         let buggify = Buggify::new(true, Streams::new(1));
         buggify.stop();

@@ -1,8 +1,8 @@
 //! World time, from which all node clocks derive, and its timers.
 //!
-//! madsim's sleeps have a floor of one millisecond and each poll costs 50 to 100 nanoseconds of its time. So the world runs
-//! *dilated*: one world microsecond is one madsim millisecond. Waits are right to the microsecond, and a poll costs less than a
-//! world nanosecond.
+//! madsim's sleeps have a floor of one millisecond and each poll costs 50 to 100 nanoseconds of its time. So the world
+//! runs *dilated*: one world microsecond is one madsim millisecond. Waits are right to the microsecond, and a poll
+//! costs less than a world nanosecond.
 //!
 //! The system's clocks, which madsim intercepts, run too fast by the same factor in here: nothing may read them.
 //!

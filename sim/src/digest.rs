@@ -1,4 +1,4 @@
-//! The digest: one number that a whole run folds into, and the recording that names the first event in which two runs differ.
+//! The digest: a hash of a whole run, and the recording that names the first event in which two runs differ.
 //!
 //! Every network, disk, timer, node and broker event is hashed. The same binary, scenario and seed give the same
 //! digest.
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_survives_its_file() {
+    fn a_recording_round_trips_through_a_file() {
         let one = recording(&[1, 2, 3]);
         let mut bytes = one.to_bytes();
         assert_eq!(Recording::from_bytes(&bytes), Some(one));

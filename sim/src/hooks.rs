@@ -1,4 +1,4 @@
-//! What a scenario can watch besides the trace: each step of I/O, each truncated log, and the state that processes publish.
+//! What a scenario can watch besides the trace: each I/O step, each truncated log, and state that processes publish.
 //!
 //! A hook draws no randomness and takes no time, so a run that is only watched keeps its digest.
 

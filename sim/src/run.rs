@@ -32,8 +32,8 @@ const STACK_LENGTH: usize = 16 << 20;
 /// A run that advances less than this in one watchdog interval is stuck.
 const PROGRESS_MIN: Duration = Duration::from_millis(1);
 
-/// Sees every entry of the trace as it is made, and may ask the run to stop: [`World::stopped`] then ends. It only looks: it must
-/// not call back into the world.
+/// Sees every entry of the trace as it is made, and may ask the run to stop: [`World::stopped`] then ends. It only
+/// looks: it must not call back into the world.
 pub type Observer = Box<dyn FnMut(&Entry) -> ControlFlow<()> + Send>;
 
 /// The settings of a run.
@@ -59,7 +59,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// No bug, no observer, a trace but no recording, an hour of world time, and a process that exits with 4 if it is stuck for 30 s.
+    /// No bug, observer or recording; a trace; an hour of simulated time; and exit code 4 if the run is stuck for 30 s.
     pub fn new(seed: u64) -> Options {
         Options {
             seed,
@@ -148,9 +148,9 @@ impl std::error::Error for Failure {}
 
 /// Runs a simulation until `scenario` returns, then drops everything in it.
 ///
-/// A panic in a simulated process ends only that process, as a crash would. The run goes on and returns `Ok`; the caller must
-/// look for a [`evidence::What::NodeStopped`] whose error begins with [`crate::PANICKED`]. **Tests use [`run_strict`]**: here an
-/// assertion inside a process cannot fail them.
+/// A panic in a simulated process ends only that process, as a crash would. The run goes on and returns `Ok`; the
+/// caller must look for a [`evidence::What::NodeStopped`] whose error begins with [`crate::PANICKED`]. **Tests use
+/// [`run_strict`]**: here an assertion inside a process cannot fail them.
 ///
 /// # Errors
 /// If the scenario panics, takes too long, or is stuck.

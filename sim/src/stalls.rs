@@ -1,8 +1,8 @@
 //! Stalls: a task that is ready to run waits a little longer, while the other tasks of its process continue.
 //!
-//! Fault model. A real runtime can delay any task at any `await`, because its thread is busy or was descheduled. The simulator
-//! otherwise resumes a task within nanoseconds, so nothing would ever happen between a check and the effect that relies on it.
-//! Stalls are legal and shorter than any timeout, so they excuse no violation.
+//! Fault model. A real runtime can delay any task at any `await`, because its thread is busy or was descheduled. The
+//! simulator otherwise resumes a task within nanoseconds, so nothing would ever happen between a check and the effect
+//! that relies on it. Stalls are legal and shorter than any timeout, so they excuse no violation.
 
 use std::time::Duration;
 

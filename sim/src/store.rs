@@ -1,8 +1,8 @@
 //! The object store of a world, which all nodes share and which outlives them.
 //!
-//! Fault model. Every request takes a few milliseconds, and a write takes effect even if its process dies meanwhile. The
-//! store never loses an object, and a listing is current. Beyond that it has the [troubles](StoreTrouble) that a
-//! scenario gives it. Faults of the network do not affect it, so a broker that is cut off from its cluster still uploads.
+//! Fault model. Every request takes a few milliseconds, and a write takes effect even if its process dies meanwhile.
+//! The store never loses an object, and a listing is current. Beyond that it has the [troubles](StoreTrouble) that a
+//! scenario gives it. Network faults do not affect it, so a broker cut off from its cluster still uploads.
 
 mod mistakes;
 
@@ -206,6 +206,17 @@ impl ObjectStore for SimStore {
                 listed.extend(store.mistakes.mark_of_clone(self.node));
             }
             Ok(listed)
+        })
+    }
+
+    fn directories(&self, directory: String) -> StoreRequest<'_, Vec<String>> {
+        self.query(move |store| {
+            let prefix = format!("{directory}/");
+            let below =
+                store.seen_by(self.node).0.keys().filter_map(|name| name.strip_prefix(&prefix)?.split_once('/'));
+            let mut names: Vec<String> = below.map(|(name, _)| name.into()).collect();
+            names.dedup();
+            Ok(names)
         })
     }
 

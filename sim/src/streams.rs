@@ -2,8 +2,8 @@
 //!
 //! A stream depends on the seed and on its label alone, so taking one fault out of a scenario moves no other draw.
 //!
-//! A fork [reseeds](reseed) the streams in the middle of a run. They are owned all over the simulation, so each kind has a salt on
-//! the run's thread, which is mixed into every later draw.
+//! A fork [reseeds](reseed) the streams in the middle of a run. They are owned all over the simulation, so each kind
+//! has a salt on the run's thread, which is mixed into every later draw.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn draws_keep_their_bounds() {
+    fn random_values_stay_within_their_bounds() {
         let mut stream = Streams::new(7).stream("bounds");
         let mut sum = Duration::ZERO;
         for _ in 0..10_000 {

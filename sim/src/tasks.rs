@@ -1,4 +1,4 @@
-//! Tasks. A process is *one* task of madsim, and runs its own tasks within that, as a real process runs them on its runtime.
+//! Tasks. A process is *one* task of madsim, and runs its own tasks in it, as a real process does on its runtime.
 //!
 //! madsim picks the next process at random, advances time, and stops, pauses and drops whole processes. A process polls
 //! its ready tasks in random order, and yields now and then so that processes interleave.

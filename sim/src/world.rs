@@ -156,8 +156,8 @@ impl World {
         self.core.tasks.stop_stalls();
     }
 
-    /// From now on `hook` sees each write, sync and message just before it happens. It may inject faults, also into the node
-    /// that takes the step.
+    /// From now on `hook` sees each write, sync and message just before it happens. It may inject faults, also into the
+    /// node that takes the step.
     pub fn watch_steps(&self, hook: impl FnMut(NodeIndex, Step<'_>) -> StepResult + Send + 'static) {
         self.core.hooks.set_step(Box::new(hook));
     }
@@ -172,7 +172,7 @@ impl World {
         self.core.hooks.set_truncation(Box::new(hook));
     }
 
-    /// From now on `hook` sees each [`DurabilityEvent`]. What it returns for a sync or a trace event is added to the trace.
+    /// From now on `hook` sees each [`DurabilityEvent`]. What it returns for a sync or a trace event is traced.
     pub fn watch_durability(&self, hook: impl FnMut(NodeIndex, DurabilityEvent<'_>) -> Option<What> + Send + 'static) {
         self.core.hooks.set_durability(Box::new(hook));
     }

@@ -1,4 +1,4 @@
-//! One suite, two hosts: what a broker relies on holds on the real machine and in the simulated world, by the same bodies.
+//! One suite, two hosts: what a broker relies on holds on the real machine and in the simulator, by the same tests.
 
 #![allow(unreachable_pub, reason = "bodies are for this file alone")]
 
@@ -25,26 +25,26 @@ macro_rules! on_both_hosts {
 }
 
 on_both_hosts! {
-    disk::what_is_written_is_read,
+    disk::written_bytes_are_read_back,
     disk::a_read_past_the_end_is_short,
     disk::a_hole_reads_as_zeros,
     disk::a_file_is_cut_and_extended_with_zeros,
-    disk::a_sync_changes_nothing_that_is_seen,
+    disk::a_sync_has_no_visible_effect,
     disk::creating_a_file_twice_is_refused,
-    disk::what_is_not_there_is_not_found,
+    disk::a_missing_path_is_not_found,
     disk::a_rename_replaces,
     disk::a_removed_file_is_gone_and_can_be_made_again,
     disk::a_list_has_the_names_in_order,
-    disk::a_directory_is_removed_with_all_in_it,
-    disk::a_lock_is_held_by_one,
+    disk::a_directory_is_removed_recursively,
+    disk::a_lock_is_exclusive,
     disk::space_is_left,
 
-    network::what_is_written_is_read_in_order,
+    network::bytes_arrive_in_order,
     network::a_free_port_is_found_and_named,
     network::a_port_in_use_is_refused,
     network::a_dropped_listener_frees_its_port,
     network::another_machines_address_cannot_be_bound,
-    network::nobody_listening_is_a_refusal,
+    network::a_closed_port_refuses_connections,
     network::an_unknown_name_is_not_found,
     network::dropping_both_halves_ends_the_peers_stream,
     network::shutdown_ends_one_direction_alone,

@@ -140,7 +140,7 @@ fn recording_changes_nothing() {
 }
 
 #[test]
-fn the_first_differing_event_of_two_runs_has_a_name() {
+fn the_first_differing_event_of_two_runs_is_reported() {
     let recordings = [1, 2].map(|seed| busy(seed, true).recording.unwrap());
     let difference = recordings[0].first_difference(&recordings[1]).unwrap();
     let text = difference.to_string();
@@ -200,7 +200,7 @@ fn a_strict_run_without_a_panic_is_the_same_run() {
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "tests how `run` reports a panic")]
-fn a_panic_in_a_process_ends_that_process_and_tells_its_place() {
+fn a_panic_ends_its_process_and_reports_its_location() {
     for in_task in [false, true] {
         let outcome = sim::run(Options::new(77), move |world| panic_in_a_process(world, in_task));
         let outcome = outcome.unwrap();
@@ -278,7 +278,7 @@ fn watched(seed: u64) -> u64 {
 }
 
 #[test]
-fn an_order_of_waking_that_no_seed_chose_is_not_seen() {
+fn an_unseeded_wake_order_does_not_affect_the_run() {
     let first = watched(1);
     for seed in 1..5 {
         assert_eq!(watched(1), first);

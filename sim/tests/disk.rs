@@ -48,7 +48,7 @@ fn harms(outcome: &Outcome<()>) -> Vec<(Harm, String, u64)> {
 }
 
 #[test]
-fn rot_flips_one_bit_of_what_was_safe_and_can_be_undone() {
+fn rot_flips_one_durable_bit_and_can_be_undone() {
     let outcome = in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;
@@ -88,7 +88,7 @@ fn reading_a_detached_copy_does_not_affect_the_run() {
 }
 
 #[test]
-fn harm_keeps_to_its_scope() {
+fn damage_stays_within_its_scope() {
     let outcome = in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;
@@ -136,7 +136,7 @@ async fn write_under_lies(world: &World, node: &Node, harm: Harm) {
 }
 
 #[test]
-fn a_lost_write_shows_when_the_page_cache_forgets() {
+fn a_lost_write_shows_when_the_page_cache_is_dropped() {
     let outcome = in_a_world(|world| async move {
         let node = world.node("node");
         write_under_lies(&world, &node, Harm::Lost).await;
@@ -165,7 +165,7 @@ fn a_misdirected_write_destroys_another_sector_too() {
 }
 
 #[test]
-fn a_lie_under_bytes_that_were_not_safe_yet_shows_with_the_power_and_can_be_undone() {
+fn a_lost_write_under_unsynced_bytes_shows_after_a_power_loss_and_can_be_undone() {
     for seed in 0..20 {
         in_a_world(move |world| async move {
             let node = world.node(&format!("node {seed}"));
@@ -189,7 +189,7 @@ fn a_lie_under_bytes_that_were_not_safe_yet_shows_with_the_power_and_can_be_undo
 }
 
 #[test]
-fn what_is_written_again_is_right_again() {
+fn rewriting_a_sector_repairs_a_lost_write() {
     in_a_world(|world| async move {
         let node = world.node("node");
         write_under_lies(&world, &node, Harm::Lost).await;
@@ -205,7 +205,7 @@ fn what_is_written_again_is_right_again() {
 }
 
 #[test]
-fn operations_fail_by_chance_until_they_work_again() {
+fn operations_fail_randomly_until_the_fault_ends() {
     in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;
@@ -231,7 +231,7 @@ fn operations_fail_by_chance_until_they_work_again() {
 }
 
 #[test]
-fn a_stalled_device_ends_no_sync_until_it_goes_on() {
+fn a_stalled_device_completes_no_sync_until_it_resumes() {
     in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;
@@ -253,7 +253,7 @@ fn a_stalled_device_ends_no_sync_until_it_goes_on() {
 }
 
 #[test]
-fn who_waits_for_a_write_is_woken_by_the_next_one() {
+fn a_task_that_waits_for_a_write_is_woken_by_the_next_one() {
     in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;
@@ -271,7 +271,7 @@ fn who_waits_for_a_write_is_woken_by_the_next_one() {
 }
 
 #[test]
-fn a_slow_disk_takes_so_many_times_longer() {
+fn a_slow_disk_multiplies_latency_by_its_factor() {
     in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;
@@ -287,7 +287,7 @@ fn a_slow_disk_takes_so_many_times_longer() {
 }
 
 #[test]
-fn a_sync_that_a_slow_disk_holds_up_ends_soon_once_it_is_slow_no_more() {
+fn a_delayed_sync_completes_soon_after_the_disk_recovers() {
     in_a_world(|world| async move {
         let node = world.node("node");
         make_file(&world, &node, "data/file").await;

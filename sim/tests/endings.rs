@@ -33,7 +33,7 @@ fn start_waiter(world: &World, notes: &Notes) -> Node {
 }
 
 #[test]
-fn a_crash_closes_the_sockets_and_the_peer_reads_the_end() {
+fn a_crash_closes_the_sockets_and_the_peer_reads_eof() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -89,7 +89,7 @@ fn a_crash_with_unread_bytes_resets_the_peer() {
 }
 
 #[test]
-fn a_loss_of_power_says_nothing() {
+fn a_power_loss_does_not_notify_the_peer() {
     in_a_world(|world| async move {
         let server = world.node("server");
         start_deaf(&server);
@@ -109,7 +109,7 @@ fn a_loss_of_power_says_nothing() {
 }
 
 #[test]
-fn a_machine_that_is_back_resets_old_connections_at_the_next_bytes() {
+fn a_rebooted_machine_resets_old_connections_when_data_arrives() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -142,7 +142,7 @@ fn a_machine_that_is_back_resets_old_connections_at_the_next_bytes() {
 }
 
 #[test]
-fn bytes_sent_to_a_dark_machine_are_answered_with_a_reset_once_it_is_back() {
+fn bytes_sent_to_a_powered_off_machine_cause_a_reset_after_it_boots() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -172,7 +172,7 @@ fn bytes_sent_to_a_dark_machine_are_answered_with_a_reset_once_it_is_back() {
 }
 
 #[test]
-fn what_was_written_is_delivered_even_if_its_writer_ends_at_once() {
+fn written_bytes_are_delivered_even_if_the_writer_exits_at_once() {
     in_a_world(|world| async move {
         let server = world.node("server");
         start(&server, |host| async move {
@@ -193,7 +193,7 @@ fn what_was_written_is_delivered_even_if_its_writer_ends_at_once() {
 }
 
 #[test]
-fn a_shutdown_is_seen_after_what_was_written_before_it() {
+fn a_shutdown_arrives_after_earlier_writes() {
     in_a_world(|world| async move {
         let server = world.node("server");
         start(&server, |host| async move {
@@ -219,7 +219,7 @@ fn a_shutdown_is_seen_after_what_was_written_before_it() {
 }
 
 #[test]
-fn bytes_that_had_not_left_are_lost_with_the_power() {
+fn unsent_bytes_are_lost_in_a_power_loss() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -264,7 +264,7 @@ fn a_restart_frees_ports_and_serves_again() {
 }
 
 #[test]
-fn a_paused_process_keeps_its_connections_and_answers_late() {
+fn a_paused_process_keeps_its_connections_and_responds_late() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {

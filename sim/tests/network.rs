@@ -70,7 +70,7 @@ fn each_link_has_its_own_latency() {
 }
 
 #[test]
-fn connecting_where_nobody_listens_is_refused_after_a_round_trip() {
+fn connecting_to_a_closed_port_is_refused_after_a_round_trip() {
     in_a_world(|world| async move {
         world.node("server");
         let client = world.node("client");
@@ -100,7 +100,7 @@ fn connecting_across_a_partition_times_out_and_is_not_refused() {
 }
 
 #[test]
-fn a_blocked_way_back_is_enough_to_keep_a_connection_from_being_made() {
+fn a_blocked_return_path_prevents_connecting() {
     in_a_world(|world| async move {
         let [server, client] = ["server", "client"].map(|name| world.node(name));
         start_echo(&server);
@@ -118,7 +118,7 @@ fn a_blocked_way_back_is_enough_to_keep_a_connection_from_being_made() {
 }
 
 #[test]
-fn what_waited_through_a_partition_arrives_soon_after_it_is_healed() {
+fn blocked_bytes_arrive_soon_after_a_partition_heals() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -138,7 +138,7 @@ fn what_waited_through_a_partition_arrives_soon_after_it_is_healed() {
 }
 
 #[test]
-fn bytes_in_flight_do_not_pass_a_partition_that_begins_under_way() {
+fn a_new_partition_blocks_bytes_in_flight() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -204,7 +204,7 @@ fn two_partitions_over_one_link_both_have_to_heal() {
 }
 
 #[test]
-fn what_was_held_arrives_in_one_burst() {
+fn held_bytes_arrive_in_one_burst() {
     in_a_world(|world| async move {
         let [server, client] = ["server", "client"].map(|name| world.node(name));
         start(&server, |host| async move {
@@ -253,7 +253,7 @@ fn sixty_four_mebibytes_to_a_peer_that_never_reads_stop_at_the_window() {
 }
 
 #[test]
-fn a_loss_is_a_delay_and_never_a_gap() {
+fn packet_loss_causes_a_delay_and_never_a_gap() {
     in_a_world(|world| async move {
         start_echo(&world.node("server"));
         world.network().set_default(LinkSettings { loss: 0.2, ..LinkSettings::constant(LATENCY) });
@@ -278,7 +278,7 @@ fn a_loss_is_a_delay_and_never_a_gap() {
 }
 
 #[test]
-fn bandwidth_bounds_what_arrives_in_a_second() {
+fn bandwidth_limits_throughput() {
     in_a_world(|world| async move {
         start_echo(&world.node("server"));
         let client = world.node("client");

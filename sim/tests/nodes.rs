@@ -12,7 +12,7 @@ use model::{BrokerId, Event, LeaderEpoch, Time};
 use sim::{Options, WORLD_EPOCH};
 
 #[test]
-fn waits_are_right_below_a_millisecond() {
+fn sleeps_are_accurate_below_a_millisecond() {
     in_a_world(|world| async move {
         let node = world.node("node");
         start(&node, |host| async move {
@@ -32,7 +32,7 @@ fn waits_are_right_below_a_millisecond() {
 }
 
 #[test]
-fn waits_that_are_called_off_wake_nobody_and_are_forgotten() {
+fn cancelled_sleeps_wake_no_task_and_are_removed() {
     in_a_world(|world| async move {
         let node = world.node("node");
         start(&node, |host| async move {
@@ -76,7 +76,7 @@ fn each_node_has_its_own_clocks() {
 }
 
 #[test]
-fn each_process_has_its_own_chance() {
+fn each_process_has_its_own_random_stream() {
     let notes = Notes::default();
     let seen = notes.clone();
     in_a_world(|world| async move {
@@ -130,7 +130,7 @@ fn all_tasks_of_a_process_end_with_it() {
 }
 
 #[test]
-fn the_trace_tells_lives_in_order() {
+fn the_trace_records_process_lifecycles_in_order() {
     let outcome = in_a_world(|world| async move {
         let node = world.node("node");
         start_echo(&node);
@@ -214,7 +214,7 @@ fn a_disk_outlives_its_processes() {
 }
 
 #[test]
-fn a_name_that_no_node_has_is_not_found() {
+fn an_unknown_host_name_does_not_resolve() {
     in_a_world(|world| async move {
         let node = world.node("node");
         start(&node, |host| async move {

@@ -1,4 +1,4 @@
-//! Networks that are not cut but ill: slow cards, requests refused and lost, connections reset, forgotten, stranded, given up.
+//! Degraded networks: slow cards, refused and lost connects, and reset, forgotten, stranded or timed-out connections.
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -51,7 +51,7 @@ fn between(world: &World) -> Links {
 }
 
 #[test]
-fn a_slow_card_is_shared_by_all_links_of_its_machine_and_by_no_other() {
+fn a_slow_network_card_limits_all_links_of_its_machine_and_no_others() {
     in_a_world(|world| async move {
         let [server, one, other, bystander] = ["server", "one", "other", "bystander"].map(|name| world.node(name));
         for node in [&server, &bystander] {
@@ -93,7 +93,7 @@ fn a_slow_card_is_shared_by_all_links_of_its_machine_and_by_no_other() {
 }
 
 #[test]
-fn what_waits_for_a_slow_card_leaves_at_once_when_it_is_slow_no_more() {
+fn queued_bytes_are_sent_at_once_when_a_slow_network_card_recovers() {
     in_a_world(|world| async move {
         let [server, client] = ["server", "client"].map(|name| world.node(name));
         world.network().set_card(client.index(), Some(1_000));
@@ -123,7 +123,7 @@ fn what_waits_for_a_slow_card_leaves_at_once_when_it_is_slow_no_more() {
 }
 
 #[test]
-fn a_refused_request_is_answered_at_once_and_connections_go_on() {
+fn a_refused_connect_fails_at_once_and_open_connections_continue() {
     in_a_world(|world| async move {
         let notes = Notes::default();
         let server = world.node("server");
@@ -150,7 +150,7 @@ fn a_refused_request_is_answered_at_once_and_connections_go_on() {
 }
 
 #[test]
-fn a_request_that_is_lost_times_out_and_connections_go_on() {
+fn a_dropped_connect_times_out_and_open_connections_continue() {
     in_a_world(|world| async move {
         let notes = Notes::default();
         let server = world.node("server");
@@ -170,7 +170,7 @@ fn a_request_that_is_lost_times_out_and_connections_go_on() {
 }
 
 #[test]
-fn a_reset_tells_both_ends_and_new_connections_are_made() {
+fn a_reset_reaches_both_ends_and_new_connections_work() {
     in_a_world(|world| async move {
         let (notes, server_notes) = (Notes::default(), Notes::default());
         let server = world.node("server");
@@ -203,7 +203,7 @@ fn a_reset_tells_both_ends_and_new_connections_are_made() {
 }
 
 #[test]
-fn a_forgotten_connection_seems_alive_to_its_peer_until_that_sends() {
+fn a_forgotten_connection_seems_alive_until_the_peer_sends() {
     for (says_more, notes_expected) in
         [(None, &[][..]), (Some(seconds(5)), &["wrote fine", "read ConnectionReset"][..])]
     {
@@ -221,7 +221,7 @@ fn a_forgotten_connection_seems_alive_to_its_peer_until_that_sends() {
 }
 
 #[test]
-fn nothing_passes_on_a_stranded_connection_and_new_ones_are_made() {
+fn a_stranded_connection_delivers_nothing_and_new_connections_work() {
     in_a_world(|world| async move {
         let notes = Notes::default();
         start_echo(&world.node("server"));
@@ -243,7 +243,7 @@ fn nothing_passes_on_a_stranded_connection_and_new_ones_are_made() {
 }
 
 #[test]
-fn who_hears_no_answer_gives_up_after_a_quarter_of_an_hour_and_not_before() {
+fn an_unacknowledged_sender_times_out_after_15_minutes_and_not_before() {
     for (cut_for, expected) in [
         (GIVEN_UP_AFTER - seconds(10), &["wrote fine", "read fine"][..]),
         (GIVEN_UP_AFTER + seconds(10), &["wrote fine", "read TimedOut"][..]),
@@ -268,7 +268,7 @@ fn who_hears_no_answer_gives_up_after_a_quarter_of_an_hour_and_not_before() {
 }
 
 #[test]
-fn who_gave_up_resets_a_peer_that_speaks_later() {
+fn a_timed_out_connection_resets_a_peer_that_sends_later() {
     in_a_world(|world| async move {
         let notes = Notes::default();
         let server = world.node("server");
@@ -297,7 +297,7 @@ fn who_gave_up_resets_a_peer_that_speaks_later() {
 }
 
 #[test]
-fn who_waits_for_nothing_waits_through_any_partition() {
+fn an_idle_connection_survives_any_partition() {
     in_a_world(|world| async move {
         let notes = Notes::default();
         start_deaf(&world.node("server"));

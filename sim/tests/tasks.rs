@@ -27,7 +27,7 @@ async fn waker() -> Waker {
 }
 
 #[test]
-fn a_process_that_is_always_busy_gives_way_to_another() {
+fn a_busy_process_does_not_starve_another() {
     let outcome = in_a_world(|world| async move {
         let was_there = Arc::new(AtomicBool::new(false));
         let seen = was_there.clone();
@@ -89,14 +89,14 @@ fn order_of_waking(seed: u64) -> Vec<String> {
 }
 
 #[test]
-fn which_task_of_a_process_goes_on_is_chance_and_the_seed_s() {
+fn the_order_of_tasks_is_random_and_decided_by_the_seed() {
     let orders: BTreeSet<Vec<String>> = (1..60).map(order_of_waking).collect();
     assert_eq!(orders.len(), 6, "{orders:?}");
     assert_eq!(order_of_waking(7), order_of_waking(7));
 }
 
 #[test]
-fn a_waker_that_strayed_into_another_world_wakes_nobody_there() {
+fn a_waker_from_another_world_wakes_no_task() {
     let stray = in_a_world(|world| async move {
         let kept = Arc::new(Mutex::new(None));
         let slot = kept.clone();

@@ -8,14 +8,14 @@ use toml::de::DeTable;
 use super::{Checked, Found};
 use crate::cluster::{ConfigValue, RELEASE, configure, decided_by_simulator};
 use crate::error::{Mistake, ScenarioError};
-use crate::extended::ExtendedScenario;
 use crate::fault::{FaultKind, NodeFault, OperatorFault, Reconfigure, Roll};
 use crate::parse::{Step, locate};
 use crate::scenario::Scenario;
+use crate::spec::Spec;
 
 const IN_SYNC_MIN: &str = "min.insync.replicas";
 
-pub(super) fn check(scenario: &ExtendedScenario) -> Checked {
+pub(super) fn check(scenario: &Spec) -> Checked {
     let first_error = problems(scenario).into_iter().find(|(severity, _)| *severity == Severity::Error);
     first_error.map_or(Ok(()), |(_, found)| Err(found))
 }
@@ -24,11 +24,11 @@ impl Scenario {
     /// The warnings about its configuration keys, placed in `text`, from which it was parsed. They include settings
     /// that `broker serve` refuses and a scenario may still simulate, such as a session shorter than a heartbeat.
     pub fn config_warnings(&self, file_name: &str, text: &str) -> Vec<ScenarioError> {
-        ExtendedScenario::from(self.clone()).config_warnings(file_name, text)
+        Spec::from(self.clone()).config_warnings(file_name, text)
     }
 }
 
-impl ExtendedScenario {
+impl Spec {
     /// See [`Scenario::config_warnings`].
     pub fn config_warnings(&self, file_name: &str, text: &str) -> Vec<ScenarioError> {
         let tree = DeTable::parse(text).map(toml::Spanned::into_inner).unwrap_or_default();
@@ -39,7 +39,7 @@ impl ExtendedScenario {
 }
 
 /// The keys of a fault are checked on top of the cluster's.
-fn problems(scenario: &ExtendedScenario) -> Vec<(Severity, Found)> {
+fn problems(scenario: &Spec) -> Vec<(Severity, Found)> {
     let mut config = scenario.cluster.default_config();
     let path = path!["cluster", "config"];
     let mut problems = problems_of(&mut config, &path, &scenario.cluster.config);

@@ -4,16 +4,16 @@ use super::{
     Checked, between, in_time, known_partition, known_phase, never_nothing, no_topic, some_time, up_to, words, wrong,
 };
 use crate::expect::{Goal, Reach};
-use crate::extended::ExtendedScenario;
 use crate::fault::{
-    Clock, ClockFault, Condition, DiskFault, ExtendedFault, ExtendedKind, FaultKind, Moment, NetworkFault, NodeFault,
+    Clock, ClockFault, Condition, DiskFault, FaultAction, FaultKind, FaultSpec, Moment, NetworkFault, NodeFault,
     Reconfigure, Sectors, Trigger, When,
 };
 use crate::parse::Step;
+use crate::spec::Spec;
 use crate::words::{LogDir, Selector, nearest};
 use crate::workload::Workload;
 
-pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedFault) -> Checked {
+pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked {
     let here = |key: &str| path!["faults", place, key];
     let phase = known_phase(scenario, here("during"), fault.during.as_deref())?;
     match fault.when {
@@ -43,11 +43,11 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
         return wrong(here("spare_quorum"), "`spare_quorum` goes with `wiped_disk`", "remove `spare_quorum`");
     }
     let has_disk = match &fault.kind {
-        ExtendedKind::Base(FaultKind::Node(fault)) => have_disks(scenario, fault.of()),
-        ExtendedKind::Base(FaultKind::Disk(_) | FaultKind::Operator(_)) | ExtendedKind::DamagedFile(_) => true,
-        ExtendedKind::Base(FaultKind::Network(_) | FaultKind::Clock(_))
-        | ExtendedKind::LateRequests(_)
-        | ExtendedKind::ObjectStore(_) => false,
+        FaultAction::Base(FaultKind::Node(fault)) => have_disks(scenario, fault.of()),
+        FaultAction::Base(FaultKind::Disk(_) | FaultKind::Operator(_)) | FaultAction::DamagedFile(_) => true,
+        FaultAction::Base(FaultKind::Network(_) | FaultKind::Clock(_))
+        | FaultAction::LateRequests(_)
+        | FaultAction::ObjectStore(_) => false,
     };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
@@ -58,30 +58,30 @@ pub(super) fn fault(scenario: &ExtendedScenario, place: usize, fault: &ExtendedF
         return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
     }
     match &fault.kind {
-        ExtendedKind::Base(FaultKind::Node(fault)) => node(scenario, here(key), fault),
-        ExtendedKind::Base(FaultKind::Network(fault)) => network(scenario, here(key), fault),
-        ExtendedKind::Base(FaultKind::Disk(fault)) => disk(scenario, here(key), fault),
-        ExtendedKind::DamagedFile(damaged) if damaged.of.means_clients() => no_disk(here(key), &damaged.of),
-        ExtendedKind::DamagedFile(_) if fault.lasts.is_none() => {
+        FaultAction::Base(FaultKind::Node(fault)) => node(scenario, here(key), fault),
+        FaultAction::Base(FaultKind::Network(fault)) => network(scenario, here(key), fault),
+        FaultAction::Base(FaultKind::Disk(fault)) => disk(scenario, here(key), fault),
+        FaultAction::DamagedFile(damaged) if damaged.of.means_clients() => no_disk(here(key), &damaged.of),
+        FaultAction::DamagedFile(_) if fault.lasts.is_none() => {
             wrong(here(key), "`damaged_file` needs to know when the node starts again", "add for = \"1s\"")
         }
-        ExtendedKind::LateRequests(late) if late.from.as_ref().is_some_and(|from| !from.means_clients()) => {
+        FaultAction::LateRequests(late) if late.from.as_ref().is_some_and(|from| !from.means_clients()) => {
             wrong(here(key), "only the requests of clients can be late", "name a client, or remove `from`")
         }
-        ExtendedKind::LateRequests(late) if late.by.0.is_zero() => {
+        FaultAction::LateRequests(late) if late.by.0.is_zero() => {
             wrong(here(key), "the requests are late by no time", "write, for example, by = \"4s\"")
         }
-        ExtendedKind::ObjectStore(_) if !scenario.cluster.has_tiered_storage() => {
+        FaultAction::ObjectStore(_) if !scenario.cluster.has_tiered_storage() => {
             let help = "add \"remote.log.storage.system.enable\" = true to [cluster.config]";
             wrong(here(key), "the cluster has no object store", help)
         }
-        ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) | ExtendedKind::ObjectStore(_) => Ok(()),
-        ExtendedKind::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
-        ExtendedKind::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
+        FaultAction::DamagedFile(_) | FaultAction::LateRequests(_) | FaultAction::ObjectStore(_) => Ok(()),
+        FaultAction::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
+        FaultAction::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
     }
 }
 
-fn trigger(scenario: &ExtendedScenario, place: usize, trigger: &Trigger, moment: Option<Moment>) -> Checked {
+fn trigger(scenario: &Spec, place: usize, trigger: &Trigger, moment: Option<Moment>) -> Checked {
     let here = |key: &str| path!["faults", place, key];
     let brokers = scenario.cluster.brokers;
     match &trigger.after {
@@ -109,7 +109,7 @@ fn trigger(scenario: &ExtendedScenario, place: usize, trigger: &Trigger, moment:
     }
 }
 
-fn node(scenario: &ExtendedScenario, mut path: Vec<Step>, fault: &NodeFault) -> Checked {
+fn node(scenario: &Spec, mut path: Vec<Step>, fault: &NodeFault) -> Checked {
     match fault {
         NodeFault::PowerLoss(clients) if !have_disks(scenario, clients) => no_disk(path, clients),
         NodeFault::Restart(clients) if !have_disks(scenario, clients) => {
@@ -130,7 +130,7 @@ fn node(scenario: &ExtendedScenario, mut path: Vec<Step>, fault: &NodeFault) -> 
     }
 }
 
-fn disk(scenario: &ExtendedScenario, path: Vec<Step>, fault: &DiskFault) -> Checked {
+fn disk(scenario: &Spec, path: Vec<Step>, fault: &DiskFault) -> Checked {
     if !have_disks(scenario, fault.of()) {
         return no_disk(path, fault.of());
     }
@@ -169,7 +169,7 @@ fn disk(scenario: &ExtendedScenario, path: Vec<Step>, fault: &DiskFault) -> Chec
     }
 }
 
-fn log_dir(scenario: &ExtendedScenario, path: Vec<Step>, log_dir: &LogDir, is_wiped: bool) -> Checked {
+fn log_dir(scenario: &Spec, path: Vec<Step>, log_dir: &LogDir, is_wiped: bool) -> Checked {
     let most = scenario.cluster.log_dirs;
     match log_dir {
         LogDir::Number(1) if is_wiped => {
@@ -199,12 +199,12 @@ fn clock(path: Vec<Step>, fault: &ClockFault) -> Checked {
     }
 }
 
-fn workload(scenario: &ExtendedScenario, selector: &Selector) -> Option<Workload> {
+fn workload(scenario: &Spec, selector: &Selector) -> Option<Workload> {
     let name = selector.to_string();
     scenario.workloads().find(|workload| workload.name == name)
 }
 
-fn have_disks(scenario: &ExtendedScenario, selector: &Selector) -> bool {
+fn have_disks(scenario: &Spec, selector: &Selector) -> bool {
     let has_disk = |one: &Selector| !one.means_clients() || workload(scenario, one).is_some_and(|one| one.has_disk);
     selector.parts().iter().all(has_disk)
 }
@@ -213,7 +213,7 @@ fn no_disk(path: Vec<Step>, clients: &Selector) -> Checked {
     wrong(path, format!("{clients} has no disk"), "name a broker, or use `crash` or `pause` for a client")
 }
 
-fn network(scenario: &ExtendedScenario, mut path: Vec<Step>, fault: &NetworkFault) -> Checked {
+fn network(scenario: &Spec, mut path: Vec<Step>, fault: &NetworkFault) -> Checked {
     let nodes = scenario.cluster.brokers + scenario.cluster.controllers;
     match fault {
         NetworkFault::Partition(cut) | NetworkFault::Hold(cut)
@@ -254,11 +254,11 @@ const BRIDGE_MIN: u32 = 3;
 /// In a smaller one the neighbours are all.
 const RING_MIN: u32 = 4;
 
-pub(super) fn selector(scenario: &ExtendedScenario, path: Vec<Step>, selector: &Selector) -> Checked {
+pub(super) fn selector(scenario: &Spec, path: Vec<Step>, selector: &Selector) -> Checked {
     selector.parts().iter().try_for_each(|one| one_selector(scenario, path.clone(), one))
 }
 
-fn one_selector(scenario: &ExtendedScenario, path: Vec<Step>, selector: &Selector) -> Checked {
+fn one_selector(scenario: &Spec, path: Vec<Step>, selector: &Selector) -> Checked {
     if let Some(partition) = selector.partition() {
         let Some(topic) = scenario.topic(&partition.topic) else {
             return no_topic(scenario, path, &partition.topic);

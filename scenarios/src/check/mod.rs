@@ -7,9 +7,9 @@ use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
 use crate::error::Mistake;
 use crate::expect::INVARIANTS;
-use crate::extended::ExtendedScenario;
 use crate::parse::Step;
 use crate::scenario::{Phase, Scenario};
+use crate::spec::Spec;
 use crate::words::{Range, Span, nearest};
 use crate::workload::{OFFSETS_TOPIC, STATE_TOPIC};
 
@@ -26,12 +26,12 @@ pub(crate) type Found = (Vec<Step>, Mistake);
 pub(crate) type Checked = Result<(), Found>;
 
 /// The first mistake, and the path to it.
-pub(crate) fn first_mistake(scenario: &ExtendedScenario) -> Option<Found> {
+pub(crate) fn first_mistake(scenario: &Spec) -> Option<Found> {
     check(scenario, true).err()
 }
 
 /// The same of a cluster whose clients are none of the scenario's.
-pub(crate) fn first_mistake_of_ground(scenario: &ExtendedScenario) -> Option<Found> {
+pub(crate) fn first_mistake_of_ground(scenario: &Spec) -> Option<Found> {
     check(scenario, false).err()
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into
     Err((path, Mistake::new(message, help)))
 }
 
-fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
+fn check(scenario: &Spec, needs_work: bool) -> Checked {
     if scenario.title.trim().is_empty() {
         return wrong(path!["title"], "the title is empty", "say in one sentence what happens");
     }
@@ -93,7 +93,7 @@ fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
 }
 
 /// Only a served cluster can do without topics and clients.
-fn work(scenario: &ExtendedScenario) -> Checked {
+fn work(scenario: &Spec) -> Checked {
     if scenario.topics.is_empty() {
         return wrong(path![], "the scenario has no topic", "add a [[topics]] with a name");
     }
@@ -203,7 +203,7 @@ fn may_vote(scenario: &Scenario, here: Vec<Step>, node: u32) -> Checked {
     wrong(here, format!("node {node} is not a controller"), help)
 }
 
-fn quiet(scenario: &ExtendedScenario) -> Checked {
+fn quiet(scenario: &Spec) -> Checked {
     for (place, one) in scenario.quiet.leave.iter().enumerate() {
         let here = path!["quiet", "leave", place];
         if one.means_clients() {

@@ -1,15 +1,15 @@
-//! Checks of the operator's faults: each must be possible in its cluster, and its run must be one that the invariants can judge.
+//! Checks of operator faults: each must be possible in its cluster, and the invariants must be able to judge its run.
 
 use std::collections::BTreeSet;
 
 use super::{Checked, LOG_DIRS_MAX, between, is_broker, may_vote, wrong};
 use crate::change::{Change, ChangeKind};
-use crate::extended::ExtendedScenario;
 use crate::fault::{Misconfigure, OperatorFault, Roll};
 use crate::parse::Step;
+use crate::spec::Spec;
 use crate::words::Selector;
 
-pub(super) fn operator(scenario: &ExtendedScenario, path: Vec<Step>, fault: &OperatorFault) -> Checked {
+pub(super) fn operator(scenario: &Spec, path: Vec<Step>, fault: &OperatorFault) -> Checked {
     let here = |key: &str| [&path[..], &[key.into()]].concat();
     if fault.of().means_clients() {
         return wrong(path, format!("{} is not a broker or controller", fault.of()), "name brokers, or the controller");
@@ -49,7 +49,7 @@ pub(super) fn operator(scenario: &ExtendedScenario, path: Vec<Step>, fault: &Ope
     }
 }
 
-fn lists(scenario: &ExtendedScenario, path: &[Step], voters: Option<&[u32]>, log_dirs: Option<&[u32]>) -> Checked {
+fn lists(scenario: &Spec, path: &[Step], voters: Option<&[u32]>, log_dirs: Option<&[u32]>) -> Checked {
     let here = |key: &str| [path, &[key.into()]].concat();
     for (key, list) in [("voters", voters), ("log_dirs", log_dirs)] {
         if list.is_some_and(|list| list.is_empty() || list.iter().collect::<BTreeSet<_>>().len() < list.len()) {
@@ -61,7 +61,7 @@ fn lists(scenario: &ExtendedScenario, path: &[Step], voters: Option<&[u32]>, log
     log_dirs.try_for_each(|number| between(here("log_dirs"), "log_dirs", *number, 1, LOG_DIRS_MAX))
 }
 
-fn grow(scenario: &ExtendedScenario, path: Vec<Step>, of: &Selector) -> Checked {
+fn grow(scenario: &Spec, path: Vec<Step>, of: &Selector) -> Checked {
     let cluster = &scenario.cluster;
     for part in of.parts() {
         let Selector::Broker(broker) = part else {
@@ -77,7 +77,7 @@ fn grow(scenario: &ExtendedScenario, path: Vec<Step>, of: &Selector) -> Checked 
     enough_brokers(scenario, path, at_start, "run from the start")
 }
 
-fn retire(scenario: &ExtendedScenario, path: Vec<Step>, of: &Selector) -> Checked {
+fn retire(scenario: &Spec, path: Vec<Step>, of: &Selector) -> Checked {
     if !of.parts().iter().all(|part| matches!(part, Selector::Broker(_))) {
         return wrong(path, "brokers that are removed must be named by number", "write \"broker 4\"");
     }
@@ -86,15 +86,15 @@ fn retire(scenario: &ExtendedScenario, path: Vec<Step>, of: &Selector) -> Checke
     enough_brokers(scenario, path, scenario.cluster.brokers.saturating_sub(retired as u32), "remain")
 }
 
-fn enough_brokers(scenario: &ExtendedScenario, path: Vec<Step>, brokers: u32, when: &str) -> Checked {
+fn enough_brokers(scenario: &Spec, path: Vec<Step>, brokers: u32, when: &str) -> Checked {
     let Some(topic) = scenario.topics.iter().find(|topic| brokers < topic.replicas) else { return Ok(()) };
     let message =
         format!("topic \"{}\" has {} replicas, but only {brokers} brokers {when}", topic.name, topic.replicas);
     wrong(path, message, "give the topic fewer replicas, or the cluster more brokers")
 }
 
-/// The history checks know how a restore affects records, but not deletions, committed offsets, transactions or partitions.
-fn restore(scenario: &ExtendedScenario, path: Vec<Step>) -> Checked {
+/// History checks know how a restore affects records, but not deletions, committed offsets, transactions or partitions.
+fn restore(scenario: &Spec, path: Vec<Step>) -> Checked {
     if scenario.workloads().any(|workload| workload.uses_coordinators) {
         return wrong(
             path,

@@ -26,8 +26,8 @@ pub(super) fn check(scenario: &Scenario, security: &Security) -> Checked {
     for (place, change) in security.changes.iter().enumerate() {
         match change.action() {
             Err((key, why)) => {
-                let help = "write one of: allow, deny or revoke = \"alice Read Topic orders\", new_password or delete_user = \
-                            \"alice\", quota = \"alice producer_byte_rate 2000\"";
+                let help = "write one of: allow, deny or revoke = \"alice Read Topic orders\", new_password or \
+                            delete_user = \"alice\", quota = \"alice producer_byte_rate 2000\"";
                 return wrong(path!["security", "changes", place, key], why, help);
             }
             Ok(SecurityAction::NewPassword(user) | SecurityAction::DeleteUser(user))

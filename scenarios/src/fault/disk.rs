@@ -14,19 +14,19 @@
 //! misdirected_writes  the same, and it overwrites something else
 //! wiped_disk          the machine goes dark, and comes back with an empty disk
 //! ```
-//! Where brokers have several log directories, `log_dir` says on which of them: by number, or by a partition that lies there. A broker
-//! that gave one up goes on without it, until it is started again: when a dead disk comes back, or the world is healed.
+//! With several log directories, `log_dir` selects one: by number, or by a partition in it. A broker that took one
+//! offline continues without it until it restarts: when a dead disk returns, or the faults are healed.
 //!
-//! The last five destroy what was stored. They strike only where the *atlas* allows it, so that whatever is lost after all is
-//! the broker's doing; `atlas = "off"` lifts that, for lessons about losing too many copies. Its rules:
+//! The last five destroy what was stored. They strike only where the *atlas* allows it, so that whatever is lost after
+//! all is the broker's doing; `atlas = "off"` lifts that, for lessons about losing too many copies. Its rules:
 //!
 //! 1. Only logs of partitions are hurt, and a log only while another of its replicas is up, in sync and unhurt.
-//! 2. What is hurt counts as no copy: a node that is down starts on a hurt log only once it is out of the partition's in-sync
-//!    set. If it is the last one in there, the harm is undone first.
-//! 3. The metadata log and the vote of a voter are never hurt. Of three voters or more one may come back with an empty disk, always the same
-//!    one: the quorum does without it until it has caught up. Of fewer none does, since nobody could tell what it had promised.
-//! 4. Metadata knows what lay in each log directory (KIP-858). So a broker may come back with an empty one, or with nothing at all, though it
-//!    is in sync, if another one is that has the records, once nobody leads any more.
+//! 2. What is hurt counts as no copy: a node that is down starts on a hurt log only once it is out of the partition's
+//!    in-sync set. If it is the last one in there, the harm is undone first.
+//! 3. A voter's metadata log and vote are never damaged. Of three or more voters, one (always the same) may return with
+//!    an empty disk, and counts again once caught up. Of fewer, none does: its promises would be unknown.
+//! 4. Metadata knows what lay in each log directory (KIP-858). So a broker may come back with an empty one, or with
+//!    nothing at all, though it is in sync, if another one is that has the records, once nobody leads any more.
 //! 5. When the world is healed, so is every disk.
 
 use std::fmt;

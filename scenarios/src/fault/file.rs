@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
-    ExtendedFault, ExtendedKind, Fault, FaultKind, Flap, LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment,
+    Fault, FaultAction, FaultKind, FaultSpec, Flap, LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment,
     NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StoreFault,
     Swizzle, Trigger, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
 /// One line a kind: its key, what is written for it, and what it is. After the semicolon come the variants of
-/// `ExtendedKind`, as `key: Value => Variant,`.
+/// `FaultAction`, as `key: Value => Variant,`.
 macro_rules! kinds {
     (
         $($(#[doc = $doc:literal])+ $key:ident: $value:ty => $family:ident($fault:ident::$kind:ident),)+
@@ -79,29 +79,29 @@ macro_rules! kinds {
             }
         }
 
-        impl ExtendedKind {
+        impl FaultAction {
             /// The key that names it in files.
             pub fn key(&self) -> &'static str {
                 match self {
-                    ExtendedKind::Base(kind) => kind.key(),
-                    $(ExtendedKind::$added(_) => stringify!($added_key),)*
+                    FaultAction::Base(kind) => kind.key(),
+                    $(FaultAction::$added(_) => stringify!($added_key),)*
                 }
             }
 
             fn write(self, file: &mut FaultFile) {
                 match self {
-                    $(ExtendedKind::Base(FaultKind::$family($fault::$kind(value))) => file.$key = Some(value),)+
-                    $(ExtendedKind::$added(value) => file.$added_key = Some(value),)*
+                    $(FaultAction::Base(FaultKind::$family($fault::$kind(value))) => file.$key = Some(value),)+
+                    $(FaultAction::$added(value) => file.$added_key = Some(value),)*
                 }
             }
         }
 
         impl FaultFile {
             /// Every kind that is written, though one fault has but one.
-            fn kinds(self) -> impl Iterator<Item = ExtendedKind> {
+            fn kinds(self) -> impl Iterator<Item = FaultAction> {
                 let kinds = [
-                    $(self.$key.map(|value| ExtendedKind::Base(FaultKind::$family($fault::$kind(value)))),)+
-                    $(self.$added_key.map(ExtendedKind::$added),)*
+                    $(self.$key.map(|value| FaultAction::Base(FaultKind::$family($fault::$kind(value)))),)+
+                    $(self.$added_key.map(FaultAction::$added),)*
                 ];
                 kinds.into_iter().flatten()
             }
@@ -211,20 +211,20 @@ impl TryFrom<FaultFile> for Fault {
     type Error = String;
 
     fn try_from(file: FaultFile) -> Result<Fault, String> {
-        let fault = ExtendedFault::try_from(file)?;
+        let fault = FaultSpec::try_from(file)?;
         let newer_key = fault.trigger.as_ref().map(|_| "after").or(fault.spare_quorum.then_some("spare_quorum"));
         fault.base().filter(|_| newer_key.is_none()).ok_or_else(|| {
             let key = newer_key.unwrap_or(fault.kind.key());
-            let help = "use it in a scenario file; in Rust, read that file as an `ExtendedScenario`";
+            let help = "use it in a scenario file; in Rust, read that file as an `Spec`";
             WordError::new(format!("`{key}` is not supported here"), help).pack()
         })
     }
 }
 
-impl TryFrom<FaultFile> for ExtendedFault {
+impl TryFrom<FaultFile> for FaultSpec {
     type Error = String;
 
-    fn try_from(file: FaultFile) -> Result<ExtendedFault, String> {
+    fn try_from(file: FaultFile) -> Result<FaultSpec, String> {
         let wrong = |message: String, help: &str| Err(WordError::new(message, help).pack());
         let how = "write at = \"4s\" for one fault, or every = \"3s..8s\" (optionally with \
                    between = \"5s..18s\") to repeat it";
@@ -245,7 +245,7 @@ impl TryFrom<FaultFile> for ExtendedFault {
         }
         let mut kinds = file.kinds();
         match (kinds.next(), kinds.next()) {
-            (Some(kind), None) => Ok(ExtendedFault { when, trigger, moment, kind, lasts, during, spare_quorum }),
+            (Some(kind), None) => Ok(FaultSpec { when, trigger, moment, kind, lasts, during, spare_quorum }),
             (None, _) => wrong("the fault has no kind".into(), &format!("write one of: {}", KEYS.join(", "))),
             (Some(one), Some(other)) => wrong(
                 format!("one fault has two kinds, `{}` and `{}`", one.key(), other.key()),
@@ -257,12 +257,12 @@ impl TryFrom<FaultFile> for ExtendedFault {
 
 impl From<Fault> for FaultFile {
     fn from(fault: Fault) -> FaultFile {
-        ExtendedFault::from(fault).into()
+        FaultSpec::from(fault).into()
     }
 }
 
-impl From<ExtendedFault> for FaultFile {
-    fn from(fault: ExtendedFault) -> FaultFile {
+impl From<FaultSpec> for FaultFile {
+    fn from(fault: FaultSpec) -> FaultFile {
         let (lasts, during, spare_quorum) = (fault.lasts, fault.during, fault.spare_quorum);
         let mut file = FaultFile { lasts, during, spare_quorum, when: fault.moment, ..FaultFile::default() };
         match fault.when {

@@ -13,18 +13,18 @@
 //!             damaged_metadata  old_disk  unmounted  duplicate  misconfigure
 //! file.rs     how a fault is written, and which key means which kind
 //! ```
-//! A new kind is a variant of [`ExtendedKind`] and a line at the end of the list in `file.rs`.
+//! A new kind is a variant of [`FaultAction`] and a line at the end of the list in `file.rs`.
 
 mod clock;
 mod damaged_file;
 mod disk;
-mod extended;
 mod file;
 mod late_requests;
 mod network;
 mod node;
 mod object_store;
 mod operator;
+mod spec;
 mod trigger;
 
 use std::fmt;
@@ -35,7 +35,6 @@ use serde::{Deserialize, Serialize};
 pub use clock::{Clock, ClockFault};
 pub use damaged_file::{DamagedFile, FileDamage, StopKind};
 pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, Lies, Operation, Sectors, SlowDisk, Wiped};
-pub use extended::{ExtendedFault, ExtendedKind};
 use file::FaultFile;
 pub use late_requests::{Api, LateRequests};
 pub use network::{
@@ -44,6 +43,7 @@ pub use network::{
 pub use node::{NodeFault, Reconfigure};
 pub use object_store::StoreFault;
 pub use operator::{Backup, LostVoters, Misconfigure, OldDisk, OperatorFault, Roll, Taken, Unmounted};
+pub use spec::{FaultAction, FaultSpec};
 pub use trigger::{Condition, Trigger};
 
 use crate::words::{Range, Selector};
@@ -67,7 +67,7 @@ pub struct Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
     At(Range),
-    /// Again so long after the last one's begin, from `between.from` to `between.to`; without bounds, through the whole run.
+    /// Repeats this long after each start, from `between.from` to `between.to`; without bounds, for the whole run.
     Every {
         every: Range,
         between: Option<Range>,

@@ -4,7 +4,7 @@
 //! crash       the process dies; what it wrote is still in the machine's page cache
 //! power_loss  the machine goes dark: what was not synced is lost or torn; its peers see no end of their connections
 //! restart     an orderly stop, and a start after `for`
-//! reconfigure the same, and it starts with another configuration, until the end of the run: another version is rolled out
+//! reconfigure the same, with another configuration until the end of the run, as when another version is rolled out
 //! pause       the node stands still, and wakes late
 //! ```
 

@@ -14,8 +14,8 @@
 //! duplicate        mistake: a second process starts with the id of a running node
 //! misconfigure     mistake: a node starts with a configuration that it must refuse
 //! ```
-//! Each is complete in itself: the operator also corrects the mistake, or finishes the procedure. So a scenario stays valid when
-//! the shrinker removes one. There is one operator, who does one thing at a time.
+//! Each is complete in itself: the operator also corrects the mistake, or finishes the procedure. So a scenario stays
+//! valid when the shrinker removes one. There is one operator, who does one thing at a time.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -8,19 +8,19 @@ use proptest::sample::select;
 
 use super::{Profile, faults, sample};
 use crate::check::first_mistake;
-use crate::extended::ExtendedScenario;
 use crate::fault::{
     Clients, Cut, Direction, DiskError, DiskFault, Fault, FaultKind, Moment, NetworkFault, NodeFault, Operation, When,
 };
+use crate::spec::Spec;
 use crate::words::{Range, Selector};
 
 const FAULTS_MAX: usize = 6;
 /// Longer than the session of a broker or of a group member.
 const LASTS_MS_MAX: u64 = 8_000;
 
-impl ExtendedScenario {
+impl Spec {
     /// The same scenario with up to six more faults of its workloads, its brokers and its network.
-    pub fn with_random_faults(&self, seed: u64) -> ExtendedScenario {
+    pub fn with_random_faults(&self, seed: u64) -> Spec {
         let of_workloads = self.workloads().filter_map(|workload| workload.selector()).flat_map(faults_of);
         let profiles = [Profile::Nodes, Profile::Network].into_iter().filter(|_| !self.topics.is_empty());
         let of_cluster = profiles.flat_map(|profile| sample(seed, b"cluster ", faults::faults(profile, &self.topics)));
@@ -35,7 +35,7 @@ impl ExtendedScenario {
         self.with(sample(seed, b"added   ", vec(fault, 1..=FAULTS_MAX)))
     }
 
-    fn with(&self, faults: impl IntoIterator<Item = Fault>) -> ExtendedScenario {
+    fn with(&self, faults: impl IntoIterator<Item = Fault>) -> Spec {
         let mut scenario = self.clone();
         scenario.faults.extend(faults);
         scenario

@@ -1,6 +1,6 @@
 //! At whom a random fault is aimed: faults that are aimed find more than faults that are strewn.
 //!
-//! What many strategies are made of is boxed: their types would grow with each other, and the time to compile them with the types.
+//! Shared parts of strategies are boxed: otherwise their nested types would grow, and compile times with them.
 
 use proptest::prelude::*;
 use proptest::sample::select;

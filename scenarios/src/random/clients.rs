@@ -15,7 +15,7 @@ use crate::workload::{Acks, Consumer, Producer, ReadFrom, Sleep};
 
 const NAMES: [&str; 2] = ["orders", "payments"];
 
-/// Records a second of one who sends large ones: with more, their copies on simulated disks are most of what a run takes of memory.
+/// Records per second of a producer of large records. Above it, their copies on simulated disks dominate memory use.
 const LARGE_RATE_MAX: u32 = 100;
 
 pub(super) fn topics() -> impl Strategy<Value = Vec<Topic>> {
@@ -32,8 +32,8 @@ pub(super) fn topics() -> impl Strategy<Value = Vec<Topic>> {
     })
 }
 
-/// One to three. In some scenarios nobody sends again what failed, and in others all are idempotent: then requests follow each other without
-/// waiting, and nothing may appear twice.
+/// One to three. In some scenarios nobody sends again what failed, and in others all are idempotent: then requests
+/// follow each other without waiting, and nothing may appear twice.
 pub(super) fn producers(topics: &[Topic]) -> impl Strategy<Value = Vec<Producer>> + use<> {
     let topics = topics.to_vec();
     // Each as it likes, or all the same: idempotent, or with so many retries.

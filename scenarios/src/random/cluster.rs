@@ -1,7 +1,7 @@
 //! Random clusters: mostly three brokers that are controllers too, and often impatient.
 //!
-//! With the usual timeouts most faults are over before anybody is given up; with short ones a run of half a minute sees many
-//! elections. Small segments make logs roll, so that recovery and truncation meet their edges.
+//! With the usual timeouts most faults are over before anybody is given up; with short ones a run of half a minute sees
+//! many elections. Small segments make logs roll, so that recovery and truncation meet their edges.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use proptest::sample::select;
 
 use crate::cluster::{Cluster, ConfigValue, FlushPolicy};
 
-/// What may be turned: keys that belong together, and settings of them that a cluster in good health lives with. Heartbeats fit into
-/// sessions, and waiting for records into what replicas may lag and requests may take, whatever is drawn of the others.
+/// Groups of related keys, with values that a healthy cluster tolerates. In every combination, heartbeats fit into
+/// sessions, and fetch waits into the replica lag limit and the request timeout.
 const KNOBS: &[Knob] = &[
     Knob {
         keys: &["broker.heartbeat.interval.ms", "broker.session.timeout.ms"],

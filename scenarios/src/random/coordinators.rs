@@ -1,5 +1,5 @@
-//! Situations of groups and transactions that independent faults and clients hardly ever bring about. One scenario of the
-//! standard profile in six has one of them, on a topic of its own.
+//! Situations of groups and transactions that independent faults and clients hardly ever bring about. One scenario of
+//! the standard profile in six has one of them, on a topic of its own.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use super::{Profile, knobs, workers};
 use crate::change::{Change, ChangeKind};
 use crate::cluster::{ConfigValue, Topic};
 use crate::expect::Expect;
-use crate::extended::ExtendedScenario;
 use crate::fault::{Atlas, Clients, Cut, Direction, DiskFault, Fault, FaultKind, NetworkFault, Wiped};
 use crate::group::{Commits, Group, GroupProtocol};
 use crate::scenario::Scenario;
+use crate::spec::Spec;
 use crate::words::{Chance, PartitionName, Range, Rate, Selector, Span};
 use crate::workload::{Consumer, Job, OFFSETS_TOPIC, Producer, ReadFrom, STATE_TOPIC, Worker};
 
@@ -78,7 +78,7 @@ pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Sc
 
 /// The disk with the only share state may be a voter's. If only two voters are left, its loss ends the quorum, which
 /// no cluster survives without `broker quorum recover`.
-pub(super) fn spare_quorum(scenario: &mut ExtendedScenario) {
+pub(super) fn spare_quorum(scenario: &mut Spec) {
     let mut faults = scenario.all_faults();
     for fault in &mut faults {
         fault.spare_quorum =
@@ -133,7 +133,16 @@ impl Situation {
                 config.extend(knobs(SHORT_SESSIONS));
                 // A partition whose only disk is lost stays offline until the operator accepts the loss.
                 let has_one_copy = config.get("offsets.topic.replication.factor") == Some(&ConfigValue::Number(1));
-                for topic in [STATE_TOPIC].into_iter().chain(has_one_copy.then_some(OFFSETS_TOPIC)) {
+                let is_moved_to_one = |name: &str| {
+                    scenario.changes.iter().any(|change| {
+                        matches!(
+                            &change.kind, ChangeKind::Reassign(moved) if moved.topic == name && moved.to.len() == 1
+                        )
+                    })
+                };
+                let single = scenario.topics.iter().filter(|topic| topic.replicas == 1 || is_moved_to_one(&topic.name));
+                let single: Vec<&str> = single.map(|topic| topic.name.as_str()).collect();
+                for topic in [STATE_TOPIC].into_iter().chain(has_one_copy.then_some(OFFSETS_TOPIC)).chain(single) {
                     scenario
                         .changes
                         .push(Change { at: seconds(at_seconds + 8), kind: ChangeKind::ElectUnclean(topic.into()) });

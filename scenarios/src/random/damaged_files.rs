@@ -9,10 +9,8 @@ use proptest::sample::select;
 use super::exclusions::excluded;
 use super::{Profile, sample};
 use crate::cluster::{ConfigValue, FlushPolicy};
-use crate::extended::ExtendedScenario;
-use crate::fault::{
-    Atlas, DamagedFile, ExtendedFault, ExtendedKind, FaultKind, FileDamage, OperatorFault, StopKind, When,
-};
+use crate::fault::{Atlas, DamagedFile, FaultAction, FaultKind, FaultSpec, FileDamage, OperatorFault, StopKind, When};
+use crate::spec::Spec;
 use crate::words::{Range, Selector};
 
 /// Each gives the cluster and the workload.
@@ -36,7 +34,7 @@ const FILES: &[&str] = &[
     "__cluster_metadata-0/",
 ];
 
-pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
     if !matches!(profile, Profile::Standard | Profile::Disk) {
         return;
     }
@@ -61,8 +59,8 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
 }
 
 /// A scenario file without its goals, under the name and the seed of `drawn`.
-pub(super) fn in_place_of(drawn: &ExtendedScenario, text: &str) -> ExtendedScenario {
-    let parsed = ExtendedScenario::parse("a scenario of the catalogue", text);
+pub(super) fn in_place_of(drawn: &Spec, text: &str) -> Spec {
+    let parsed = Spec::parse("a scenario of the catalogue", text);
     let mut scenario = parsed.unwrap_or_else(|error| unreachable!("the catalogue is tested: {error}"));
     let base = &mut scenario.base;
     (base.title, base.teaches, base.seed) = (drawn.title.clone(), drawn.teaches.clone(), drawn.seed);
@@ -70,7 +68,7 @@ pub(super) fn in_place_of(drawn: &ExtendedScenario, text: &str) -> ExtendedScena
     scenario
 }
 
-fn single_node(drawn: &ExtendedScenario, seed: u64) -> ExtendedScenario {
+fn single_node(drawn: &Spec, seed: u64) -> Spec {
     let mut scenario = in_place_of(drawn, sample(seed, b"one node", select(SINGLE_NODES)));
     let fault = fault(Atlas::Off);
     let (fault, segment_bytes) = sample(seed, b"damaged ", (fault, select(&[4_096, 1 << 20][..])));
@@ -79,7 +77,7 @@ fn single_node(drawn: &ExtendedScenario, seed: u64) -> ExtendedScenario {
     scenario
 }
 
-fn fault(atlas: Atlas) -> impl Strategy<Value = ExtendedFault> {
+fn fault(atlas: Atlas) -> impl Strategy<Value = FaultSpec> {
     use FileDamage::{Empty, Flip, Foreign, Remove, Shorten, Zero};
     let damages = select(&[Flip, Flip, Flip, Zero, Shorten, Empty, Remove, Foreign][..]);
     let stops = select(&[StopKind::Clean, StopKind::Crash, StopKind::PowerLoss][..]);
@@ -88,7 +86,7 @@ fn fault(atlas: Atlas) -> impl Strategy<Value = ExtendedFault> {
         let file = if excluded(Excuse::OnlyVoterSpared, is_only_voter) { FILES[0] } else { file };
         // A clean stop leaves no journal.
         let stop = if file == "journal/" && stop == StopKind::Clean { StopKind::PowerLoss } else { stop };
-        let kind = ExtendedKind::DamagedFile(DamagedFile {
+        let kind = FaultAction::DamagedFile(DamagedFile {
             of: Selector::RandomBroker,
             file: file.into(),
             damage,
@@ -96,6 +94,6 @@ fn fault(atlas: Atlas) -> impl Strategy<Value = ExtendedFault> {
             atlas,
         });
         let [at, lasts] = [at, lasts].map(|ms| Range::exactly(Duration::from_millis(ms)));
-        ExtendedFault { lasts: Some(lasts), ..ExtendedFault::new(When::At(at), kind) }
+        FaultSpec { lasts: Some(lasts), ..FaultSpec::new(When::At(at), kind) }
     })
 }

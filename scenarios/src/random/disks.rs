@@ -1,8 +1,8 @@
-//! Random disks: in some runs brokers keep their logs in several directories, as on so many disks, and lose one of them, or the only one.
+//! Random disks: in some runs brokers have several log directories, one per disk, and lose one, or their only one.
 //!
-//! Disks that are strewn with faults show that a broker goes on with the others. What metadata knows of directories shows when the power of
-//! all brokers fails and one is back with a new disk, or with its own not mounted: by its name it is in sync as it always was. The controller falls too, so that
-//! the next one misses all of them at once, and none outlives the others in the in-sync set.
+//! Scattered disk faults show that a broker continues with its other disks. Directory metadata is tested when all
+//! brokers lose power and one returns with a new or unmounted disk, still in sync by its id. The controller fails too,
+//! so that the next one fences all of them at once, and none outlasts the others in the in-sync set.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -50,7 +50,7 @@ const BLACKOUTS: usize = 2;
 const FIRST: std::ops::RangeInclusive<u64> = 3_000..=6_000;
 const NEXT: u64 = 9_000;
 
-/// Milliseconds: for how long the one is dark at least whose disk is replaced, for how long the others are, and the controller.
+/// Downtimes in milliseconds: of the broker whose disk is replaced (at least), of the others, and of the controller.
 const REPLACED_IN: std::ops::RangeInclusive<u64> = 500..=3_000;
 const DARK: std::ops::RangeInclusive<u64> = 2_500..=7_000;
 const UNCONTROLLED: u64 = 1_000;
@@ -128,7 +128,7 @@ fn blackouts(topics: &[Topic], count: u32) -> impl Strategy<Value = Vec<Fault>> 
 type Blackout = (PartitionName, Option<LogDir>, u64, u64);
 
 impl Disks {
-    /// Where the power of all brokers fails, hardly anything else does; and not where voters change: others would have their numbers.
+    /// If all brokers lose power, little else fails. Not if voters change: other nodes would have their ids.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some(log_dirs) = self.log_dirs else { return };
         scenario.cluster.log_dirs = log_dirs;

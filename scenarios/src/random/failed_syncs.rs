@@ -1,6 +1,6 @@
 //! Random failed syncs: in a few runs one broker's syncs fail and its power goes, again and again.
 //!
-//! The page cache hides what a failed sync has lost, so only a power loss soon afterwards shows whether the broker relied on it.
+//! The page cache hides what a failed sync lost, so only a power loss soon after shows if the broker relied on it.
 
 use proptest::prelude::*;
 

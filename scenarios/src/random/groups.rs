@@ -1,7 +1,7 @@
-//! Random groups: in half of the runs some of those who read share their work, by one protocol or the other or by both, and commit.
+//! Random groups: in half of the runs some consumers form a group, with either protocol or both, and commit offsets.
 //!
-//! Who reads in a group was drawn to read anyway; where that is one alone, others like it come. Now and then a fault that strikes a broker
-//! strikes the group's coordinator instead, and in half of the groups a member dies and comes back, again and again.
+//! Members are consumers that were generated anyway; a single one gets copies. Sometimes a broker fault hits the
+//! group's coordinator instead, and in half of the groups a member crashes and restarts repeatedly.
 
 use proptest::prelude::*;
 use proptest::sample::select;

@@ -1,4 +1,4 @@
-//! Random handovers: in some runs a leader stands still, or is cut off, until others have taken its place, and is back as they fall.
+//! Random handovers: in some runs a leader is paused or cut off until it is replaced, and returns as the others fail.
 //!
 //! Then nobody is left who could tell it what it missed, and its clients of before find it again.
 
@@ -30,8 +30,8 @@ const ROUNDS: u64 = 3;
 const FIRST: std::ops::RangeInclusive<u64> = 3_000..=5_000;
 const ROUND: u64 = 9_000;
 
-/// Milliseconds: for how long the leader is away (longer than its clients wait for an answer), for how long the others are, and how much
-/// sooner they go than it is back.
+/// Milliseconds: for how long the leader is away (longer than its clients wait for an answer), for how long the others
+/// are, and how much sooner they go than it is back.
 const AWAY: std::ops::RangeInclusive<u64> = 3_500..=5_500;
 const GONE: std::ops::RangeInclusive<u64> = 1_000..=3_500;
 const SOONER: std::ops::RangeInclusive<u64> = 0..=500;
@@ -79,8 +79,8 @@ fn cut_off(leader: Selector) -> FaultKind {
 }
 
 impl Handover {
-    /// Nothing else gets in the way of the handovers. Producers number what they send, so that a leader of before can tell what it missed; and
-    /// they forget now and then which leaders they had known.
+    /// Nothing else gets in the way of the handovers. Producers number what they send, so that a leader of before can
+    /// tell what it missed; and they forget now and then which leaders they had known.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         if self.faults.is_empty() {
             return;

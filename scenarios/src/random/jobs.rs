@@ -1,4 +1,4 @@
-//! Random jobs: in some of the scenarios that compact a topic, transactions write to it. Pipelines cannot, because their results have no keys.
+//! Random jobs: in some scenarios transactions write to a compacted topic. Pipelines cannot: their output has no keys.
 
 use evidence::Excuse;
 use proptest::option::weighted;

@@ -12,9 +12,9 @@ use proptest::sample::select;
 use super::exclusions::excluded;
 use super::{Profile, sample};
 use crate::check::first_mistake;
-use crate::extended::ExtendedScenario;
-use crate::fault::{ExtendedFault, ExtendedKind, FaultKind, NodeFault, Trigger, When};
+use crate::fault::{FaultAction, FaultKind, FaultSpec, NodeFault, Trigger, When};
 use crate::log_dir_moves::LogDirMove;
+use crate::spec::Spec;
 use crate::words::{Range, Selector, Throughput};
 
 const POINTS: &[&str] = &[
@@ -23,7 +23,7 @@ const POINTS: &[&str] = &[
     "a replica moved to another log directory",
 ];
 
-pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
     let chance = if 1 < scenario.cluster.log_dirs { 0.6 } else { 0.1 };
     if !matches!(profile, Profile::Standard | Profile::Long | Profile::Disk)
         || !sample(seed, b"log dirs", weighted(chance))
@@ -50,17 +50,17 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
 }
 
 /// Stops the first broker that reaches a step of the switch.
-fn crash() -> impl Strategy<Value = ExtendedFault> {
+fn crash() -> impl Strategy<Value = FaultSpec> {
     (select(POINTS), any::<bool>(), 0..10_u64, 100..4_000_u64).prop_map(|(point, loses_power, delay, lasts)| {
         let stop = if loses_power { NodeFault::PowerLoss } else { NodeFault::Crash };
-        let kind = ExtendedKind::Base(FaultKind::Node(stop(Selector::AllBrokers)));
+        let kind = FaultAction::Base(FaultKind::Node(stop(Selector::AllBrokers)));
         let trigger = point.parse().ok().map(|after| Trigger {
             delay: Some(millis(delay)),
             same_node: true,
             optional: true,
             ..Trigger::new(after)
         });
-        ExtendedFault { trigger, lasts: Some(millis(lasts)), ..ExtendedFault::new(When::At(millis(0)), kind) }
+        FaultSpec { trigger, lasts: Some(millis(lasts)), ..FaultSpec::new(When::At(millis(0)), kind) }
     })
 }
 

@@ -1,5 +1,5 @@
-//! Random memory pressure: in a few runs the nodes have a small memory budget, many producers send large records to one leader, and a
-//! consumer starts late and has much to fetch.
+//! Random memory pressure: in a few runs the nodes have a small memory budget, many producers send large records to one
+//! leader, and a consumer starts late and has much to fetch.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl Memory {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Memory(Some(budget)) = self else { return };
         scenario.cluster.config.insert("memory.budget.bytes".into(), ConfigValue::Number(budget));
-        // A JoinGroup response with the longest member ids is larger than this whole budget, and a broker must send it all the same.
+        // A JoinGroup response with the longest member ids exceeds this whole budget, and a broker must still send it.
         let is_extreme = |kind: &ChangeKind| matches!(kind, ChangeKind::ExtremeRequests(_) | ChangeKind::RunProgram(_));
         scenario.changes.retain(|change| !excluded(Excuse::NoExtremesInSmallBudget, is_extreme(&change.kind)));
         // The simulated network delivers a request in one piece; only buggify makes one hold its memory for a while.

@@ -1,4 +1,4 @@
-//! Random scenarios, swarm style: each enables some kinds of fault, at intensities of its own, and leaves the others out.
+//! Random scenarios, swarm style: each enables some kinds of fault, at intensities of its own, and omits the others.
 //!
 //! ```text
 //! scenarios(profile): a proptest strategy          random(seed, profile): its sample for a seed, with the seed pinned
@@ -107,10 +107,10 @@ pub use self::profile::{Generator, Profile};
 use crate::change::{AlterTopic, Change, ChangeKind};
 use crate::cluster::{Cluster, ConfigValue, RELEASE, Topic};
 use crate::expect::{Claims, Expect};
-use crate::extended::ExtendedScenario;
 use crate::old::Old;
 use crate::quiet::Quiet;
 use crate::scenario::{Format, Scenario};
+use crate::spec::Spec;
 use crate::words::{Range, Selector};
 
 /// Milliseconds: when the first faults come, and while there is time to see what comes of a change.
@@ -128,9 +128,9 @@ pub fn random(seed: u64, profile: Profile) -> Scenario {
     scenario
 }
 
-impl ExtendedScenario {
+impl Spec {
     /// The scenario that campaigns run for a seed: that of [`random`], and what only this type can hold.
-    pub fn random(seed: u64, profile: Profile) -> ExtendedScenario {
+    pub fn random(seed: u64, profile: Profile) -> Spec {
         let mut scenario = random(seed, profile).into();
         damaged_files::add_to(&mut scenario, seed, profile);
         returns::add_to(&mut scenario, seed, profile);
@@ -148,7 +148,7 @@ fn sample<S: Strategy>(seed: u64, label: &[u8; 8], strategy: S) -> S::Value {
     dice::Dice::new(seed, label).draw(strategy)
 }
 
-/// Scenarios of a profile, for property tests of one's own: `proptest! { fn holds(scenario in scenarios(Profile::Standard)) { … } }`.
+/// A profile's scenarios, for property tests: `proptest! { fn holds(scenario in scenarios(Profile::Standard)) { … } }`.
 pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
     if profile == Profile::Steady {
         return steady::scenarios().boxed();
@@ -302,26 +302,12 @@ mod tests {
     use crate::fault::{Fault, FaultKind, NodeFault};
 
     #[test]
-    fn every_random_scenario_is_a_scenario_file() {
-        for profile in Profile::ALL {
-            for seed in 0..1_200 {
-                let scenario = ExtendedScenario::random(seed, *profile);
-                let text = scenario.to_toml();
-                match ExtendedScenario::parse("random.toml", &text) {
-                    Ok(read) => assert_eq!(read, scenario, "{text}"),
-                    Err(error) => panic!("{error}\n{text}"),
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_seed_keeps_its_scenario() {
+    fn a_seed_always_generates_the_same_scenario() {
         insta::assert_snapshot!(random(7, Profile::Standard).to_toml());
     }
 
     #[test]
-    fn every_kind_of_a_profile_is_drawn_and_none_is_always_there() {
+    fn every_kind_in_a_profile_is_generated_sometimes_but_not_always() {
         for profile in Profile::ALL.iter().filter(|profile| **profile != Profile::Steady) {
             let mut with: BTreeMap<&str, usize> = BTreeMap::new();
             for seed in 0..1_200 {
@@ -340,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_without_faults_is_drawn_by_the_calm_profile_alone() {
+    fn only_the_calm_profile_generates_runs_without_faults() {
         for profile in Profile::ALL {
             let is_calm = |seed| random(seed, *profile).faults.is_empty();
             assert!((0..100).all(|seed| is_calm(seed) == (*profile == Profile::Calm)), "{profile}");
@@ -348,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn the_standard_profile_is_four_clients_on_three_brokers_in_the_mean() {
+    fn the_standard_profile_averages_four_clients_and_three_brokers() {
         // The few runs under memory pressure or saturation have many more producers by design.
         let is_usual =
             |one: &Scenario| !has_small_budget(one) && one.producers.iter().all(|producer| producer.count < 8);
@@ -370,13 +356,13 @@ mod tests {
 
     #[test]
     fn most_scenarios_but_not_all_have_less_traffic_between_faults() {
-        let rates = (0..400).map(|seed| ExtendedScenario::random(seed, Profile::Standard).traffic.between_faults);
+        let rates = (0..400).map(|seed| Spec::random(seed, Profile::Standard).traffic.between_faults);
         let full = rates.filter(Option::is_none).count();
         assert!((15..80).contains(&full), "{full} of 400");
     }
 
     #[test]
-    fn every_fault_of_an_operator_is_drawn() {
+    fn every_operator_fault_is_generated() {
         let faults = (0..1_200).flat_map(|seed| random(seed, Profile::Standard).faults);
         let faults = faults.filter(|fault| matches!(fault.kind, FaultKind::Operator(_)));
         let kinds: BTreeSet<&str> = faults.map(|fault| fault.kind.key()).collect();
@@ -392,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_run_is_a_standard_one_of_twice_the_time() {
+    fn a_long_run_is_a_standard_run_of_twice_the_duration() {
         for seed in 0..100 {
             let (short, long) = (random(seed, Profile::Standard), random(seed, Profile::Long));
             // Only the standard profile has slow transactions and the situations of `coordinators`.
@@ -453,7 +439,7 @@ mod tests {
         #![proptest_config(Config { cases: 64, failure_persistence: None, ..Config::default() })]
 
         #[test]
-        fn whatever_a_property_test_draws_can_be_written_and_read(scenario in scenarios(Profile::Standard)) {
+        fn every_scenario_from_a_property_test_round_trips(scenario in scenarios(Profile::Standard)) {
             let text = scenario.to_toml();
             prop_assert_eq!(Scenario::parse("drawn.toml", &text).map_err(|error| error.to_string()), Ok(scenario));
         }

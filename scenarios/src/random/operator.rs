@@ -1,8 +1,8 @@
 //! Random operators: a few runs are about one procedure or mistake.
 //!
-//! Such a run replaces what [`features`](super::seldom) would have added, and keeps only those other faults under which the outcome
-//! is certain. Disk faults never stay: a copy of a damaged disk cannot be repaired at the end. Mistakes that leave a cluster
-//! one failure away from losing data, or that cannot be told from a node that has moved, get no other faults at all.
+//! Such a run replaces what [`features`](super::seldom) would have added, and keeps only other faults with a certain
+//! outcome. Disk faults never stay: a copy of a damaged disk cannot be repaired at the end. Mistakes that leave a
+//! cluster one failure from data loss, or that look like a moved node, get no other faults at all.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -196,6 +196,10 @@ impl Operator {
                 scenario.claims.unclean_election = may_commit_alone.then_some(true);
                 for topic in &mut scenario.topics {
                     (topic.replicas, topic.min_insync_replicas) = (3, if may_commit_alone { 1 } else { 2 });
+                }
+                if !may_commit_alone {
+                    // The broker's default. The simulator's is 1.
+                    cluster.config.extend(super::knobs(&[("transaction.state.log.min.isr", 2)]));
                 }
                 // Half of these snapshots are younger than the followers' checkpoints.
                 let after = Range::exactly(self.after - Duration::from_secs(2));

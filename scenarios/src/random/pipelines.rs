@@ -1,7 +1,7 @@
-//! Random pipelines: in a third of the runs somebody reads a topic, and writes a result for each record in transactions.
+//! Random pipelines: in a third of the runs a client reads a topic and writes a result for each record in transactions.
 //!
-//! Its copies die, stand still for longer than their transactions may take, abort some of them, or steal each other's transactional id; and a
-//! fault that strikes a broker may strike the coordinator instead.
+//! Its copies die, stand still for longer than their transactions may take, abort some of them, or steal each other's
+//! transactional id; and a fault that strikes a broker may strike the coordinator instead.
 
 use evidence::Excuse;
 use proptest::prelude::*;

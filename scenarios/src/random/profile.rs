@@ -1,6 +1,6 @@
 //! Profiles: what a random scenario may hold.
 
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::words::{WordError, nearest};
 
 /// What a random scenario may hold.
@@ -84,9 +84,9 @@ pub enum Generator {
 
 impl Generator {
     /// The scenario of a seed, with that seed pinned.
-    pub fn scenario(self, seed: u64) -> ExtendedScenario {
+    pub fn scenario(self, seed: u64) -> Spec {
         match self {
-            Generator::Profile(profile) => ExtendedScenario::random(seed, profile),
+            Generator::Profile(profile) => Spec::random(seed, profile),
             Generator::Users => super::users::scenario(seed),
         }
     }

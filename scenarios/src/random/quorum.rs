@@ -1,8 +1,8 @@
-//! Random quorums: in some runs who votes on the metadata changes, or controllers fall one after the other, or little of the metadata
-//! log is kept.
+//! Random quorums: in some runs who votes on the metadata changes, or controllers fall one after the other, or little
+//! of the metadata log is kept.
 //!
-//! Brokers are given up sooner than controllers then, so that one that is cut off decides a lot for nobody before it gives up; links that are
-//! slow for long let changes meet elections, and each other.
+//! Brokers are given up sooner than controllers then, so that one that is cut off decides a lot for nobody before it
+//! gives up; links that are slow for long let changes meet elections, and each other.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -62,7 +62,7 @@ const BRIEFLY: &[&[(&str, i64)]] = &[
     ],
 ];
 
-/// Milliseconds from one fall to the next, and how long each lasts: about as long as controllers are waited for, or longer.
+/// Milliseconds between failures, and the length of each: about the timeout for a controller, or longer.
 const FALLS: &[Pace] = &[(3_000, (300, 2_000)), (6_000, (2_000, 4_500))];
 
 /// Milliseconds: a change that is asked for in the first half of the run may be done in the second.

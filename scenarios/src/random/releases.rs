@@ -1,5 +1,5 @@
-//! Random releases: in some runs nodes are replaced by those of the next release, one at a time, and the metadata is brought to what these
-//! know: too early, in time, or down and up again.
+//! Random releases: in some runs nodes are replaced by those of the next release, one at a time, and the metadata is
+//! brought to what these know: too early, in time, or down and up again.
 //!
 //! A topic without copies has nobody to lead it whenever its broker is replaced, which the newer release would note.
 
@@ -62,7 +62,7 @@ pub(super) fn releases() -> BoxedStrategy<Releases> {
 }
 
 impl Releases {
-    /// Comes last, since it replaces every node that there is. Where voters changed, no level is lowered that cannot tell it.
+    /// Comes last, since it replaces every node. It never downgrades to a level that cannot record a past voter change.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some(Drawn { lowered, asked, replaced, falls }) = self.0 else { return };
         let level = |at: Range, level| Change { at, kind: ChangeKind::UpdateFeatures(level) };

@@ -1,6 +1,6 @@
 //! Random retention and compaction. Most topics keep everything; others delete old records, compact, or do both.
 //!
-//! What is not kept goes early and all the time: files are small, and looked at many times a second, so that faults meet it.
+//! Retention deletes early and often: segments are small and checked many times a second, so that faults hit it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

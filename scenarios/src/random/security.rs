@@ -1,4 +1,4 @@
-//! Random security: in some runs nodes log in to each other, guests probe the brokers, and ACLs, users and quotas change.
+//! Random security: in some runs nodes log in to each other, guests probe brokers, and ACLs, users and quotas change.
 
 use std::time::Duration;
 

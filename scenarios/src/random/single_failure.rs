@@ -89,8 +89,8 @@ impl SingleFailure {
                     once(FaultKind::Disk(DiskFault::Rot(rot)), seconds(second - 1), moment),
                     once(FaultKind::Node(NodeFault::Restart(of)), seconds(second), moment),
                 ];
-                // The damage may take the only record of the group's generation. A member that lived on would then seem to share
-                // its partitions with the next generation of the same number, although its member id is fenced.
+                // The damage may take the only record of the group's generation. A surviving member would seem to share
+                // partitions with the next generation of the same number, although its member id is fenced.
                 excluded(Excuse::MembersRestarted, true);
                 let members = (1..).zip(&scenario.consumers).filter(|(_, consumer)| consumer.group.is_some());
                 let crash = |(member, _)| FaultKind::Node(NodeFault::Crash(Selector::Consumer(member)));

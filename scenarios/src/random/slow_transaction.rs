@@ -1,5 +1,5 @@
-//! Random slow transactions: in a few runs retention deletes the records of an open transaction while the followers are down, and one
-//! of them leads soon after. Nothing else goes wrong, because other faults would abort the transaction.
+//! Random slow transactions: in a few runs retention deletes the records of an open transaction while the followers are
+//! down, and one of them leads soon after. Nothing else goes wrong, because other faults would abort the transaction.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ const SETTINGS: &[(&str, i64)] = &[
 
 #[derive(Clone, Debug)]
 pub(super) struct SlowTransaction {
-    /// Milliseconds that each transaction stays open: past the restart, but less than a member may take between two polls.
+    /// Milliseconds that each transaction stays open: past the restart, but less than a member may take between polls.
     open: u64,
     /// Seconds from the followers' return to the leader's restart.
     restart: u64,
@@ -40,8 +40,8 @@ pub(super) fn slow_transaction(profile: Profile) -> BoxedStrategy<Option<SlowTra
     let drawn = (select(vec![7_000, 7_500]), 1..=2u64).prop_map(|(open, restart)| SlowTransaction { open, restart });
     match profile {
         Profile::Standard => weighted(0.02, drawn).boxed(),
-        // A long run would move the faults past the first transaction. It draws one all the same, so that later draws are those of
-        // the standard profile.
+        // A long run would move the faults past the first transaction. It draws one all the same, so that later draws
+        // are those of the standard profile.
         Profile::Long => weighted(0.02, drawn).prop_map(|_| None).boxed(),
         Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(None).boxed(),
     }

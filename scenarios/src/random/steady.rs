@@ -1,7 +1,7 @@
-//! The steady profile: short-lived clients do the same work for two days, and whatever they leave behind must be cleaned up.
+//! The steady profile: short-lived clients do the same work for two days, and their leftovers must be cleaned up.
 //!
-//! Simulated time costs CPU for each timer that fires. So heartbeats and fetches wait for long, clients are connected only while they
-//! work, and everything expires within an hour or two.
+//! Simulated time costs CPU for each timer that fires. So heartbeats and fetches wait for long, clients are connected
+//! only while they work, and everything expires within an hour or two.
 
 use std::time::Duration;
 

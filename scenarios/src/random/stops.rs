@@ -1,4 +1,4 @@
-//! Random stops: in a few runs every broker stops in order once, and from then on they die, again and again, on slow disks.
+//! Random stops: in a few runs every broker stops cleanly once, and then crashes repeatedly, on slow disks.
 //!
 //! What the orderly stop said of a disk must not be believed of any life after the next.
 

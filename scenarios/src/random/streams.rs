@@ -13,13 +13,13 @@ use super::pace::once;
 use super::{Profile, knobs, sample};
 use crate::change::{Change, ChangeKind};
 use crate::check::first_mistake;
-use crate::extended::ExtendedScenario;
 use crate::fault::{Clients, Cut, Direction, FaultKind, NetworkFault};
+use crate::spec::Spec;
 use crate::streams::StreamsGroup;
 use crate::words::{Range, Selector};
 use crate::workload::{Consumer, STATE_TOPIC};
 
-pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
     if !matches!(profile, Profile::Standard | Profile::Long) {
         return;
     }
@@ -42,7 +42,7 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     }
     let drawn = (option::weighted(0.5, (1..=3_u32, 40..95_u32)), weighted(0.3));
     let (visit, loses_response) = sample(seed, b"visitors", drawn);
-    let is_valid = |candidate: &ExtendedScenario| first_mistake(candidate).is_none();
+    let is_valid = |candidate: &Spec| first_mistake(candidate).is_none();
     if let Some(valid) = visit.and_then(|(count, percent)| with_visitors(scenario, count, percent)).filter(is_valid) {
         *scenario = valid;
     }
@@ -51,7 +51,7 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     }
 }
 
-fn first_member(scenario: &ExtendedScenario) -> Option<&Consumer> {
+fn first_member(scenario: &Spec) -> Option<&Consumer> {
     let is_member =
         |one: &&Consumer| scenario.streams_groups.iter().any(|group| one.group.as_ref() == Some(&group.name));
     scenario.consumers.iter().find(is_member)
@@ -59,7 +59,7 @@ fn first_member(scenario: &ExtendedScenario) -> Option<&Consumer> {
 
 /// Slow members join a group of consumers, and leave at `percent` of the run. So tasks move between processes and
 /// threads.
-fn with_visitors(scenario: &ExtendedScenario, count: u32, percent: u32) -> Option<ExtendedScenario> {
+fn with_visitors(scenario: &Spec, count: u32, percent: u32) -> Option<Spec> {
     let (second, at) =
         (Duration::from_secs(1), Duration::from_secs(scenario.length().as_secs() * u64::from(percent) / 100));
     let mut visited = scenario.clone();
@@ -76,7 +76,7 @@ fn with_visitors(scenario: &ExtendedScenario, count: u32, percent: u32) -> Optio
 
 /// A member misses the response that has its new tasks, without losing its session. Any later rebalance would send
 /// them again, so this happens in a group of its own, after most other faults.
-fn with_lost_response(scenario: &ExtendedScenario) -> Option<ExtendedScenario> {
+fn with_lost_response(scenario: &Spec) -> Option<Spec> {
     const NAME: &str = "tally";
     let at = scenario.length().checked_sub(Duration::from_secs(4))?;
     let stays = Consumer {
@@ -99,7 +99,7 @@ fn with_lost_response(scenario: &ExtendedScenario) -> Option<ExtendedScenario> {
     Some(changed)
 }
 
-fn with_group(mut scenario: ExtendedScenario, group: StreamsGroup) -> ExtendedScenario {
+fn with_group(mut scenario: Spec, group: StreamsGroup) -> Spec {
     let (name, base) = (&group.name, &mut scenario.base);
     for consumer in base.consumers.iter_mut().filter(|one| one.group.as_ref() == Some(name)) {
         consumer.protocol = None;

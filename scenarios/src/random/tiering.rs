@@ -15,8 +15,8 @@ use super::{Profile, configure_topic, knobs, sample};
 use crate::change::{Change, ChangeKind};
 use crate::check::first_mistake;
 use crate::cluster::ConfigValue;
-use crate::extended::ExtendedScenario;
-use crate::fault::{ExtendedFault, ExtendedKind, FaultKind, NodeFault, StoreFault, Trigger, When};
+use crate::fault::{FaultAction, FaultKind, FaultSpec, NodeFault, StoreFault, Trigger, When};
+use crate::spec::Spec;
 use crate::words::{Range, Selector, Span};
 
 const ENABLE: &str = "remote.storage.enable";
@@ -34,7 +34,7 @@ const POINTS: &[&str] = &[
     "a follower adopted the producer state of a tiered partition",
 ];
 
-pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
     // Tiered topics cannot be compacted, and a change of the cleanup policy is refused.
     let is_compacted = |name: &str| {
         scenario.changes.iter().any(|change| change.topic() == Some(name) && change.compacts_topic())
@@ -69,7 +69,7 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
         limited.cluster.config.extend(knobs(&[("log.retention.bytes", bytes)]));
     }
     let faults = sample(seed, b"store   ", (vec(trouble(length), 0..=3), option::of(stop(length))));
-    let with_faults = |mut scenario: ExtendedScenario, stop: Option<ExtendedFault>| {
+    let with_faults = |mut scenario: Spec, stop: Option<FaultSpec>| {
         scenario.set_faults(scenario.all_faults().into_iter().chain(faults.0.clone()).chain(stop));
         scenario
     };
@@ -104,7 +104,7 @@ fn changes(topic: &str, local: &'static [(&str, &str)], length: u64) -> impl Str
 const MISTAKES: &[StoreFault] =
     &[StoreFault::Unmounted, StoreFault::Swapped, StoreFault::Unshared, StoreFault::Emptied, StoreFault::Cloned];
 
-fn trouble(length: u64) -> impl Strategy<Value = ExtendedFault> {
+fn trouble(length: u64) -> impl Strategy<Value = FaultSpec> {
     let span = |milliseconds| Span(Duration::from_millis(milliseconds));
     let kind = prop_oneof![
         3 => select(&[StoreFault::Down, StoreFault::Hangs, StoreFault::CorruptReads, StoreFault::DeniesDeletions][..]),
@@ -113,24 +113,24 @@ fn trouble(length: u64) -> impl Strategy<Value = ExtendedFault> {
         1 => (50..3_000_u64).prop_map(move |by| StoreFault::Slow(span(by))),
         2 => (500..8_000_u64).prop_map(move |by| StoreFault::LateWrites(span(by))),
     ];
-    (kind, 0..length, 500..12_000_u64).prop_map(|(kind, at, lasts)| ExtendedFault {
+    (kind, 0..length, 500..12_000_u64).prop_map(|(kind, at, lasts)| FaultSpec {
         lasts: Some(millis(lasts)),
-        ..ExtendedFault::new(When::At(millis(at)), ExtendedKind::ObjectStore(kind))
+        ..FaultSpec::new(When::At(millis(at)), FaultAction::ObjectStore(kind))
     })
 }
 
 /// Stops the first leader that is between two steps.
-fn stop(length: u64) -> impl Strategy<Value = ExtendedFault> {
+fn stop(length: u64) -> impl Strategy<Value = FaultSpec> {
     let kinds: &[fn(Selector) -> NodeFault] = &[NodeFault::Crash, NodeFault::PowerLoss, NodeFault::Pause];
     (select(POINTS), select(kinds), 0..length, 0..10_u64, 100..6_000_u64).prop_map(|(point, stop, at, delay, lasts)| {
-        let kind = ExtendedKind::Base(FaultKind::Node(stop(Selector::AllBrokers)));
+        let kind = FaultAction::Base(FaultKind::Node(stop(Selector::AllBrokers)));
         let trigger = point.parse().ok().map(|after| Trigger {
             delay: Some(millis(delay)),
             same_node: true,
             optional: true,
             ..Trigger::new(after)
         });
-        ExtendedFault { trigger, lasts: Some(millis(lasts)), ..ExtendedFault::new(When::At(millis(at)), kind) }
+        FaultSpec { trigger, lasts: Some(millis(lasts)), ..FaultSpec::new(When::At(millis(at)), kind) }
     })
 }
 

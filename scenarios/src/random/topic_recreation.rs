@@ -38,8 +38,8 @@ pub(super) fn topic_recreation(topics: &[Topic]) -> BoxedStrategy<TopicRecreatio
 }
 
 impl TopicRecreation {
-    /// No topic that is told something goes away, and somebody writes to it. Hardly anything else happens, or its broker would not be missed
-    /// alone.
+    /// The deleted topic has a producer and no other change. Few other faults remain, so that only its broker is
+    /// absent.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some((change, fault)) = self.0 else { return };
         if scenario.changes.iter().all(|other| other.topic() != change.topic()) {

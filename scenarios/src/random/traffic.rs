@@ -6,8 +6,8 @@ use proptest::sample::select;
 
 use super::{Profile, has_small_budget, sample, saturation};
 use crate::change::ChangeKind;
-use crate::extended::ExtendedScenario;
 use crate::scenario::Scenario;
+use crate::spec::Spec;
 use crate::words::Rate;
 
 /// Records per second between faults.
@@ -15,7 +15,7 @@ const RATES: &[u32] = &[2, 2, 2, 5, 5, 20];
 /// Fills small segments, and exceeds throttles and quotas.
 const VOLUME_RATE: u32 = 20;
 
-pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
     // Each of these is about the load itself, or measures the time between writes.
     if matches!(profile, Profile::Calm | Profile::Steady)
         || saturation::is_in(scenario)

@@ -1,7 +1,7 @@
 //! Random unclean elections: in a few runs topics prefer losing records to having no leader, as the claims allow.
 //!
-//! In some of them nobody is left, in the end, but a broker that fell behind long ago, and lacks what the others have deleted by then. In
-//! others it is only a little behind, and a consumer sleeps until the new leader has written past its position.
+//! In some of them the only broker left fell behind long ago, and lacks what the others have since deleted. In others
+//! it is only a little behind, and a consumer sleeps until the new leader has written past its position.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ const PATIENCE: &[(&str, i64)] =
 /// On nodes of their own: they outlive the brokers.
 const CONTROLLERS: u32 = 3;
 
-/// Milliseconds: when one broker goes, and how much later the records are deleted, the others fall, it is back and leads, and so are they.
+/// Milliseconds: when one broker stops; then delays until the deletion, the others' crash, its election, their return.
 const GOES: std::ops::RangeInclusive<u64> = 2_000..=3_500;
 const DELETED: std::ops::RangeInclusive<u64> = 4_000..=6_000;
 const OTHERS_FALL: std::ops::RangeInclusive<u64> = 500..=4_000;
@@ -108,7 +108,7 @@ impl UncleanElection {
 }
 
 impl FarBehind {
-    /// Hardly anything else happens, or it would not be missed alone. Not where voters change: others would have their numbers.
+    /// Little else fails, so that only this broker is missing. Not if voters change: other nodes would have their ids.
     fn add_to(mut self, scenario: &mut Scenario) {
         if do_voters_change(scenario) {
             return;

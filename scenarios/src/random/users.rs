@@ -4,7 +4,7 @@
 //! file, so that defaults and the precedence of settings are tested too, and it states no claims.
 
 use super::dice::Dice;
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 
 const TOPICS: [&str; 2] = ["orders", "metrics"];
 
@@ -46,7 +46,7 @@ struct Author {
     clients: Vec<String>,
 }
 
-pub(super) fn scenario(seed: u64) -> ExtendedScenario {
+pub(super) fn scenario(seed: u64) -> Spec {
     let mut dice = Dice::new(seed, b"users   ");
     let (brokers, seconds) = (dice.pick(&[1, 2, 3, 3, 3, 3, 3, 4]), dice.pick(&[15, 25, 25, 50]));
     let controllers = if brokers == 2 { 1 } else { dice.pick(&[0, 0, 1, 1, 3]) };
@@ -78,7 +78,7 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
         author.config.join(", "),
         author.tables
     );
-    let mut scenario = ExtendedScenario::parse("users", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let mut scenario = Spec::parse("users", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     scenario.seed = Some(seed);
     scenario
 }
@@ -270,11 +270,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_risky_setting_is_drawn_often_and_is_read_back() {
-        let scenarios: Vec<ExtendedScenario> = (0..400).map(scenario).collect();
-        let files: Vec<String> = scenarios.iter().map(ExtendedScenario::to_toml).collect();
+    fn each_risky_setting_is_generated_often_and_round_trips() {
+        let scenarios: Vec<Spec> = (0..400).map(scenario).collect();
+        let files: Vec<String> = scenarios.iter().map(Spec::to_toml).collect();
         for (scenario, text) in scenarios.iter().zip(&files) {
-            assert_eq!(&ExtendedScenario::parse("users", text).unwrap(), scenario);
+            assert_eq!(&Spec::parse("users", text).unwrap(), scenario);
         }
         for line in [
             "= 45000",

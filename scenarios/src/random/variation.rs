@@ -5,7 +5,7 @@ use std::time::Duration;
 use toml::{Table, Value};
 
 use super::dice::Dice;
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::words::Span;
 
 /// The topic that the changes add, and confine themselves to.
@@ -13,7 +13,7 @@ const TOPIC: &str = "unrelated";
 
 /// The scenario with about half of these: weak producers, unused claims, a fault and a request at the very start, and
 /// another title. It also gets another topic. A change that is not valid in this scenario is left out.
-pub fn vary(original: &ExtendedScenario, seed: u64) -> ExtendedScenario {
+pub fn vary(original: &Spec, seed: u64) -> Spec {
     let (mut dice, mut scenario) = (Dice::new(seed, b"vary    "), original.clone());
     scenario.cluster.duration = Some(Span(original.length()));
     let replicas = original.topics.first().map_or(1, |topic| topic.replicas);
@@ -56,7 +56,7 @@ pub fn vary(original: &ExtendedScenario, seed: u64) -> ExtendedScenario {
 }
 
 /// The scenario with the default intervals of compaction and retention, and enough time for both to act several times.
-pub fn with_default_intervals(mut scenario: ExtendedScenario) -> ExtendedScenario {
+pub fn with_default_intervals(mut scenario: Spec) -> Spec {
     let length = scenario.length();
     scenario
         .cluster
@@ -73,13 +73,13 @@ pub fn with_default_intervals(mut scenario: ExtendedScenario) -> ExtendedScenari
             }
         }
     }
-    let mut scenario = ExtendedScenario::from_table(table).unwrap_or(scenario);
+    let mut scenario = Spec::from_table(table).unwrap_or(scenario);
     scenario.cluster.duration = Some(Span(length + Duration::from_secs(20 * 60)));
     scenario
 }
 
 /// Adds the tables and keys of `addition`. Keys that the scenario's tables have stay as they are.
-fn with(scenario: &ExtendedScenario, addition: &str) -> Option<ExtendedScenario> {
+fn with(scenario: &Spec, addition: &str) -> Option<Spec> {
     let mut table = scenario.to_table();
     for (key, new) in addition.parse::<Table>().ok()? {
         match (table.get_mut(&key), new) {
@@ -88,7 +88,7 @@ fn with(scenario: &ExtendedScenario, addition: &str) -> Option<ExtendedScenario>
             (_, new) => _ = table.insert(key, new),
         }
     }
-    ExtendedScenario::parse("variation", &table.to_string()).ok()
+    Spec::parse("variation", &table.to_string()).ok()
 }
 
 #[cfg(test)]
@@ -97,8 +97,9 @@ mod tests {
 
     #[test]
     fn every_change_is_valid_in_a_plain_scenario() {
-        let text = "title = 'T'\nteaches = 'T'\ncluster.log_dirs = 2\ntopics = [{ name = 't' }]\nproducers = [{ topic = 't' }]";
-        let original = ExtendedScenario::parse("test", text).unwrap();
+        let text = "title = 'T'\nteaches = 'T'\ncluster.log_dirs = 2\ntopics = [{ name = 't' }]\n\
+                    producers = [{ topic = 't' }]";
+        let original = Spec::parse("test", text).unwrap();
         let all: String = (0..100).map(|seed| vary(&original, seed).to_toml()).collect();
         let keys = "pause full_disk clock slow partition alter_topic reassign delete_records delete_topic isolation \
                     crash_budget unclean_election large to";

@@ -1,6 +1,6 @@
-//! Random quorums that are replaced whole: in a few runs all who vote go, and others take their place, as when nodes move to other machines.
+//! Random quorum replacement: in a few runs all voters are replaced by others, as when nodes move to other machines.
 //!
-//! Everything is asked for at once, while links are slow and controllers fall, so that who hears of a change first is not always the same.
+//! All changes are requested at once, with slow links and failing controllers, to vary which node learns of one first.
 
 use std::time::Duration;
 

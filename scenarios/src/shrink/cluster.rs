@@ -1,4 +1,4 @@
-//! A smaller cluster: fewer topics and partitions, fewer brokers, controllers on the brokers, configuration as it comes.
+//! A smaller cluster: fewer topics and partitions, fewer brokers, controllers on the brokers, default configuration.
 
 use toml::{Table, Value};
 

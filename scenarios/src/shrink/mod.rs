@@ -1,11 +1,11 @@
 //! Shrinking: candidates for a smaller or simpler scenario, which the caller runs.
 //!
-//! Pure: it knows no run, only what one showed ([`Happened`]). Each candidate is a scenario that a file could hold. They are made of
-//! the file's own table, so that a new kind of fault or a new key is made smaller without a word here.
+//! Pure: it knows no run, only what one showed ([`Happened`]). Each candidate is a scenario that a file could hold.
+//! They are made of the file's own table, so that a new kind of fault or a new key is made smaller without a word here.
 //!
 //! ```text
-//! end.rs      a shorter run             clients.rs  fewer and simpler clients     unroll.rs  a fault that comes again and again, as
-//! faults.rs   fewer faults              cluster.rs  fewer topics, brokers, keys              the ones that came
+//! end.rs      a shorter run             clients.rs  fewer and simpler clients     unroll.rs  a repeating fault, as
+//! faults.rs   fewer faults              cluster.rs  fewer topics, brokers, keys              its occurrences
 //! words.rs    rounder and shorter times, and no choice where one will do
 //! ```
 
@@ -22,8 +22,7 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 pub use self::unroll::unroll;
-use crate::extended::ExtendedScenario;
-use crate::scenario::Scenario;
+use crate::spec::Spec;
 
 /// A fault that came in a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,13 +51,8 @@ impl Step {
     /// All of them, in the order in which they pay.
     pub const ALL: &'static [Step] = &[Step::End, Step::Faults, Step::Clients, Step::Cluster, Step::Words];
 
-    /// Scenarios that are smaller by one step of this kind, the boldest first. `ended` is when the run broke off, if it did.
-    pub fn candidates(self, scenario: &Scenario, ended: Option<Duration>) -> Vec<Scenario> {
-        self.extended_candidates(&scenario.clone().into(), ended).into_iter().map(|candidate| candidate.base).collect()
-    }
-
-    /// The same for an [`ExtendedScenario`].
-    pub fn extended_candidates(self, scenario: &ExtendedScenario, ended: Option<Duration>) -> Vec<ExtendedScenario> {
+    /// Scenarios that are smaller by one step of this kind, the smallest first. `ended` is when the run stopped early.
+    pub fn smaller(self, scenario: &Spec, ended: Option<Duration>) -> Vec<Spec> {
         let table = scenario.to_table();
         let tables = match self {
             Step::End => end::shorter(&table, scenario.length(), ended),
@@ -78,8 +72,8 @@ impl Step {
 }
 
 /// The scenario of a table, if it makes sense.
-fn read(table: Table) -> Option<ExtendedScenario> {
-    let scenario = ExtendedScenario::from_table(table)?;
+fn read(table: Table) -> Option<Spec> {
+    let scenario = Spec::from_table(table)?;
     crate::check::first_mistake(&scenario).is_none().then_some(scenario)
 }
 
@@ -139,14 +133,14 @@ mod tests {
     use crate::random::{Profile, random};
 
     #[test]
-    fn every_candidate_is_another_scenario_that_a_file_can_hold() {
+    fn every_candidate_is_a_different_valid_scenario() {
         for seed in 0..40 {
-            let scenario = random(seed, Profile::Standard);
+            let scenario = Spec::from(random(seed, Profile::Standard));
             for step in Step::ALL {
-                for candidate in step.candidates(&scenario, Some(Duration::from_millis(7_300))) {
+                for candidate in step.smaller(&scenario, Some(Duration::from_millis(7_300))) {
                     let text = candidate.to_toml();
                     assert_ne!(candidate, scenario, "{step:?}");
-                    assert_eq!(Scenario::parse("smaller", &text).unwrap(), candidate, "{step:?}\n{text}");
+                    assert_eq!(Spec::parse("smaller", &text).unwrap(), candidate, "{step:?}\n{text}");
                 }
             }
         }
@@ -154,11 +148,11 @@ mod tests {
 
     /// Repeatedly taking any candidate terminates, with a small scenario.
     #[test]
-    fn taking_every_candidate_ends_with_next_to_nothing() {
+    fn accepting_every_candidate_shrinks_to_a_minimal_scenario() {
         for seed in 0..20 {
-            let mut scenario = random(seed, Profile::Standard);
+            let mut scenario = Spec::from(random(seed, Profile::Standard));
             let mut steps = 0;
-            while let Some(next) = Step::ALL.iter().flat_map(|step| step.candidates(&scenario, None)).next() {
+            while let Some(next) = Step::ALL.iter().flat_map(|step| step.smaller(&scenario, None)).next() {
                 scenario = next;
                 steps += 1;
                 assert!(steps < 1_000, "it never ends:\n{}", scenario.to_toml());

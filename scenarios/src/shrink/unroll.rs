@@ -1,22 +1,22 @@
-//! A fault that comes again and again, told as those that came: each once, at its moment, for its time, to whom it befell.
+//! Unrolls a repeating fault into the single faults that happened, each with its time, duration and target.
 
 use std::collections::BTreeMap;
 
 use super::{Happened, items, read, with};
-use crate::extended::ExtendedScenario;
-use crate::fault::{ExtendedFault, FaultKind, When};
+use crate::fault::{FaultKind, FaultSpec, When};
 use crate::scenario::Scenario;
+use crate::spec::Spec;
 use crate::words::{Range, Selector};
 use toml::{Table, Value};
 
-/// The scenario with every fault as it happened. None if there would be more than `most`, or if nothing would be different.
+/// The scenario with every fault as it happened. None if there would be more than `most`, or if nothing would change.
 pub fn unroll(scenario: &Scenario, happened: &[Happened], most: usize) -> Option<Scenario> {
-    Some(ExtendedScenario::from(scenario.clone()).unroll(happened, most)?.base)
+    Some(Spec::from(scenario.clone()).unroll(happened, most)?.base)
 }
 
-impl ExtendedScenario {
-    /// See [`unroll`]. [`Happened::fault`] is an index into [`ExtendedScenario::all_faults`].
-    pub fn unroll(&self, happened: &[Happened], most: usize) -> Option<ExtendedScenario> {
+impl Spec {
+    /// See [`unroll`]. [`Happened::fault`] is an index into [`Spec::all_faults`].
+    pub fn unroll(&self, happened: &[Happened], most: usize) -> Option<Spec> {
         if most < happened.len() {
             return None;
         }
@@ -30,7 +30,7 @@ impl ExtendedScenario {
     }
 }
 
-fn single_fault(all: &[ExtendedFault], faults: &[Value], one: &Happened) -> Option<Value> {
+fn single_fault(all: &[FaultSpec], faults: &[Value], one: &Happened) -> Option<Value> {
     let fault = all.get(one.fault)?;
     let mut table = faults.get(one.fault)?.as_table()?.clone();
     if matches!(fault.when, When::Every { .. }) {

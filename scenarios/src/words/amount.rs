@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused() {
+    fn invalid_amounts_are_refused() {
         for text in ["0/s", "200", "200/d", "-1/s", "100001/s", "99999999999/s"] {
             text.parse::<Rate>().unwrap_err();
         }
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_says_how_long_from_one_to_the_next() {
+    fn a_rate_converts_to_an_interval() {
         assert_eq!(Rate::per_second(200).interval(), Duration::from_millis(5));
     }
 }

@@ -59,7 +59,14 @@ pub enum Selector {
 word!(
     Selector,
     "a selector such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
-    r"^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients))( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients)))*$"
+    "^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+\
+     |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+\
+     |application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
+     |all (brokers|nodes|clients))\
+     ( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+\
+     |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+\
+     |application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
+     |all (brokers|nodes|clients)))*$"
 );
 
 const FIXED: [(&str, Selector); 8] = [
@@ -243,10 +250,11 @@ fn unknown(text: &str) -> WordError {
     let help = match nearest(text, candidates.iter().map(String::as_str)) {
         Some(word) => format!("did you mean \"{word}\"?"),
         None => "write one of: \"leader of orders/0\", \"follower of orders/0\", \"followers of orders/0\", \
-                 \"replicas of orders/0\", \"follower in sync of orders/0\", \"followers in sync of orders/0\", \"coordinator of billing\", \"transaction coordinator of copier\", \"controller\", \"broker 2\", \
-                 \"any 2 brokers\", \"random broker\", \"random minority\", \"random majority\", \"all brokers\", \"all nodes\", \
-                 \"producer 1\", \"consumer 1\", \"pipeline 1\", \"worker 1\", \"random client\", \"all clients\"; \
-                 or join several with \" and \""
+                 \"replicas of orders/0\", \"follower in sync of orders/0\", \"followers in sync of orders/0\", \
+                 \"coordinator of billing\", \"transaction coordinator of copier\", \"controller\", \"broker 2\", \
+                 \"any 2 brokers\", \"random broker\", \"random minority\", \"random majority\", \"all brokers\", \
+                 \"all nodes\", \"producer 1\", \"consumer 1\", \"pipeline 1\", \"worker 1\", \"random client\", \"all \
+                 clients\"; or join several with \" and \""
             .into(),
     };
     WordError::new(message, help)
@@ -284,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_selector_with_a_slip_is_answered_with_the_one_that_was_meant() {
+    fn a_misspelled_selector_gets_a_suggestion() {
         for (slip, meant) in [
             ("leadr of orders/3", "leader of orders/3"),
             ("broker2", "broker 2"),

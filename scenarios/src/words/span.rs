@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_draws_both_of_its_ends_and_nothing_outside() {
+    fn sampling_a_range_yields_both_ends_and_nothing_outside() {
         let range: Range = "3ns..5ns".parse().unwrap();
         let mut random = ChaCha8Rng::seed_from_u64(1);
         let mut seen: Vec<u128> = (0..100).map(|_| range.draw(&mut random).as_nanos()).collect();
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_of_one_takes_one_draw_as_any_other() {
+    fn a_single_value_range_consumes_one_random_number_like_any_other() {
         use rand_core::Rng;
         let (mut one, mut other) = (ChaCha8Rng::seed_from_u64(1), ChaCha8Rng::seed_from_u64(1));
         Range::exactly(Duration::from_secs(4)).draw(&mut one);

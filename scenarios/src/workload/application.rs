@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Kind, Workload, is_one};
 use crate::check::{Checked, wrong};
 use crate::cluster::one;
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::words::{Range, Span};
 
 const DRAIN_DEFAULT: Duration = Duration::from_secs(10);
@@ -59,7 +59,7 @@ impl Kind for Application {
         }
     }
 
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+    fn check(&self, scenario: &Spec, place: usize) -> Checked {
         let (here, name) = (|key: &str| path!["applications", place, key], &self.name);
         if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-')) {
             let help = "use letters, digits, underscores and dashes, such as \"billing\"";

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{Kind, Workload, is_one};
 use crate::check::{Checked, in_time, known_phase, known_topic, never_nothing, words, wrong};
 use crate::cluster::one;
-use crate::extended::ExtendedScenario;
 use crate::group::GroupProtocol;
+use crate::spec::Spec;
 use crate::words::{Range, WordError, nearest};
 
 /// A client that reads topics.
@@ -133,7 +133,7 @@ impl Kind for Consumer {
         }
     }
 
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+    fn check(&self, scenario: &Spec, place: usize) -> Checked {
         let here = |key: &str| path!["consumers", place, key];
         if self.topics.is_empty() {
             return wrong(here("topics"), "the consumer has no topic", "write topics = [\"orders\"]");

@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{Kind, Workload, is_false};
 use crate::check::{Checked, between, known_topic, wrong};
-use crate::extended::ExtendedScenario;
 use crate::group::GroupProtocol;
+use crate::spec::Spec;
 use crate::words::{Chance, Range};
 
 const TRANSACTIONS_MAX: u32 = 100;
 
-/// A client that connects, does a little work and exits. Each run is a new idempotent producer that writes a few keys and
-/// deletes one.
+/// A client that connects, does a little work and exits. Each run is a new idempotent producer that writes a few keys
+/// and deletes one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Job {
@@ -51,7 +51,7 @@ impl Kind for Job {
         }
     }
 
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+    fn check(&self, scenario: &Spec, place: usize) -> Checked {
         let here = |key: &str| path!["jobs", place, key];
         known_topic(scenario, here("topic"), &self.topic)?;
         if scenario.changes.iter().any(|change| change.loses_topic() && change.topic() == Some(&self.topic)) {

@@ -1,6 +1,6 @@
-//! The kinds of clients in a scenario. Validation, shrinking, generated faults and the runner see each as a [`Workload`].
+//! A scenario's kinds of clients. Validation, shrinking, generated faults and the runner see each as a [`Workload`].
 //!
-//! A new kind is a file here, a line in `kinds!`, a field of `ExtendedScenario`, and a file and a line in the runner's
+//! A new kind is a file here, a line in `kinds!`, a field of `Spec`, and a file and a line in the runner's
 //! `workload` module.
 
 mod application;
@@ -22,8 +22,8 @@ pub use self::traffic::Traffic;
 pub use self::worker::Worker;
 pub(crate) use self::worker::{OFFSETS_TOPIC, STATE_TOPIC};
 use crate::check::{Checked, between, known_phase, some_time, starts_in_time};
-use crate::extended::ExtendedScenario;
 use crate::scenario::Scenario;
+use crate::spec::Spec;
 use crate::words::{Range, Selector};
 
 const COUNT_MAX: u32 = 100;
@@ -58,7 +58,7 @@ trait Kind {
     fn describe(&self, number: usize) -> Workload;
 
     /// Checks the keys that a [`Workload`] does not have. `place` counts from 0.
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked;
+    fn check(&self, scenario: &Spec, place: usize) -> Checked;
 }
 
 /// A kind, for code that works on the TOML form of a scenario.
@@ -68,7 +68,7 @@ pub(crate) struct List {
     pub(crate) is_removable: bool,
 }
 
-/// Before the semicolon are the fields of `Scenario`, and after it those of `ExtendedScenario`.
+/// Before the semicolon are the fields of `Scenario`, and after it those of `Spec`.
 macro_rules! kinds {
     ($($base:ident: $base_kind:ty),+; $($added:ident: $added_kind:ty),+) => {
         pub(crate) const LISTS: &[List] =
@@ -78,20 +78,20 @@ macro_rules! kinds {
             std::iter::empty()$(.chain(describe_all(&scenario.$base)))+
         }
 
-        pub(crate) fn check(scenario: &ExtendedScenario) -> Checked {
+        pub(crate) fn check(scenario: &Spec) -> Checked {
             $(check_all(scenario, stringify!($base), &scenario.$base)?;)+
             $(check_all(scenario, stringify!($added), &scenario.$added)?;)+
             Ok(())
         }
 
-        impl ExtendedScenario {
+        impl Spec {
             /// The clients of every kind.
             pub fn workloads(&self) -> impl Iterator<Item = Workload> {
                 of_base(self)$(.chain(describe_all(&self.$added)))+
             }
 
             /// Replaces the clients of every kind, and the settings of their groups, by those of `other`.
-            pub fn set_workloads(&mut self, other: ExtendedScenario) {
+            pub fn set_workloads(&mut self, other: Spec) {
                 self.base.groups = other.base.groups;
                 self.streams_groups = other.streams_groups;
                 $(self.base.$base = other.base.$base;)+
@@ -129,7 +129,7 @@ fn describe_all(tables: &[impl Kind]) -> impl Iterator<Item = Workload> {
     (1..).zip(tables).map(|(number, table)| table.describe(number))
 }
 
-fn check_all(scenario: &ExtendedScenario, list: &str, tables: &[impl Kind]) -> Checked {
+fn check_all(scenario: &Spec, list: &str, tables: &[impl Kind]) -> Checked {
     for (place, table) in tables.iter().enumerate() {
         table.check(scenario, place)?;
         let (here, workload) = (|key: &str| path![list, place, key], table.describe(place + 1));

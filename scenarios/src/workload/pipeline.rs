@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{Kind, Workload, is_false, is_one};
 use crate::check::{Checked, between, known_topic, wrong};
 use crate::cluster::one;
-use crate::extended::ExtendedScenario;
 use crate::group::GroupProtocol;
+use crate::spec::Spec;
 use crate::words::{Chance, Range, Span};
 
 /// A client that reads one topic, writes a result for each record to another one, and commits both together.
@@ -80,7 +80,7 @@ impl Kind for Pipeline {
         }
     }
 
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+    fn check(&self, scenario: &Spec, place: usize) -> Checked {
         let here = |key: &str| path!["pipelines", place, key];
         let name = self.name.as_str();
         let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');

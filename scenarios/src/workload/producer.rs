@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{Kind, Workload, is_false, is_one};
 use crate::check::{Checked, known_partition, known_topic, wrong};
 use crate::cluster::one;
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::words::{Chance, Range, Rate, WordError};
 
 /// A client that sends numbered records to one topic.
@@ -162,7 +162,7 @@ impl Kind for Producer {
         }
     }
 
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+    fn check(&self, scenario: &Spec, place: usize) -> Checked {
         let here = |key: &str| path!["producers", place, key];
         let topic = known_topic(scenario, here("topic"), &self.topic)?;
         if let Some(partition) = self.partition {

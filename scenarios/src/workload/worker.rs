@@ -7,7 +7,7 @@ use super::{Kind, ReadFrom, Workload, is_false, is_one};
 use crate::check::{Checked, between, known_topic, wrong};
 use crate::cluster::one;
 use crate::expect::Isolation;
-use crate::extended::ExtendedScenario;
+use crate::spec::Spec;
 use crate::words::{Chance, Range};
 
 /// The brokers create both for the first worker.
@@ -91,7 +91,7 @@ impl Kind for Worker {
         }
     }
 
-    fn check(&self, scenario: &ExtendedScenario, place: usize) -> Checked {
+    fn check(&self, scenario: &Spec, place: usize) -> Checked {
         let (here, group) = (|key: &str| path!["workers", place, key], &self.group);
         known_topic(scenario, here("topic"), &self.topic)?;
         if scenario.changes.iter().any(|change| change.loses_topic() && change.topic() == Some(&self.topic)) {

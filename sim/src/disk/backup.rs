@@ -1,7 +1,7 @@
-//! Snapshots of a file system, as LVM or ZFS take them: a copy of a directory at one moment, which can be put back later.
+//! Snapshots of a file system, as LVM or ZFS take them: a copy of a directory at one moment, which can be restored.
 //!
-//! The file system is frozen for the snapshot, so the copy has everything that was written, synced or not. Neither operation is
-//! recorded in the trace: the caller knows what it means.
+//! The file system is frozen for the snapshot, so the copy has everything that was written, synced or not. Neither
+//! operation is recorded in the trace: the caller knows what it means.
 
 use super::{DiskState, Scope, SimDisk};
 use crate::digest::{Digest, Kind, fingerprint};

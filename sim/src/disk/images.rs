@@ -75,7 +75,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn each_sector_is_kept_as_it_was_first(
+        fn each_sector_keeps_its_first_image(
             length in 1..9000_usize,
             kept in prop::collection::vec((0..20_u64, 0..8_u64), 1..12),
             short in prop::collection::btree_map(0..20_u64, 0..512_usize, 0..4),

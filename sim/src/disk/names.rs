@@ -191,7 +191,7 @@ impl Names {
         self.seen.files()
     }
 
-    /// Each directory as `(path, "", None)` and each file as `(directory, name, inode)`. The order changes only when names do.
+    /// Each directory as `(path, "", None)` and each file as `(directory, name, inode)`. Only name changes reorder it.
     pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &str, Option<&Inode>)> {
         self.seen.0.iter().flat_map(|(path, directory)| {
             let files = directory.files.iter().map(move |(name, inode)| (&**path, &**name, Some(inode)));

@@ -154,7 +154,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn pages_are_as_good_as_one_piece(
+        fn pages_behave_like_one_contiguous_buffer(
             steps in prop::collection::vec(step(), 1..12),
             reads in prop::collection::vec((0..400_000_u64, 0..200_000_usize), 4),
         ) {
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_whole_sectors() {
+    fn the_page_size_is_a_multiple_of_the_sector_size() {
         assert_eq!(PAGE as u64 % SECTOR, 0);
     }
 }

@@ -1,10 +1,10 @@
 //! What a disk can run out of.
 //!
 //! Fault model.
-//! - A *full* disk takes the beginning of a write and refuses the rest. While no byte is free it also refuses to create a file or
-//!   a directory and to rename one: a directory entry takes space, and on a copy-on-write file system so does replacing one.
-//! - An exhausted *quota* does the same with another error, while the disk reports the free space of the whole file system.
-//! - A disk without *inodes* refuses new files and directories. Existing files can grow and be renamed, and free space is reported.
+//! - A *full* disk takes a prefix of a write and refuses the rest. While no byte is free it also refuses to create or
+//!   rename a file or directory: an entry takes space, and on a copy-on-write file system so does replacing one.
+//! - An exhausted *quota* does the same with another error, while the disk reports the file system's free space.
+//! - A disk without *inodes* refuses new files and directories. Files can grow or be renamed; free space is reported.
 //!
 //! Removing always works, and what it frees counts at once.
 

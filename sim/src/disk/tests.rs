@@ -104,7 +104,7 @@ proptest! {
 }
 
 #[test]
-fn what_was_synced_is_there_after_every_loss_of_power() {
+fn synced_data_survives_every_power_loss() {
     let mut stream = stream();
     for _ in 0..200 {
         let mut content = Content::default();
@@ -118,7 +118,7 @@ fn what_was_synced_is_there_after_every_loss_of_power() {
 }
 
 #[test]
-fn a_failed_sync_leaves_bytes_that_no_later_sync_makes_safe() {
+fn a_failed_sync_leaves_bytes_that_no_later_sync_makes_durable() {
     let mut stream = stream();
     let mut lost = 0;
     for _ in 0..200 {
@@ -137,7 +137,7 @@ fn a_failed_sync_leaves_bytes_that_no_later_sync_makes_safe() {
 }
 
 #[test]
-fn bytes_written_again_after_a_failed_sync_can_be_made_safe() {
+fn bytes_rewritten_after_a_failed_sync_can_be_made_durable() {
     let mut stream = stream();
     for _ in 0..50 {
         let mut content = Content::default();

@@ -35,8 +35,8 @@ impl FileView {
         self.0.lock().read(position, buffer)
     }
 
-    /// The first position in `from..until` whose byte a power loss could change or remove, or else `until`. A write that
-    /// the device has falsely reported as synced counts as synced.
+    /// The first position in `from..until` whose byte a power loss could change or remove, or else `until`. A write
+    /// that the device has falsely reported as synced counts as synced.
     pub fn synced_until(&self, from: u64, until: u64) -> u64 {
         self.0.lock().synced_until(from, until)
     }

@@ -1,7 +1,7 @@
 //! One connection: two ends and a pipe towards each, where bytes wait until their time of arrival has come.
 //!
-//! Nothing happens *at* an arrival: a segment carries the time from which its reader may see it, and only a reader that waits is
-//! woken then. So a message costs one timer at most, and no task of its own.
+//! Nothing happens *at* an arrival: a segment carries the time from which its reader may see it, and only a reader that
+//! waits is woken then. So a message costs one timer at most, and no task of its own.
 
 use std::collections::VecDeque;
 use std::io;

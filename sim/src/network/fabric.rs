@@ -144,7 +144,7 @@ impl State {
     fn add_machine(&mut self, name: &str) -> NodeIndex {
         let node = NodeIndex(self.machines.len() as u16);
         for (from, links) in self.links.iter_mut().enumerate() {
-            debug_assert_ne!(from, usize::from(node.0));
+            assert_ne!(from, usize::from(node.0));
             links.push(Link::new(self.default));
         }
         let mut links = vec![Link::new(self.default); self.machines.len()];

@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn loss_is_delay() {
+    fn packet_loss_adds_delay() {
         let mut stream = Streams::new(1).stream("network");
         let mut link = Link::new(LinkSettings { loss: 0.1, ..LinkSettings::constant(Duration::from_millis(1)) });
         let late = (0..10_000).filter(|_| link.fly(Time::ZERO, 100, None, &mut stream).arrival.0 > 200_000_000).count();
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_split_cuts_groups_apart_and_leaves_them_whole() {
+    fn a_split_blocks_links_between_groups_but_not_within_them() {
         let [a, b, c] = [1, 2, 3].map(NodeIndex);
         let links = Links::split(&[&[a, b], &[c]]);
         assert_eq!(links, Links::both_ways(&[c], &[a, b]));

@@ -91,7 +91,7 @@ impl Network {
         self.fabric.state().set_card(node, bandwidth);
     }
 
-    /// Blocks links. Whatever is sent, or was on its way, is sent again within a short back-off once the fault is lifted.
+    /// Blocks links. Whatever is sent, or was on its way, is resent within a short back-off once the fault is lifted.
     pub fn partition(&self, links: &Links) -> Fault {
         self.bar(links, Bar::Partition)
     }

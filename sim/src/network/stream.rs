@@ -337,7 +337,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_is_cut_where_the_room_ends_and_goes_on_there() {
+    fn a_write_stops_at_a_full_buffer_and_resumes_there() {
         let parts = [Bytes::from_static(b"abc"), Bytes::new(), Bytes::from_static(b"defgh")];
         for room in 1..9 {
             let mut rest = Rest { parts: &parts, taken: 0 };

@@ -1,7 +1,7 @@
 //! An operator's mistakes with the object store, which are corrected when they end.
 //!
-//! Fault model. One at a time. Before the first upload they have no effect, because whichever store the brokers see then becomes
-//! the cluster's. A clone is modelled by what it does to the store; it has no brokers.
+//! Fault model. One at a time. Before the first upload they have no effect, because whichever store the brokers see
+//! then becomes the cluster's. A clone is modelled by what it does to the store; it has no brokers.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -15,7 +15,7 @@ fn kind<T>(result: std::io::Result<T>) -> ErrorKind {
     result.err().unwrap().kind()
 }
 
-pub(crate) async fn what_is_written_is_read<H: Host>(host: H) {
+pub(crate) async fn written_bytes_are_read_back<H: Host>(host: H) {
     let file = host.disk().create("file").unwrap();
     file.write_at(0, b"hello").unwrap();
     file.write_at(5, b" world").unwrap();
@@ -50,7 +50,7 @@ pub(crate) async fn a_file_is_cut_and_extended_with_zeros<H: Host>(host: H) {
     assert_eq!(content(&file), b"he\0\0");
 }
 
-pub(crate) async fn a_sync_changes_nothing_that_is_seen<H: Host>(host: H) {
+pub(crate) async fn a_sync_has_no_visible_effect<H: Host>(host: H) {
     let disk = host.disk();
     let file = disk.create("file").unwrap();
     file.write_at(0, b"hello").unwrap();
@@ -66,7 +66,7 @@ pub(crate) async fn creating_a_file_twice_is_refused<H: Host>(host: H) {
     assert_eq!(content(&disk.open("file").unwrap()), b"kept");
 }
 
-pub(crate) async fn what_is_not_there_is_not_found<H: Host>(host: H) {
+pub(crate) async fn a_missing_path_is_not_found<H: Host>(host: H) {
     let disk = host.disk();
     assert_eq!(kind(disk.open("file")), ErrorKind::NotFound);
     assert_eq!(kind(disk.remove("file")), ErrorKind::NotFound);
@@ -109,7 +109,7 @@ pub(crate) async fn a_list_has_the_names_in_order<H: Host>(host: H) {
     assert_eq!(disk.list("").unwrap(), ["logs"]);
 }
 
-pub(crate) async fn a_directory_is_removed_with_all_in_it<H: Host>(host: H) {
+pub(crate) async fn a_directory_is_removed_recursively<H: Host>(host: H) {
     let disk = host.disk();
     disk.create_directory("logs/orders-0/deep").unwrap();
     disk.create("logs/orders-0/deep/file").unwrap();
@@ -119,7 +119,7 @@ pub(crate) async fn a_directory_is_removed_with_all_in_it<H: Host>(host: H) {
     assert_eq!(kind(disk.open("logs/orders-0/deep/file")), ErrorKind::NotFound);
 }
 
-pub(crate) async fn a_lock_is_held_by_one<H: Host>(host: H) {
+pub(crate) async fn a_lock_is_exclusive<H: Host>(host: H) {
     let disk = host.disk();
     let guard = disk.lock(".lock").unwrap();
     assert_eq!(kind(disk.lock(".lock")), ErrorKind::WouldBlock);
@@ -160,7 +160,7 @@ mod crashes {
     const ROOT: &str = "CONFORMANCE_DISK_ROOT";
 
     #[test]
-    fn a_crashed_process_leaves_what_it_wrote_in_the_world() {
+    fn writes_survive_a_crash_of_a_simulated_process() {
         let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let node = world.node("machine");
             node.start(|host| async move {
@@ -181,7 +181,7 @@ mod crashes {
     }
 
     #[test]
-    fn a_killed_process_leaves_what_it_wrote_on_this_machine() {
+    fn writes_survive_a_kill_of_a_real_process() {
         let directory = tempfile::tempdir().unwrap();
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "conformance::disk::crashes::the_process_that_is_killed", "--nocapture"])
@@ -255,7 +255,7 @@ mod power {
     }
 
     #[test]
-    fn what_was_synced_outlives_a_loss_of_power() {
+    fn synced_data_survives_a_power_loss() {
         for seed in 0..20 {
             with_power_loss(
                 seed,
@@ -323,7 +323,7 @@ mod power {
     }
 
     #[test]
-    fn a_sync_that_had_not_ended_promises_nothing() {
+    fn an_unfinished_sync_guarantees_nothing() {
         use std::sync::atomic::{AtomicUsize, Ordering};
         static WHOLE: AtomicUsize = AtomicUsize::new(0);
         for seed in 0..40 {
@@ -348,7 +348,7 @@ mod power {
     }
 
     #[test]
-    fn a_full_disk_takes_a_beginning_and_goes_on_when_there_is_room() {
+    fn a_full_disk_writes_a_prefix_and_continues_when_there_is_space() {
         let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let node = world.node("machine");
             let disk_state = node.disk().clone();
@@ -424,7 +424,7 @@ mod power {
     }
 
     #[test]
-    fn without_inodes_files_grow_and_a_new_one_needs_another_to_go() {
+    fn without_inodes_files_can_grow_but_creating_one_needs_a_removal() {
         with_a_file(|state, disk| {
             state.exhaust_inodes();
             refuses_new_names(disk, ErrorKind::StorageFull);

@@ -36,7 +36,7 @@ async fn read_to_end(reader: &mut impl Reader) -> BytesMut {
     buffer
 }
 
-pub(crate) async fn what_is_written_is_read_in_order<H: Host>(host: H) {
+pub(crate) async fn bytes_arrive_in_order<H: Host>(host: H) {
     let ((mut reader, mut writer), (mut peer_reader, mut peer_writer)) = pair(&host).await;
     for round in 0..100u32 {
         let message = Bytes::from(round.to_be_bytes().repeat(50));
@@ -81,7 +81,7 @@ pub(crate) async fn another_machines_address_cannot_be_bound<H: Host>(host: H) {
     assert_eq!(error.kind(), ErrorKind::AddrNotAvailable);
 }
 
-pub(crate) async fn nobody_listening_is_a_refusal<H: Host>(host: H) {
+pub(crate) async fn a_closed_port_refuses_connections<H: Host>(host: H) {
     let endpoint = host.listen(&free_endpoint()).await.unwrap().endpoint();
     let error = timeout(&host, A_WHILE, host.connect(&endpoint)).await.unwrap().err().unwrap();
     assert_eq!(error.kind(), ErrorKind::ConnectionRefused);

@@ -1,8 +1,8 @@
 //! Random faults that meet: the leaders of one partition fall one after the other while a replica of it is held back.
 //!
-//! Faults that are strewn seldom meet, and one blow at a time is what replication is made for. What it forgets shows when the next
-//! one comes before the last has healed: a leader of a moment ago with a tail that nobody has, a follower that hears of two
-//! elections at once, an answer or a proposal that arrives in another epoch than the one it left in.
+//! Faults that are strewn seldom meet, and one blow at a time is what replication is made for. What it forgets shows
+//! when the next one comes before the last has healed: a leader of a moment ago with a tail that nobody has, a follower
+//! that hears of two elections at once, an answer or a proposal that arrives in another epoch than the one it left in.
 
 use proptest::prelude::*;
 use proptest::sample::select;

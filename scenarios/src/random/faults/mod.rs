@@ -1,7 +1,7 @@
 //! Random faults by family. A family lists its kinds, each with a strategy; a profile enables families.
 //!
-//! Swarm: a few faults are there and all others left out, so that no kind can always hide another. A few show most; many at once, and
-//! those that are aimed to meet, show what comes of their meeting.
+//! Swarm: a few faults are there and all others left out, so that no kind can always hide another. A few show most;
+//! many at once, and those that are aimed to meet, show what comes of their meeting.
 
 mod clock;
 mod disk;

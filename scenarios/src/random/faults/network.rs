@@ -1,4 +1,4 @@
-//! Random faults of the network: cuts of every shape, links and cards that are slow or lossy, connections that die or do not come.
+//! Random network faults: partitions of every shape, slow or lossy links and cards, and broken or failed connections.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

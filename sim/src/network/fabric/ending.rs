@@ -1,8 +1,8 @@
 //! How connections end: by close, process crash or power loss.
 //!
 //! What each ending looks like from the other side:
-//! - a process that ends closes its sockets: its peer reads what was sent, then the end; or a reset, if the process had unread bytes;
-//! - a machine without power says nothing, and when it is back answers the next bytes on an old connection with a reset;
+//! - an exiting process closes its sockets: the peer reads what was sent, then EOF, or a reset if it left bytes unread;
+//! - a machine without power is silent, and after booting answers the next bytes on an old connection with a reset;
 //! - a blocked link hides all of that until it is free; then what was sent is sent again within a short back-off.
 
 use std::io;

@@ -1,4 +1,4 @@
-//! A fault of an [`ExtendedScenario`](crate::ExtendedScenario).
+//! A fault of a [`Spec`](crate::Spec).
 
 use std::fmt;
 
@@ -11,12 +11,12 @@ use crate::words::{Range, Selector};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "FaultFile", into = "FaultFile")]
 #[non_exhaustive]
-pub struct ExtendedFault {
+pub struct FaultSpec {
     pub when: When,
     /// What it waits for once it is due, before it waits for its `moment`.
     pub trigger: Option<Trigger>,
     pub moment: Option<Moment>,
-    pub kind: ExtendedKind,
+    pub kind: FaultAction,
     pub lasts: Option<Range>,
     pub during: Option<String>,
     /// A `wiped_disk` with `atlas = "off"` still spares a voter that the quorum needs.
@@ -26,47 +26,47 @@ pub struct ExtendedFault {
 /// What a fault does. New kinds are added here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum ExtendedKind {
+pub enum FaultAction {
     Base(FaultKind),
     DamagedFile(DamagedFile),
     LateRequests(LateRequests),
     ObjectStore(StoreFault),
 }
 
-impl ExtendedFault {
+impl FaultSpec {
     /// A fault that waits for nothing, and lasts to the end of the run.
-    pub fn new(when: When, kind: ExtendedKind) -> ExtendedFault {
-        ExtendedFault { when, trigger: None, moment: None, kind, lasts: None, during: None, spare_quorum: false }
+    pub fn new(when: When, kind: FaultAction) -> FaultSpec {
+        FaultSpec { when, trigger: None, moment: None, kind, lasts: None, during: None, spare_quorum: false }
     }
 
     /// The fault without its trigger and `spare_quorum`, if a [`FaultKind`] describes it.
     pub fn base(&self) -> Option<Fault> {
-        let ExtendedFault { when, moment, lasts, .. } = *self;
+        let FaultSpec { when, moment, lasts, .. } = *self;
         Some(Fault { when, moment, kind: self.kind.base()?.clone(), lasts, during: self.during.clone() })
     }
 }
 
-impl From<Fault> for ExtendedFault {
-    fn from(Fault { when, moment, kind, lasts, during }: Fault) -> ExtendedFault {
-        ExtendedFault { moment, lasts, during, ..ExtendedFault::new(when, ExtendedKind::Base(kind)) }
+impl From<Fault> for FaultSpec {
+    fn from(Fault { when, moment, kind, lasts, during }: Fault) -> FaultSpec {
+        FaultSpec { moment, lasts, during, ..FaultSpec::new(when, FaultAction::Base(kind)) }
     }
 }
 
-impl ExtendedKind {
+impl FaultAction {
     pub fn base(&self) -> Option<&FaultKind> {
         match self {
-            ExtendedKind::Base(kind) => Some(kind),
-            ExtendedKind::DamagedFile(_) | ExtendedKind::LateRequests(_) | ExtendedKind::ObjectStore(_) => None,
+            FaultAction::Base(kind) => Some(kind),
+            FaultAction::DamagedFile(_) | FaultAction::LateRequests(_) | FaultAction::ObjectStore(_) => None,
         }
     }
 
     /// See [`FaultKind::selectors`].
     pub fn selectors(&self) -> Vec<(Option<&'static str>, &Selector)> {
         match self {
-            ExtendedKind::Base(kind) => kind.selectors(),
-            ExtendedKind::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
-            ExtendedKind::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
-            ExtendedKind::ObjectStore(_) => Vec::new(),
+            FaultAction::Base(kind) => kind.selectors(),
+            FaultAction::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
+            FaultAction::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
+            FaultAction::ObjectStore(_) => Vec::new(),
         }
     }
 
@@ -76,13 +76,13 @@ impl ExtendedKind {
     }
 }
 
-impl fmt::Display for ExtendedKind {
+impl fmt::Display for FaultAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ExtendedKind::Base(kind) => kind.fmt(f),
-            ExtendedKind::DamagedFile(fault) => fault.fmt(f),
-            ExtendedKind::LateRequests(fault) => fault.fmt(f),
-            ExtendedKind::ObjectStore(fault) => fault.fmt(f),
+            FaultAction::Base(kind) => kind.fmt(f),
+            FaultAction::DamagedFile(fault) => fault.fmt(f),
+            FaultAction::LateRequests(fault) => fault.fmt(f),
+            FaultAction::ObjectStore(fault) => fault.fmt(f),
         }
     }
 }

@@ -1,14 +1,13 @@
-//! The companion of [`Scenario`], which holds everything that the language has gained since that type was released.
+//! A whole scenario.
 //!
-//! `Scenario`, `Fault` and `FaultKind` are exhaustive, so a new field or variant would break users' programs. The parser,
-//! the generator, the shrinker and the simulator work on [`ExtendedScenario`] instead. See `docs/compatibility.md`.
+//! `Scenario`, `Fault` and `FaultKind` are released and exhaustive, so newer keys are stored beside them.
 
 use std::ops::{Deref, DerefMut};
 
 use serde::{Deserialize, Serialize};
 use toml::Table;
 
-use crate::fault::{ExtendedFault, Trigger};
+use crate::fault::{FaultSpec, Trigger};
 use crate::log_dir_moves::LogDirMove;
 use crate::scenario::Scenario;
 use crate::streams::StreamsGroup;
@@ -16,11 +15,11 @@ use crate::workload::{Application, Traffic};
 
 /// Everything that a scenario file can say.
 ///
-/// It dereferences to its [`base`](Self::base). A function that takes a `&Scenario`, such as `trial::run`, sees only that
-/// part: use `trial::run_extended`.
+/// It dereferences to its [`base`](Self::base). A function that takes a `&Scenario`, such as `trial::run`, sees only
+/// that part: use `trial::Simulation`.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
-pub struct ExtendedScenario {
+pub struct Spec {
     /// Its `faults` are those that have a [`FaultKind`](crate::FaultKind), without their triggers. To remove or reorder
     /// faults, use [`set_faults`](Self::set_faults).
     pub base: Scenario,
@@ -39,7 +38,7 @@ enum Slot {
         trigger: Option<Trigger>,
         spare_quorum: bool,
     },
-    Added(Box<ExtendedFault>),
+    Added(Box<FaultSpec>),
 }
 
 /// The top-level keys of a file that are not left to `Scenario`.
@@ -55,16 +54,16 @@ pub(crate) struct Additions {
     traffic: Traffic,
     #[schemars(skip)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    faults: Vec<ExtendedFault>,
+    faults: Vec<FaultSpec>,
 }
 
 impl Additions {
     pub(crate) const KEYS: &[&str] = &["applications", "streams_groups", "log_dir_moves", "traffic", "faults"];
 }
 
-impl ExtendedScenario {
-    pub(crate) fn new(base: Scenario, additions: Additions) -> ExtendedScenario {
-        let mut scenario = ExtendedScenario::from(base);
+impl Spec {
+    pub(crate) fn new(base: Scenario, additions: Additions) -> Spec {
+        let mut scenario = Spec::from(base);
         (scenario.applications, scenario.traffic) = (additions.applications, additions.traffic);
         (scenario.streams_groups, scenario.log_dir_moves) = (additions.streams_groups, additions.log_dir_moves);
         scenario.set_faults(additions.faults);
@@ -72,21 +71,21 @@ impl ExtendedScenario {
     }
 
     /// The faults of every kind, in the order of the file.
-    pub fn all_faults(&self) -> Vec<ExtendedFault> {
-        let mut base = self.base.faults.iter().cloned().map(ExtendedFault::from);
+    pub fn all_faults(&self) -> Vec<FaultSpec> {
+        let mut base = self.base.faults.iter().cloned().map(FaultSpec::from);
         let slots = self.slots.iter().filter_map(|slot| match slot {
             Slot::Base { trigger, spare_quorum } => {
-                Some(ExtendedFault { trigger: trigger.clone(), spare_quorum: *spare_quorum, ..base.next()? })
+                Some(FaultSpec { trigger: trigger.clone(), spare_quorum: *spare_quorum, ..base.next()? })
             }
             Slot::Added(fault) => Some((**fault).clone()),
         });
-        let mut faults: Vec<ExtendedFault> = slots.collect();
+        let mut faults: Vec<FaultSpec> = slots.collect();
         faults.extend(base);
         faults
     }
 
     /// Replaces all faults.
-    pub fn set_faults(&mut self, faults: impl IntoIterator<Item = ExtendedFault>) {
+    pub fn set_faults(&mut self, faults: impl IntoIterator<Item = FaultSpec>) {
         (self.base.faults, self.slots) = Default::default();
         for fault in faults {
             let base = fault.base();
@@ -132,16 +131,16 @@ impl ExtendedScenario {
         table
     }
 
-    pub(crate) fn from_table(table: Table) -> Option<ExtendedScenario> {
+    pub(crate) fn from_table(table: Table) -> Option<Spec> {
         let (additions, base): (Table, Table) =
             table.into_iter().partition(|(key, _)| Additions::KEYS.contains(&key.as_str()));
-        Some(ExtendedScenario::new(base.try_into().ok()?, additions.try_into().ok()?))
+        Some(Spec::new(base.try_into().ok()?, additions.try_into().ok()?))
     }
 }
 
-impl From<Scenario> for ExtendedScenario {
-    fn from(base: Scenario) -> ExtendedScenario {
-        ExtendedScenario {
+impl From<Scenario> for Spec {
+    fn from(base: Scenario) -> Spec {
+        Spec {
             base,
             applications: Vec::new(),
             streams_groups: Vec::new(),
@@ -152,7 +151,7 @@ impl From<Scenario> for ExtendedScenario {
     }
 }
 
-impl Deref for ExtendedScenario {
+impl Deref for Spec {
     type Target = Scenario;
 
     fn deref(&self) -> &Scenario {
@@ -160,7 +159,7 @@ impl Deref for ExtendedScenario {
     }
 }
 
-impl DerefMut for ExtendedScenario {
+impl DerefMut for Spec {
     fn deref_mut(&mut self) -> &mut Scenario {
         &mut self.base
     }
