@@ -254,7 +254,8 @@ fn broker_event(event: &Event, names: &Names) -> Description {
             partition, producer, producer_epoch, first_sequence, last_sequence, base, ..
         } => {
             let what = format!(
-                "records the batch at {base} as sequences {first_sequence} to {last_sequence} of producer {producer}, epoch {producer_epoch}"
+                "records the batch at {base} as sequences {first_sequence} to {last_sequence} of producer {producer}, \
+                 epoch {producer_epoch}"
             );
             Description::new('p', Flow, what).on(*partition)
         }
@@ -310,7 +311,8 @@ fn broker_event(event: &Event, names: &Names) -> Description {
         }
         Event::SequenceQuestioned { partition, producer, producer_epoch, expected, .. } => {
             let what = format!(
-                "expected sequence {expected} from producer {producer}, epoch {producer_epoch}; checks that it is still leader"
+                "expected sequence {expected} from producer {producer}, epoch {producer_epoch}; \
+                 checks that it is still leader"
             );
             Description::new('?', Flow, what).on(*partition)
         }

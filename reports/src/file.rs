@@ -3,7 +3,7 @@
 //! ```text
 //! {"run":1,"source":…,"seed":…,"digest":…,"scenario":"…","verdicts":[…],…}      what it was, and what came of it
 //! {"index":0,"time":…,"node":…,"kind":…}                                        its trace, an entry a line
-//! {"history":1,"claims":{…}}                                                    its history, to the end, as a history file has it
+//! {"history":1,"claims":{…}}                                                    the rest: its history file
 //! ```
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use evidence::{Entry, History, HistoryError};
 use invariants::{Outcome, Verdict};
 use model::TopicId;
-use scenarios::{ExtendedScenario, INVARIANTS, Reach};
+use scenarios::{INVARIANTS, Reach, Spec};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -62,24 +62,11 @@ struct Judged {
     at: Option<u64>,
 }
 
-/// Writes a run and its history.
+/// Writes a run and its history. [`Run::scenario`] is only the base of `scenario`.
 ///
 /// # Errors
-/// What the sink gives.
-pub fn write(run: &Run, history: &History, sink: impl Write) -> io::Result<()> {
-    write_extended(&run.scenario.clone().into(), run, history, sink)
-}
-
-/// The same with the whole scenario, of which [`Run::scenario`] is the base.
-///
-/// # Errors
-/// As [`write()`].
-pub fn write_extended(
-    scenario: &ExtendedScenario,
-    run: &Run,
-    history: &History,
-    mut sink: impl Write,
-) -> io::Result<()> {
+/// Those of the sink.
+pub fn save(scenario: &Spec, run: &Run, history: &History, mut sink: impl Write) -> io::Result<()> {
     let judged = run.verdicts.iter().map(|verdict| Judged {
         promise: verdict.promise.into(),
         outcome: verdict.outcome.name().into(),
@@ -109,19 +96,11 @@ pub fn write_extended(
     history.write(sink)
 }
 
-/// Reads a run and its history.
+/// Reads what [`save`] has written.
 ///
 /// # Errors
-/// The first thing that is not what [`write()`] writes.
-pub fn read(source: impl BufRead) -> Result<(Run, History), RunError> {
-    read_extended(source).map(|(_, run, history)| (run, history))
-}
-
-/// The same with the whole scenario, which is needed to repeat the run.
-///
-/// # Errors
-/// As [`read()`].
-pub fn read_extended(source: impl BufRead) -> Result<(ExtendedScenario, Run, History), RunError> {
+/// The first line that is invalid.
+pub fn load(source: impl BufRead) -> Result<(Spec, Run, History), RunError> {
     let mut lines = Lines { source, line: 0 };
     let head = lines.head()?;
     let mut entries: Vec<Entry> = Vec::new();
@@ -140,14 +119,14 @@ pub fn read_extended(source: impl BufRead) -> Result<(ExtendedScenario, Run, His
 /// Reads a run without its trace from the first line of its file.
 ///
 /// # Errors
-/// As [`read()`].
+/// As [`load`].
 pub fn read_head(line: &str) -> Result<Run, RunError> {
     assemble(Lines { source: line.as_bytes(), line: 0 }.head()?, Vec::new()).map(|(_, run)| run)
 }
 
-fn assemble(head: Head, entries: Vec<Entry>) -> Result<(ExtendedScenario, Run), RunError> {
+fn assemble(head: Head, entries: Vec<Entry>) -> Result<(Spec, Run), RunError> {
     let verdicts = head.verdicts.into_iter().map(verdict).collect::<Result<_, _>>()?;
-    let scenario = ExtendedScenario::parse("the run's scenario", &head.scenario)
+    let scenario = Spec::parse("the run's scenario", &head.scenario)
         .map_err(|error| RunError::Line { line: 1, why: error.to_string() })?;
     let known = model::coverage::names();
     let run = Run {

@@ -1,7 +1,7 @@
 //! The finding: what a run showed, in numbers and names, for the first line of every report.
 //!
-//! What clients suffered comes from the history, why it happened from the trace. That the claims allow a loss does not make it less
-//! worth knowing: it is told all the same, with what allows it.
+//! What clients suffered comes from the history, why it happened from the trace. That the claims allow a loss does not
+//! make it less worth knowing: it is told all the same, with what allows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -92,7 +92,7 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
     text
 }
 
-/// Everything worth telling about a run, the gravest first. Empty: nothing was lost, duplicated, violated, or waited for.
+/// The findings of a run, most severe first. Empty: nothing was lost, duplicated, violated, or waited for.
 pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     // A history that cannot be judged is told by the run itself, as something that was missed.
     let impact = Table::of(history).map(|table| impact(&table)).unwrap_or_default();
@@ -282,7 +282,7 @@ impl Analysis<'_> {
         findings
     }
 
-    /// Counts offsets where the ledger lacks the records: those of external clients, and in runs that earlier releases saved.
+    /// Counts offsets where the ledger lacks the records: those of external clients, and in runs of older releases.
     fn unaccounted_losses(&self, figures: &Figures, impact: &Impact) -> Vec<Lost> {
         let (entries, names) = (&self.run.entries, Names { nodes: Vec::new(), topics: self.run.topics.clone() });
         let lost = |key, amount, cause| Lost {
@@ -303,7 +303,13 @@ impl Analysis<'_> {
                 .collect();
         }
         let is_internal = |id: PartitionId| {
-            entries.iter().any(|entry| matches!(&entry.what, What::Witnessed(Event::TopicMade { topic, name }) if *topic == id.topic && name.starts_with("__")))
+            entries.iter().any(|entry| {
+                matches!(
+                    &entry.what,
+                    What::Witnessed(Event::TopicMade { topic, name })
+                        if *topic == id.topic && name.starts_with("__")
+                )
+            })
         };
         let of_topics = losses(entries).into_iter().filter(|loss| !is_internal(loss.partition));
         let all = of_topics

@@ -20,11 +20,11 @@ use evidence::History;
 use invariants::{Outcome, Verdict, compare};
 use maud::{Markup, PreEscaped, html};
 use model::Time;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use serde::Serialize;
 
 use self::comparison::LINKS;
-pub use self::comparison::{comparison, comparison_extended};
+pub use self::comparison::comparison_page;
 use self::view::{View, ended_early};
 use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
@@ -50,26 +50,20 @@ const SCRIPT: &str = concat!(
 
 /// What the signs of time line and logs mean.
 const LEGEND: &str = "<summary>Legend</summary>\
-    <p>A record is <i class=\"is-written\"></i>written once a broker has it in its log, and <i class=\"is-committed\"></i>committed once all \
-    in-sync replicas have it. With acks=all it is acknowledged when it is committed; with acks=1, as soon as the leader has it.</p>\
-    <ul><li>colour: the broker that was leader when the record was written</li><li><i class=\"is-high\"></i>the leader's high watermark: records below it are \
-    committed</li><li><i class=\"is-open\"></i>part of an open transaction</li><li><i class=\"is-aborted\"></i>aborted: read_committed consumers skip it</li>\
+    <p>A record is <i class=\"is-written\"></i>written once a broker has it in its log, and \
+    <i class=\"is-committed\"></i>committed once all in-sync replicas have it. \
+    With acks=all it is acknowledged when it is committed; with acks=1, as soon as the leader has it.</p><ul>\
+    <li>colour: the broker that was leader when the record was written</li>\
+    <li><i class=\"is-high\"></i>the leader's high watermark: records below it are committed</li>\
+    <li><i class=\"is-open\"></i>part of an open transaction</li>\
+    <li><i class=\"is-aborted\"></i>aborted: read_committed consumers skip it</li>\
     <li><i class=\"is-unsynced\"></i>not synced to disk: lost if the power fails</li>\
-    <li><i class=\"is-differs\"></i>not in the leader's log</li><li>✕ acknowledged, and lost</li><li>▴ a consumer's position</li><li><i class=\"is-deleted\"></i>deleted</li>\
-    <li>▲ a new leader</li><li><i class=\"is-out\"></i>an out-of-sync replica</li></ul>";
+    <li><i class=\"is-differs\"></i>not in the leader's log</li><li>✕ acknowledged, and lost</li>\
+    <li>▴ a consumer's position</li><li><i class=\"is-deleted\"></i>deleted</li><li>▲ a new leader</li>\
+    <li><i class=\"is-out\"></i>an out-of-sync replica</li></ul>";
 
-/// The page of a run, without what only its history tells: losses, and how clients fared.
-pub fn page(run: &Run) -> String {
-    report(run, &History::default())
-}
-
-/// The page of a run.
-pub fn report(run: &Run, history: &History) -> String {
-    report_extended(&run.scenario.clone().into(), run, history)
-}
-
-/// The same with the whole scenario, of which [`Run::scenario`] is the base.
-pub fn report_extended(scenario: &ExtendedScenario, run: &Run, history: &History) -> String {
+/// The page of a run. [`Run::scenario`] is only the base of `scenario`.
+pub fn run_page(scenario: &Spec, run: &Run, history: &History) -> String {
     let findings = findings(run, history);
     let view = View::of(run, history, &findings);
     let body = html! { main { (article(scenario, run, &findings, &view, Layout::Single, LINKS[0])) } };
@@ -100,14 +94,7 @@ enum Layout {
 }
 
 /// One run: what it showed, the places that the script fills, and the rest for those who want to know.
-fn article(
-    scenario: &ExtendedScenario,
-    run: &Run,
-    findings: &[Finding],
-    view: &View,
-    layout: Layout,
-    link: char,
-) -> Markup {
+fn article(scenario: &Spec, run: &Run, findings: &[Finding], view: &View, layout: Layout, link: char) -> Markup {
     let headline = headline(run, findings);
     // The headline has the gravest, or all there is to wait for.
     let further = if findings.first().is_some_and(Finding::is_grave) { &findings[1..] } else { &[] };
@@ -161,14 +148,19 @@ fn invariants(run: &Run, link: char) -> Markup {
     let row = |verdict: &Verdict| {
         let at = verdict.at.filter(|_| verdict.outcome != Outcome::Kept);
         let place = html! { @if let Some(at) = at { " " a href=(format!("#{link}={at}")) { "event " (at) } } };
-        html! { tr { td title={ "key: " (verdict.promise) } { (title(verdict.promise)) } td { (verdict.detail) (place) } } }
+        html! {
+            tr { td title={ "key: " (verdict.promise) } { (title(verdict.promise)) } td { (verdict.detail) (place) } }
+        }
     };
     html! {
         @for (outcome, name) in [
             (Outcome::Broken, "violated"),
             (Outcome::Allowed, "violated, but allowed"),
             (Outcome::Kept, "kept"),
-            (Outcome::Unknown, if run.is_real() { "not checked, or not exercised" } else { "not exercised by this run" }),
+            (
+                Outcome::Unknown,
+                if run.is_real() { "not checked, or not exercised" } else { "not exercised by this run" },
+            ),
         ] {
             @let verdicts = run.verdicts.iter().filter(|verdict| verdict.outcome == outcome).collect::<Vec<_>>();
             @if !verdicts.is_empty() {

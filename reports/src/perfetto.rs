@@ -1,5 +1,5 @@
-//! A run as trace events, for Perfetto (ui.perfetto.dev) and Chrome: a track a node, what it witnesses as marks, its being down or
-//! paused and the faults as bars. Times are in microseconds of the world. Format: Chrome's Trace Event Format, JSON object form.
+//! A run in Chrome's Trace Event Format (JSON object form), for Perfetto (ui.perfetto.dev) and Chrome: a track per
+//! node, with events as marks, and downtime, pauses and faults as bars. Times are simulated microseconds.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,9 @@ pub fn perfetto(run: &Run) -> Value {
     }
     let open: Vec<Bar> = bars.open.keys().cloned().collect();
     events.extend(open.iter().filter_map(|bar| bars.end(bar, end)));
-    json!({ "traceEvents": events, "displayTimeUnit": "ms", "otherData": { "replay": run.replay, "digest": run.digest } })
+    json!({
+        "traceEvents": events, "displayTimeUnit": "ms", "otherData": { "replay": run.replay, "digest": run.digest },
+    })
 }
 
 fn name_of(track: usize, name: &str) -> Value {
@@ -55,7 +57,15 @@ fn mark(entry: &Entry, track: usize, names: &Names) -> Value {
         "log_end": description.log_end,
         "high_watermark": description.high_watermark,
     });
-    json!({ "ph": "i", "s": "t", "name": description.what, "pid": 1, "tid": track, "ts": microseconds(entry.time), "args": args })
+    json!({
+        "ph": "i",
+        "s": "t",
+        "name": description.what,
+        "pid": 1,
+        "tid": track,
+        "ts": microseconds(entry.time),
+        "args": args,
+    })
 }
 
 /// A track, and what goes on there.

@@ -1,6 +1,6 @@
 //! The state of a cluster after one event of a run, for `trial inspect`.
 //!
-//! Nodes and partitions are reconstructed from the trace. Groups and transactions are what their coordinators had in memory.
+//! Nodes and partitions are rebuilt from the trace. Groups and transactions are what their coordinators had in memory.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
@@ -35,11 +35,19 @@ pub struct Subject {
     pub fields: Vec<(String, String)>,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Life {
+    Up,
+    Paused,
+    Down,
+}
+
+/// The nodes and replicas after the entries so far.
 #[derive(Default)]
-struct Cluster {
+pub(crate) struct Cluster {
     faults: BTreeMap<u32, String>,
     /// Each node's last change, such as `down since event 12`.
-    processes: BTreeMap<NodeName, String>,
+    processes: BTreeMap<NodeName, (Life, String)>,
     is_fenced: BTreeMap<BrokerId, bool>,
     /// By the newest metadata that any node has applied.
     partitions: BTreeMap<PartitionId, Partition>,
@@ -66,10 +74,10 @@ struct Replica {
 
 /// What a replica loses with its process.
 #[derive(Default)]
-struct Memory {
+pub(crate) struct Memory {
     /// Its epoch and its leader; no leader if it leads itself.
-    role: Option<(LeaderEpoch, Option<BrokerId>)>,
-    high_watermark: Option<Offset>,
+    pub(crate) role: Option<(LeaderEpoch, Option<BrokerId>)>,
+    pub(crate) high_watermark: Option<Offset>,
     followers: BTreeMap<BrokerId, Offset>,
     open_transactions: BTreeMap<ProducerId, Offset>,
 }
@@ -106,22 +114,32 @@ impl fmt::Display for Snapshot {
 }
 
 impl Cluster {
-    fn apply(&mut self, entry: &Entry) {
-        let (process, is_down) = match &entry.what {
+    pub(crate) fn life(&self, node: &NodeName) -> Life {
+        self.processes.get(node).map_or(Life::Down, |(life, _)| *life)
+    }
+
+    /// The log end offset and the state of a replica that a running process has opened.
+    pub(crate) fn open_replica(&self, node: &NodeName, partition: PartitionId) -> Option<(Offset, &Memory)> {
+        let replica = self.replicas.get(&(partition, node.clone()))?;
+        Some((replica.end, replica.memory.as_ref()?))
+    }
+
+    pub(crate) fn apply(&mut self, entry: &Entry) {
+        let (process, life) = match &entry.what {
             What::Witnessed(event) => return self.witness(&entry.node, event),
             What::FaultBegan { id, text } => return self.faults.extend([(*id, text.clone())]),
             What::FaultEnded { id } => return self.faults.retain(|active, _| active != id),
-            What::NodeStarted | What::NodeResumed => ("running".into(), false),
-            What::NodePaused => ("paused".into(), false),
-            What::NodeCrashed => ("crashed".into(), true),
-            What::PowerLost => ("without power".into(), true),
-            What::NodeStopped { error: None } => ("stopped".into(), true),
-            What::NodeStopped { error: Some(error) } => (format!("failed ({error})"), true),
+            What::NodeStarted | What::NodeResumed => ("running".into(), Life::Up),
+            What::NodePaused => ("paused".into(), Life::Paused),
+            What::NodeCrashed => ("crashed".into(), Life::Down),
+            What::PowerLost => ("without power".into(), Life::Down),
+            What::NodeStopped { error: None } => ("stopped".into(), Life::Down),
+            What::NodeStopped { error: Some(error) } => (format!("failed ({error})"), Life::Down),
             _ => return,
         };
         let since = format!("{process} since event {} at {} s", entry.index, seconds(entry.time));
-        self.processes.insert(entry.node.clone(), since);
-        let own = self.replicas.iter_mut().filter(|((_, node), _)| is_down && *node == entry.node);
+        self.processes.insert(entry.node.clone(), (life, since));
+        let own = self.replicas.iter_mut().filter(|((_, node), _)| life == Life::Down && *node == entry.node);
         own.for_each(|(_, replica)| replica.memory = None);
     }
 
@@ -156,7 +174,7 @@ impl Cluster {
 
     fn node(&self, name: &str, names: &Names) -> Option<Subject> {
         let node = NodeName(name.into());
-        let mut fields = vec![("process".to_owned(), self.processes.get(&node)?.clone())];
+        let mut fields = vec![("process".to_owned(), self.processes.get(&node)?.1.clone())];
         let registration = self.is_fenced.iter().find(|(broker, _)| names.node(**broker) == name);
         fields.extend(registration.map(|(_, is_fenced)| ("fenced".into(), is_fenced.to_string())));
         let own = self.replicas.iter().filter(|((_, owner), _)| *owner == node);
@@ -247,9 +265,9 @@ impl Replica {
             Event::LogBegunAnew { to, .. } | Event::SnapshotInstalled { end: to, .. } => {
                 (self.start, self.end, self.synced) = (to, to, to);
             }
-            Event::HighWatermarkAdvanced { to, .. } | Event::MetadataApplied { end: to, .. } => {
-                memory.high_watermark = Some(to);
-            }
+            Event::HighWatermarkAdvanced { to, .. } => memory.high_watermark = Some(to),
+            // A node applies what is committed batch by batch.
+            Event::MetadataApplied { end, .. } => memory.high_watermark = memory.high_watermark.max(Some(end)),
             Event::FollowerCounted { follower, end, .. } => _ = memory.followers.insert(follower, end),
             Event::TransactionsKnown { ref open, .. } => memory.open_transactions = open.iter().copied().collect(),
             Event::TransactionAppended { producer, base, .. } => {

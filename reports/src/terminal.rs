@@ -1,8 +1,8 @@
 //! The terminal view: one aligned line a transition, then the verdicts. Stable text: golden tests and `diff` hold it.
 //!
-//! Each line has the time in seconds, a mark, one column for every broker and controller, who it happened to, what, and the
-//! replica's epoch, log end and high watermark after it. A broker's column is about the line's partition (the metadata quorum,
-//! if the line has none).
+//! Each line has the time in seconds, a mark, one column for every broker and controller, who it happened to, what, and
+//! the replica's epoch, log end and high watermark after it. A broker's column is about the line's partition (the
+//! metadata quorum, if the line has none).
 
 use std::fmt::Write;
 
@@ -12,9 +12,10 @@ use model::{PartitionId, Time};
 
 use crate::describe::Importance;
 use crate::names::Names;
+use crate::narrator::Narrator;
 use crate::run::{Run, Stats};
+use crate::snapshot::{Cluster, Life};
 use crate::titles::{title, with_title};
-use crate::world::{Life, Role, World};
 
 const LEGEND: &str = "/ leads  \\ follows  . neither  ~ paused  # down";
 
@@ -32,12 +33,13 @@ pub enum View {
 pub struct Terminal {
     names: Names,
     view: View,
-    world: World,
+    narrator: Narrator,
+    cluster: Cluster,
 }
 
 impl Terminal {
     pub fn new(names: Names, view: View) -> Terminal {
-        Terminal { names, view, world: World::default() }
+        Terminal { names, view, narrator: Narrator::default(), cluster: Cluster::default() }
     }
 
     /// What the columns are.
@@ -60,15 +62,16 @@ impl Terminal {
 
     /// The line of the next entry, if the view shows it.
     pub fn line(&mut self, entry: &Entry) -> Option<String> {
-        let description = self.world.describe(entry, &self.names);
+        self.cluster.apply(entry);
+        let description = self.narrator.describe(entry, &self.names);
         if self.view == View::Transitions && description.weight == Importance::Flow {
             return None;
         }
         let subject = description.partition.unwrap_or(PartitionId::METADATA);
         let strip: String = self.names.servers().map(|node| self.glyph(node, subject)).collect();
-        let now = description.partition.and_then(|partition| self.world.replica(&entry.node.0, partition));
+        let now = description.partition.and_then(|partition| self.cluster.open_replica(&entry.node, partition));
         let number = |number: Option<String>| number.unwrap_or_default();
-        let epoch = description.epoch.or(now.map(|replica| replica.epoch).filter(|epoch| 0 <= *epoch));
+        let epoch = description.epoch.or(now.and_then(|(_, memory)| memory.role).map(|(epoch, _)| epoch.0));
         Some(row(&Cells {
             event: &entry.index.to_string(),
             time: &seconds(entry.time),
@@ -77,19 +80,27 @@ impl Terminal {
             node: &entry.node.0,
             partition: &number(description.partition.map(|partition| self.names.partition(partition))),
             epoch: &number(epoch.map(|epoch| epoch.to_string())),
-            log_end: &number(now.and_then(|replica| replica.log_end).map(|end| end.to_string())),
-            high_watermark: &number(now.and_then(|replica| replica.high_watermark).map(|high| high.to_string())),
+            log_end: &number(description.log_end.or(now.map(|(end, _)| end)).map(|end| end.to_string())),
+            high_watermark: &number(
+                now.and_then(|(_, memory)| memory.high_watermark)
+                    .or(description.high_watermark)
+                    .map(|high| high.to_string()),
+            ),
             what: &description.what,
         }))
     }
 
     fn glyph(&self, node: &str, partition: PartitionId) -> char {
-        match (self.world.life(node), self.world.replica(node, partition).map(|replica| replica.role)) {
+        let node = evidence::NodeName(node.into());
+        match (
+            self.cluster.life(&node),
+            self.cluster.open_replica(&node, partition).and_then(|(_, memory)| memory.role),
+        ) {
             (Life::Down, _) => '#',
             (Life::Paused, _) => '~',
-            (Life::Up, Some(Role::Leader)) => '/',
-            (Life::Up, Some(Role::Follower)) => '\\',
-            (Life::Up, Some(Role::Nobody) | None) => '.',
+            (Life::Up, Some((_, None))) => '/',
+            (Life::Up, Some((_, Some(_)))) => '\\',
+            (Life::Up, None) => '.',
         }
     }
 }
@@ -111,7 +122,8 @@ struct Cells<'a> {
 fn row(cells: &Cells<'_>) -> String {
     let Cells { event, time, mark, strip, node, partition, epoch, log_end, high_watermark, what } = cells;
     let line = format!(
-        "{event:>7} {time:>12} {mark} {strip} {node:<13} {partition:<12} {epoch:>5} {log_end:>8} {high_watermark:>8}  {what}"
+        "{event:>7} {time:>12} {mark} {strip} {node:<13} {partition:<12} {epoch:>5} {log_end:>8} \
+         {high_watermark:>8}  {what}"
     );
     // A line of the trace is a line here, whatever an error's text holds.
     line.replace(['\n', '\r'], " ").trim_end().to_string()

@@ -48,12 +48,12 @@ const TITLES: &[(&str, &str)] = &[
     ("tiered storage settles", "tiered storage finishes its uploads and deletions"),
 ];
 
-/// The title of the invariant with this key. Any other text, such as the name of a user's invariant, is returned as it is.
+/// The title of the invariant with this key. Any other text, such as a custom invariant's name, is returned as it is.
 pub fn title(key: &str) -> &str {
     TITLES.iter().find(|(known, _)| *known == key).map_or(key, |(_, title)| title)
 }
 
-/// Puts the title into a sentence that ends with a colon and a key, as [disappointments](crate::Run::disappointments) do.
+/// Puts the title into a sentence that ends in a colon and key, as [disappointments](crate::Run::disappointments) do.
 pub fn with_title(sentence: &str) -> String {
     sentence.rsplit_once(": ").map_or_else(|| sentence.into(), |(start, key)| format!("{start}: {}", title(key)))
 }

@@ -135,8 +135,8 @@ impl Explanation {
         self.chain.last().is_some_and(|link| !link.is_symptom())
     }
 
-    /// Whether forks confirm the end of the chain: the probability of the failure jumps at exactly that event. Otherwise
-    /// [`Explanation::cause`] is just a place to start.
+    /// Whether forks confirm the end of the chain: the probability of the failure jumps at exactly that event.
+    /// Otherwise [`Explanation::cause`] is just a place to start.
     pub fn is_cause_known(&self) -> bool {
         // Every fork after `failed_at` has failed already, so a jump there confirms nothing.
         let suspect = self.chain.last().filter(|link| link.is_event && link.event < self.failed_at);
@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intervals_are_wilsons() {
+    fn intervals_are_wilson_score_intervals() {
         let text = |failures, forks| Sample { forks, failures }.to_string();
         assert_eq!([text(0, 10), text(5, 10), text(10, 10)], ["0% (0-28)", "50% (24-76)", "100% (72-100)"]);
     }

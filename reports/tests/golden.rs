@@ -10,7 +10,7 @@ use invariants::{Outcome, Verdict};
 use model::{
     BrokerEpoch, BrokerId, Event, LeaderEpoch, MetadataVersions, Offset, PartitionEpoch, PartitionId, Time, TopicId,
 };
-use reports::{Run, Stats, View, comparison, json, page, terminal};
+use reports::{Run, Stats, View, comparison_page, json, terminal};
 use scenarios::{Reach, catalogue};
 
 const ORDERS: PartitionId = PartitionId { topic: TopicId(0xabc), index: 0 };
@@ -110,7 +110,7 @@ fn entries() -> Vec<Entry> {
 fn run() -> Run {
     let file = catalogue().iter().find(|file| file.name() == "leader-loses-power").unwrap();
     Run {
-        scenario: file.scenario().unwrap(),
+        scenario: file.spec().unwrap().base,
         source: file.path.into(),
         seed: 42,
         digest: "9f86d081884c7d65".into(),
@@ -158,8 +158,12 @@ fn broken() -> Run {
     run
 }
 
+fn page(run: &Run) -> String {
+    reports::run_page(&run.scenario.clone().into(), run, &evidence::History::default())
+}
+
 #[test]
-fn the_terminal_shows_one_aligned_line_a_transition() {
+fn the_terminal_shows_one_aligned_line_per_transition() {
     insta::assert_snapshot!(terminal(&run(), View::Transitions));
 }
 
@@ -169,7 +173,7 @@ fn the_terminal_shows_every_event_when_asked() {
 }
 
 #[test]
-fn a_broken_promise_is_named_with_its_event_and_all_that_was_missed() {
+fn a_violation_is_reported_with_its_event_and_all_missed_expectations() {
     insta::assert_snapshot!(reports::verdicts(&broken()));
 }
 
@@ -209,12 +213,12 @@ fn many_faults_do_not_crowd_out_the_events_before_a_violation() {
 }
 
 #[test]
-fn one_object_tells_a_program_everything() {
+fn the_json_report_is_one_complete_object() {
     insta::assert_snapshot!(serde_json::to_string_pretty(&json(&broken())).unwrap());
 }
 
 #[test]
-fn a_promise_that_must_break_and_does_is_as_expected() {
+fn an_expected_violation_counts_as_expected() {
     let mut run = broken();
     run.missed.clear();
     run.scenario.expect.reach.clear();
@@ -266,7 +270,7 @@ fn data(html: &str) -> serde_json::Value {
 }
 
 #[test]
-fn the_data_of_the_page_has_a_golden_form() {
+fn the_page_data_matches_its_snapshot() {
     let mut data = data(&page(&run()));
     let run = data[0].as_object_mut().unwrap();
     // A line for each, so that the golden form can be read.
@@ -304,7 +308,7 @@ fn no_text_of_a_run_becomes_markup() {
 }
 
 #[test]
-fn a_page_that_leaves_events_out_says_so_and_keeps_those_before_the_bad_one() {
+fn a_page_reports_omitted_events_and_keeps_those_before_the_violation() {
     let mut run = broken();
     let first = run.entries.len() as u64;
     for index in first..first + 130_000 {
@@ -323,13 +327,17 @@ fn a_page_that_leaves_events_out_says_so_and_keeps_those_before_the_bad_one() {
 }
 
 #[test]
-fn two_runs_are_compared_from_where_they_part() {
+fn two_runs_are_compared_from_where_they_diverge() {
+    let compare = |one: &Run, other: &Run| {
+        let scenarios = [one, other].map(|run| run.scenario.clone().into());
+        comparison_page(scenarios.each_ref(), (one, &History::default()), (other, &History::default()))
+    };
     let (one, mut other) = (run(), run());
-    let same = comparison((&one, &History::default()), (&other, &History::default()));
+    let same = compare(&one, &other);
     assert!(same.contains("<h1>Each run lost nothing.</h1><p>Both runs have the same events.</p>"));
     other.scenario.producers[0].acks = scenarios::Acks::One;
     other.entries[16].what = What::NodeCrashed;
-    let html = comparison((&one, &History::default()), (&other, &History::default()));
+    let html = compare(&one, &other);
     assert!(html.contains("; broker 2 crashes, at "), "{}", &html[html.find("<h1>").unwrap()..][..300]);
     assert!(html.contains("<pre>acks = &quot;all&quot;</pre><pre>acks = &quot;1&quot;</pre>"));
 }
@@ -343,7 +351,7 @@ fn a_run_without_events_still_has_its_reports() {
 }
 
 #[test]
-fn the_promises_of_scenarios_are_those_that_are_judged() {
+fn scenarios_list_the_same_invariants_that_are_checked() {
     let strict = invariants::Expectations {
         claims: evidence::Claims::default(),
         flush_on_commit: true,
@@ -365,13 +373,13 @@ fn written() -> Vec<u8> {
     recorder.invoke(Time(5), process, sent(0));
     recorder.ok(Time(9), process, sent(0));
     let mut bytes = Vec::new();
-    reports::write(&broken(), &recorder.into_history(), &mut bytes).unwrap();
+    reports::save(&broken().scenario.into(), &broken(), &recorder.into_history(), &mut bytes).unwrap();
     bytes
 }
 
 #[test]
-fn a_run_that_was_written_is_read_as_it_was() {
-    let (run, history) = reports::read(written().as_slice()).unwrap();
+fn a_saved_run_round_trips() {
+    let (_, run, history) = reports::load(written().as_slice()).unwrap();
     // Coverage points that this program does not contain are dropped.
     let mut expected = broken();
     expected.points.retain(|name, _| model::coverage::names().contains(name));
@@ -381,7 +389,7 @@ fn a_run_that_was_written_is_read_as_it_was() {
 }
 
 #[test]
-fn a_file_that_no_run_left_is_refused() {
+fn a_file_that_is_not_a_saved_run_is_refused() {
     let whole = String::from_utf8(written()).unwrap();
     let head = whole.lines().next().unwrap();
     for (text, why) in [
@@ -392,13 +400,13 @@ fn a_file_that_no_run_left_is_refused() {
         (whole.replace("{\"run\":1,", "{\"run\":2,"), "format 2"),
         (whole.replace("acknowledged records survive", "nothing ever happens"), "unknown invariant"),
     ] {
-        let error = reports::read(text.as_bytes()).unwrap_err().to_string();
+        let error = reports::load(text.as_bytes()).unwrap_err().to_string();
         assert!(error.contains(why), "{error}: {why}");
     }
 }
 
 #[test]
-fn a_viewer_of_traces_gets_a_track_for_each_node_and_every_event() {
+fn the_trace_viewer_export_has_every_event_and_a_track_per_node() {
     let run = broken();
     let trace = reports::perfetto(&run);
     let events = trace["traceEvents"].as_array().unwrap();

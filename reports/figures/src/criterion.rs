@@ -1,7 +1,7 @@
 //! The estimates that criterion leaves: `<benchmark>/<baseline>/estimates.json`, in nanoseconds an iteration.
 //!
-//! One run of a benchmark is one round, however many samples it took: they come from one process, and another process of the same
-//! program often differs by more than they do. Several rounds are baselines whose names begin with `round-`.
+//! One benchmark run is one round, however many samples it took: they come from one process, and another process of the
+//! same program often differs by more than they do. Several rounds are baselines prefixed with `round-`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ struct Estimate {
     point_estimate: f64,
 }
 
-/// The figures of every benchmark below `folder`, such as `target/criterion`: what criterion prints as its time, in microseconds.
+/// The figures of every benchmark below `folder`, such as `target/criterion`: criterion's time, in microseconds.
 pub fn criterion(folder: &Path) -> Result<Vec<Figure>, FiguresError> {
     let mut rounds = BTreeMap::new();
     visit(folder, &mut rounds)?;

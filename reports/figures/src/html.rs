@@ -1,5 +1,5 @@
-//! The report as one HTML file: nothing to fetch, no script. Plots are SVG whose places are percentages, so that they fit any width
-//! and their text keeps its size.
+//! The report as one HTML file: nothing to fetch, no script. Plots are SVG whose places are percentages, so that they
+//! fit any width and their text keeps its size.
 
 use std::fmt::Write;
 
@@ -176,7 +176,8 @@ impl Scale {
             let (place, said) = (self.at(value), short(value));
             let _ = write!(
                 svg,
-                "<line x1=\"{place:.2}%\" x2=\"{place:.2}%\" y1=\"1\" y2=\"5\"/><text x=\"{place:.2}%\" y=\"17\" text-anchor=\"{anchor}\">{said}</text>"
+                "<line x1=\"{place:.2}%\" x2=\"{place:.2}%\" y1=\"1\" y2=\"5\"/><text x=\"{place:.2}%\" y=\"17\" \
+                 text-anchor=\"{anchor}\">{said}</text>"
             );
         }
         svg + "</svg>"

@@ -1,4 +1,4 @@
-//! Reports of benchmarks: what was measured as a file, which differences are noise, and a page that can be quoted as it stands.
+//! Benchmark reports: the measurement file, the test for noise, and a page that can be quoted as it is.
 //!
 //! ```text
 //! Measurements ──▶ html(…)       one file, nothing to fetch, no script

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_stays_text() {
+    fn markup_in_text_is_escaped() {
         assert_eq!(escape("a|b <i> *x* [y](z) `c`"), "a\\|b \\<i\\> \\*x\\* \\[y\\](z) \\`c\\`");
         assert_eq!(escape("# no\nheading"), "\\# no heading");
         assert_eq!(escape("1. no list"), "1\\. no list");

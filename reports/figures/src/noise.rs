@@ -1,8 +1,8 @@
-//! Which differences are noise. With a handful of rounds nobody knows how values are distributed, so only their order counts: the
-//! exact rank-sum test of Mann and Whitney.
+//! Which differences are noise. With a handful of rounds nobody knows how values are distributed, so only their order
+//! counts: the exact rank-sum test of Mann and Whitney.
 //!
-//! Its limits: three rounds each can at best say "one chance in ten", fewer say nothing. It takes rounds as independent, and so
-//! knows nothing of a machine that was slower throughout one of two runs: rounds in turns do.
+//! Its limits: three rounds each can at best say "one chance in ten", fewer say nothing. It takes rounds as
+//! independent, and so knows nothing of a machine that was slower throughout one of two runs: rounds in turns do.
 
 use std::cmp::Ordering;
 
@@ -46,7 +46,7 @@ pub fn difference(one: &[f64], other: &[f64]) -> Difference {
     }
 }
 
-/// How often equal systems with so many rounds may be called different; none if even rounds that are all apart would say nothing.
+/// The allowed false positive rate for these round counts. None if even fully separated rounds would prove nothing.
 pub(crate) fn chance_allowed(one: usize, other: usize) -> Option<f64> {
     // Of all ways to deal the ranks, two are as far apart as can be.
     let ways = (1..=one).fold(1.0, |ways, taken| ways * (other + taken) as f64 / taken as f64);
@@ -55,7 +55,7 @@ pub(crate) fn chance_allowed(one: usize, other: usize) -> Option<f64> {
     [CHANCE_MAX, CHANCE_MAX_OF_FEW].into_iter().find(|allowed| least <= allowed + 1e-9)
 }
 
-/// Twice the sum of `one`'s ranks, what it is on average if nothing differs, and the chance that it then comes out as far from there.
+/// Twice the rank sum of `one`, its mean if the systems are equal, and the probability of so large a deviation.
 fn rank_sum_test(one: &[f64], other: &[f64]) -> (usize, usize, f64) {
     let all: Vec<f64> = [one, other].concat();
     // Equal values share the middle of their ranks; twice that is a whole number.
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn chances_are_those_of_published_tables() {
+    fn probabilities_match_published_tables() {
         let chance = |one: &[f64], other: &[f64]| rank_sum_test(one, other).2;
         // All apart: 2 of the ways to deal the ranks.
         assert!((chance(&[1.0, 2.0, 3.0], &[4.0, 5.0, 6.0]) - 2.0 / 20.0).abs() < 1e-12);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_needs_enough_rounds_and_enough_order() {
+    fn a_difference_needs_enough_rounds_and_enough_separation() {
         assert_eq!(difference(&[9.0, 9.1], &[1.0, 1.1]), Difference::TooFewRounds);
         assert_eq!(difference(&[9.0, 9.1, 9.2], &[1.0, 1.1, 1.2]), Difference::More);
         assert_eq!(difference(&[1.0, 1.1, 1.2], &[9.0, 9.1, 9.2]), Difference::Less);
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn the_most_rounds_are_compared_in_time() {
+    fn comparing_the_maximum_number_of_rounds_finishes_in_time() {
         let one: Vec<f64> = (0..crate::ROUNDS_MAX).map(|round| round as f64).collect();
         let other: Vec<f64> = one.iter().map(|value| value + 20.5).collect();
         assert_eq!(difference(&one, &other), Difference::Less);

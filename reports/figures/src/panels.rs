@@ -121,8 +121,8 @@ impl<'a> Panels<'a> {
         Some(format!(
             "Values are medians, with the minimum and maximum over the rounds. A difference is reported if p ≤ 0.05 \
              in an exact two-sided Mann-Whitney rank-sum test, or if p ≤ 0.1 where there are too few rounds to reach \
-             0.05. If the systems were equal, about {by_chance:.1} of the {count} comparisons could show a difference by \
-             chance."
+             0.05. If the systems were equal, about {by_chance:.1} of the {count} comparisons could show a difference \
+             by chance."
         ))
     }
 

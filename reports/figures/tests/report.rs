@@ -76,7 +76,7 @@ fn a_page_fetches_nothing_and_has_no_script() {
 }
 
 #[test]
-fn every_value_can_be_drawn() {
+fn every_value_can_be_plotted() {
     for rounds in [&[0.0, 0.0][..], &[-1.0, 2.0], &[-3.0, -1.0], &[1e-300, 1e300], &[5.0]] {
         let html = html(&two(rounds, rounds));
         assert!(!html.contains("NaN") && !html.contains("inf%"), "{rounds:?}: {html}");
@@ -84,7 +84,7 @@ fn every_value_can_be_drawn() {
 }
 
 #[test]
-fn a_file_is_read_as_it_was_written_and_refused_with_a_reason() {
+fn a_file_round_trips_and_an_invalid_one_is_refused_with_a_reason() {
     let folder = tempfile::tempdir().unwrap();
     let measurements = two(&[1.0, 2.0], &[3.0]);
     let page = measurements.write(folder.path()).unwrap();

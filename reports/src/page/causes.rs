@@ -1,7 +1,7 @@
-//! What led to an event: for each entry of a trace the one before without which it would not have come, as far as the trace shows it.
+//! The causes of events: for each trace entry, the earlier entry that it depends on, as far as the trace shows.
 //!
-//! A crash leads to a fenced broker, that to a new leader in the metadata, that to a follower which learns where its log parts, and that
-//! to a truncation. Each link is the nearest one; the page follows them one after the other.
+//! A crash leads to a fenced broker, that to a new leader in the metadata, that to a follower which learns where its
+//! log parts, and that to a truncation. Each link is the nearest one; the page follows them one after the other.
 
 use std::collections::BTreeMap;
 

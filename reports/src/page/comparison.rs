@@ -3,27 +3,18 @@
 use evidence::{Entry, History};
 use maud::{Markup, html};
 use model::PartitionId;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 
 use super::view::View;
 use super::{Layout, article, document};
 use crate::describe::Importance;
 use crate::findings::{Finding, FindingKind, findings};
 use crate::names::Names;
+use crate::narrator::Narrator;
 use crate::run::Run;
-use crate::world::World;
 
 /// The page of two runs.
-pub fn comparison(one: (&Run, &History), other: (&Run, &History)) -> String {
-    comparison_extended([&one.0.scenario.clone().into(), &other.0.scenario.clone().into()], one, other)
-}
-
-/// The same with the whole scenario of each run.
-pub fn comparison_extended(
-    scenarios: [&ExtendedScenario; 2],
-    one: (&Run, &History),
-    other: (&Run, &History),
-) -> String {
+pub fn comparison_page(scenarios: [&Spec; 2], one: (&Run, &History), other: (&Run, &History)) -> String {
     let found = [one, other].map(|(run, history)| findings(run, history));
     let views = [View::of(one.0, one.1, &found[0]), View::of(other.0, other.1, &found[1])];
     let body = html! {
@@ -94,13 +85,13 @@ fn first_difference(one: &Run, other: &Run) -> String {
 struct Transitions<'a> {
     entries: std::slice::Iter<'a, Entry>,
     names: Names,
-    world: World,
+    narrator: Narrator,
 }
 
 impl<'a> Transitions<'a> {
     fn new(run: &'a Run) -> Transitions<'a> {
         let names = Names::of(&run.entries, run.topics.clone());
-        Transitions { entries: run.entries.iter(), names, world: World::default() }
+        Transitions { entries: run.entries.iter(), names, narrator: Narrator::default() }
     }
 }
 
@@ -110,7 +101,7 @@ impl Iterator for Transitions<'_> {
     fn next(&mut self) -> Option<(u64, String)> {
         loop {
             let entry = self.entries.next()?;
-            let description = self.world.describe(entry, &self.names);
+            let description = self.narrator.describe(entry, &self.names);
             // Metadata replication between brokers does not concern producers and consumers.
             if description.weight != Importance::Flow && description.partition != Some(PartitionId::METADATA) {
                 let of = description.partition.map_or(String::new(), |id| format!(" ({})", self.names.partition(id)));

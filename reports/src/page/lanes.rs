@@ -91,7 +91,7 @@ pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usi
     lanes
 }
 
-/// What the metadata say of each partition, by the newest that anybody learned; of the metadata themselves, who leads the quorum.
+/// Each partition's state in the newest metadata that any node has; for the metadata log, the quorum's leader.
 pub(super) fn states(entries: &[Entry], names: &Names) -> BTreeMap<PartitionId, Vec<State>> {
     let mut states: BTreeMap<PartitionId, Vec<State>> = BTreeMap::new();
     let mut newest: BTreeMap<PartitionId, PartitionEpoch> = BTreeMap::new();

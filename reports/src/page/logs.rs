@@ -1,4 +1,4 @@
-//! What happens to the logs of a partition's replicas, as a row of numbers that the page's script plays up to any moment.
+//! Changes to the logs of a partition's replicas, as a row of numbers that the page's script plays up to any moment.
 //!
 //! ```text
 //! microseconds since the one before, code, node, then
@@ -9,8 +9,8 @@
 //!   4 lead        epoch, log end, high watermark 9 removed
 //!  10 transaction base, producer                11 its end     at, producer, 1 if committed
 //! ```
-//! A batch that belongs to a transaction is told of twice: as an append, and right after it as a part of its producer's transaction.
-//! The variant tells batches apart that have one place and epoch and other records: 0 is the first that anybody appended there.
+//! A transactional batch appears twice: as an append, and then as part of its producer's transaction. The variant
+//! distinguishes batches with the same offset and epoch but other records: 0 is the first that any node appended there.
 
 use std::collections::BTreeMap;
 

@@ -8,8 +8,8 @@ use evidence::{Key, Outcome, Table};
 /// Positions of all consumers of a page; more would make it slow.
 const POSITIONS_MAX: usize = 200_000;
 
-/// The positions of one consumer in one partition: microseconds since the one before, and the next offset, in turns. The offset is -1 once it
-/// is gone.
+/// The positions of one consumer in one partition: microseconds since the one before, and the next offset, in turns.
+/// The offset is -1 once it is gone.
 pub(super) type Positions = Vec<i64>;
 
 /// The processes that began to read before a moment, in microseconds: who begins later looks at what a run has left.

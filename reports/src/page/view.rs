@@ -1,4 +1,4 @@
-//! A run as the page's script draws it: names once, everything else as numbers. `script/data.js` has the same shape as types.
+//! A run as the page's script draws it: names once, the rest as numbers. `script/data.js` has the same shape as types.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -16,9 +16,9 @@ use super::readers::{Positions, positions};
 use crate::describe::{Description, Importance};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
+use crate::narrator::Narrator;
 use crate::queues::{Queue, queues};
 use crate::run::Run;
-use crate::world::World;
 
 /// A page with more events takes seconds to open; what is left out is said on the page.
 const EVENTS_MAX: usize = 120_000;
@@ -218,11 +218,11 @@ fn marks(run: &Run, names: &Names, ids: &[PartitionId], findings: &[Finding]) ->
 fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, omitted: &mut Vec<String>) -> Events {
     let flow = flow_that_fits(run, names, center);
     let places: BTreeMap<PartitionId, usize> = ids.iter().copied().zip(0..).collect();
-    let (mut world, mut causes) = (World::default(), Causes::new(names));
+    let (mut narrator, mut causes) = (Narrator::default(), Causes::new(names));
     let mut events = Events::default();
     let (mut last, mut cut) = ((0, 0), 0_u64);
     for entry in &run.entries {
-        let description = world.describe(entry, names);
+        let description = narrator.describe(entry, names);
         let cause = causes.of(entry);
         if matches!(entry.what, What::FaultBegan { .. }) {
             events.blame(entry, micros(entry.time) - last.1);
@@ -249,24 +249,25 @@ fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, om
     }
     if 0 < cut {
         omitted.push(format!(
-            "This run has {} events, too many for one page: {cut} are left out. They are appends, syncs, commits and acknowledgements far from the event at which the page opens.",
+            "This run has {} events, too many for one page: {cut} are left out. They are appends, syncs, commits and \
+             acknowledgements far from the event at which the page opens.",
             run.entries.len()
         ));
     }
     events
 }
 
-/// Of the flow of records as much as the page has room for beside everything else: what comes before the event that the page opens at, for
-/// the most part.
+/// Of the flow of records as much as the page has room for beside everything else: what comes before the event that the
+/// page opens at, for the most part.
 fn flow_that_fits(run: &Run, names: &Names, center: Option<u64>) -> RangeInclusive<u64> {
     if run.entries.len() <= EVENTS_MAX {
         return 0..=u64::MAX;
     }
-    let mut world = World::default();
+    let mut narrator = Narrator::default();
     let flow: Vec<u64> = run
         .entries
         .iter()
-        .filter(|entry| world.describe(entry, names).weight == Importance::Flow)
+        .filter(|entry| narrator.describe(entry, names).weight == Importance::Flow)
         .map(|entry| entry.index)
         .collect();
     let room = EVENTS_MAX.saturating_sub(run.entries.len() - flow.len()).max(1);
