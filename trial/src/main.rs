@@ -12,7 +12,7 @@ use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run
 ///
 /// Without a command: runs a first scenario, prints what happened, and writes a report.
 #[derive(Parser)]
-#[command(name = "trial", version, max_term_width = 110)]
+#[command(name = "trial", version = version::WITH_COMMIT, max_term_width = 110)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -104,7 +104,7 @@ fn grouped_by_task(command: clap::Command) -> clap::Command {
 
 fn main() -> ExitCode {
     allocator::keep_memory();
-    campaigns::saved::Build::set_commit(env!("TRIAL_BUILT_FROM"));
+    campaigns::saved::Build::set_commit(version::COMMIT);
     let matches = grouped_by_task(Arguments::command()).try_get_matches();
     let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,

@@ -1,132 +1,62 @@
-//! The arrows between the rooms: which crate may name which, read from the manifests, and no other.
+//! Which crate may depend on which, and which module may import which.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Each room by its folder, and the rooms that it may name.
-const ARROWS: &[(&str, &[&str])] = &[
-    ("broker/model", &[]),
-    ("broker/assignors", &[]),
-    ("broker/compression", &[]),
-    ("broker/protocol", &["model", "compression"]),
-    ("broker/roles", &["model", "assignors"]),
-    ("broker/security", &["model"]),
-    ("broker/host", &["model"]),
-    ("broker/tls", &["model", "host"]),
-    ("broker/bucket", &["model", "host"]),
-    ("broker/storage", &["model", "compression", "host"]),
-    ("broker/client", &["model", "assignors", "protocol", "security", "host"]),
-    ("broker/config", &["model", "protocol", "roles", "security"]),
-    ("broker/server", &["model", "protocol", "roles", "security", "host", "storage", "client", "config"]),
-    (
-        "broker/cli",
-        &["model", "protocol", "host", "security", "tls", "bucket", "storage", "client", "config", "server", "figures"],
-    ),
-    ("evidence", &["model"]),
-    ("sim", &["model", "host", "evidence"]),
-    ("scenarios", &["model", "config", "evidence"]),
-    ("invariants", &["model", "evidence"]),
-    ("reports", &["model", "evidence", "invariants", "scenarios", "page"]),
-    ("reports/page", &[]),
-    ("reports/figures", &["page"]),
-    ("trial/conform", &["model", "compression", "host"]),
-    ("trial/audit", &["model", "protocol", "evidence", "invariants", "page"]),
-    ("trial/allocator", &["sim"]),
-    ("trial/tracer", &[]),
-    ("trial/sim-server", &["server", "sim"]),
-    (
-        "trial/runner",
-        &[
-            "model",
-            "protocol",
-            "host",
-            "client",
-            "security",
-            "server",
-            "storage",
-            "evidence",
-            "sim",
-            "sim-server",
-            "scenarios",
-            "invariants",
-            "reports",
-            "conform",
-        ],
-    ),
-    ("examples/outbox", &["campaigns"]),
-    (
-        "trial/campaigns",
-        &["model", "host", "client", "server", "evidence", "sim", "scenarios", "invariants", "reports", "runner"],
-    ),
-    (
-        "trial/gateway",
-        &[
-            "model",
-            "protocol",
-            "host",
-            "client",
-            "security",
-            "server",
-            "tls",
-            "evidence",
-            "sim",
-            "scenarios",
-            "invariants",
-            "reports",
-            "audit",
-            "runner",
-            "tracer",
-        ],
-    ),
-    (
-        "trial",
-        &[
-            "allocator",
-            "sim-server",
-            "runner",
-            "campaigns",
-            "gateway",
-            "audit",
-            "conform",
-            "model",
-            "protocol",
-            "roles",
-            "host",
-            "storage",
-            "client",
-            "security",
-            "server",
-            "tls",
-            "figures",
-            "page",
-            "evidence",
-            "sim",
-            "scenarios",
-            "invariants",
-            "reports",
-        ],
-    ),
+/// The folder of each crate, and the crates of the workspace that it may depend on.
+const ALLOWED: &[(&str, &str)] = &[
+    ("broker/assignors", ""),
+    ("broker/bucket", "model host"),
+    ("broker/cli", "commands version server model protocol host client security tls"),
+    ("broker/client", "model assignors protocol security host"),
+    ("broker/commands", "model protocol host tls bucket storage client config server figures"),
+    ("broker/compression", ""),
+    ("broker/config", "model protocol roles security"),
+    ("broker/host", "model"),
+    ("broker/model", ""),
+    ("broker/protocol", "model compression"),
+    ("broker/roles", "model assignors"),
+    ("broker/security", "model"),
+    ("broker/server", "model protocol roles security host storage client config"),
+    ("broker/storage", "model compression host"),
+    ("broker/tls", "model host tls-core"),
+    ("broker/tls-core", "model"),
+    ("broker/version", ""),
     (
         "checks/parsers",
-        &[
-            "model",
-            "protocol",
-            "roles",
-            "host",
-            "storage",
-            "client",
-            "security",
-            "tls",
-            "config",
-            "conform",
-            "evidence",
-            "scenarios",
-            "invariants",
-            "reports",
-            "trial",
-        ],
+        "model protocol roles host storage client security tls config conform evidence scenarios invariants \
+         reports trial",
     ),
-    ("examples/own-tale", &["evidence", "scenarios", "trial"]),
+    ("evidence", "model"),
+    ("examples/outbox", "campaigns"),
+    ("examples/own-tale", "evidence scenarios trial"),
+    ("invariants", "model evidence"),
+    ("reports", "model evidence invariants scenarios page"),
+    ("reports/figures", "page"),
+    ("reports/page", ""),
+    ("scenarios", "model config evidence"),
+    ("sim", "model host evidence"),
+    (
+        "trial",
+        "allocator sim-server runner campaigns gateway audit conform model protocol roles host storage client \
+         security server tls figures page evidence sim scenarios invariants reports version",
+    ),
+    ("trial/allocator", "sim"),
+    ("trial/audit", "model protocol evidence invariants page"),
+    ("trial/campaigns", "model host client server evidence sim scenarios invariants reports runner"),
+    ("trial/conform", "model compression host"),
+    (
+        "trial/gateway",
+        "model protocol host client security server tls-core evidence sim scenarios invariants reports audit \
+         runner tracer",
+    ),
+    (
+        "trial/runner",
+        "model protocol host client security server storage evidence sim sim-server scenarios invariants reports \
+         conform",
+    ),
+    ("trial/sim-server", "server sim"),
+    ("trial/tracer", ""),
 ];
 
 /// What only the simulated world may name.
@@ -162,19 +92,12 @@ fn named(manifest: &toml::Table) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_room_names_only_the_rooms_that_it_may() {
-    let rooms: BTreeMap<&str, &[&str]> =
-        ARROWS.iter().map(|(folder, may)| (folder.rsplit('/').next().unwrap(), *may)).collect();
-    for (folder, may) in ARROWS {
-        for name in named(&manifest(folder)) {
-            // Two crates are not named after their folders.
-            let room = match name.as_str() {
-                "broker" => "cli",
-                "fuzz" => "parsers",
-                name => name,
-            };
-            let is_arrow = rooms.contains_key(room);
-            assert!(!is_arrow || may.contains(&room), "{folder}/Cargo.toml names {name}, which it may not");
+fn each_crate_has_only_its_allowed_dependencies() {
+    let name = |folder| manifest(folder)["package"]["name"].as_str().unwrap().to_owned();
+    let own: BTreeSet<String> = ALLOWED.iter().map(|(folder, _)| name(folder)).collect();
+    for (folder, allowed) in ALLOWED {
+        for name in named(&manifest(folder)).intersection(&own) {
+            assert!(allowed.split(' ').any(|one| one == name), "{folder} may not depend on {name}");
         }
     }
 }
@@ -184,12 +107,12 @@ fn the_table_lists_every_crate_of_the_workspace() {
     let workspace = manifest(".");
     let members = workspace["workspace"]["members"].as_array().unwrap();
     let members: BTreeSet<&str> = members.iter().map(|member| member.as_str().unwrap()).collect();
-    assert_eq!(members, ARROWS.iter().map(|(folder, _)| *folder).collect());
+    assert_eq!(members, ALLOWED.iter().map(|(folder, _)| *folder).collect());
 }
 
 #[test]
-fn only_the_world_depends_on_madsim() {
-    for (folder, _) in ARROWS {
+fn only_sim_depends_on_madsim() {
+    for (folder, _) in ALLOWED {
         let names = named(&manifest(folder));
         let worldly = WORLD_ONLY.iter().find(|name| names.contains(**name));
         assert!(*folder == "sim" || worldly.is_none(), "{folder}/Cargo.toml names {worldly:?}");
@@ -197,7 +120,7 @@ fn only_the_world_depends_on_madsim() {
 }
 
 #[test]
-fn nothing_of_the_broker_names_the_world_it_is_tried_in() {
+fn no_code_of_the_broker_names_the_simulator() {
     let words = |line: &str| {
         line.split(|c: char| !c.is_alphanumeric() && c != '_').any(|word| matches!(word, "sim" | "madsim"))
     };
@@ -239,15 +162,27 @@ const UNREPEATABLE: &[&str] = &[
 
 /// The names of all crates in the output of `cargo tree` with these arguments.
 fn dependency_tree(arguments: &[&str]) -> BTreeSet<String> {
+    tree_lines(arguments).iter().filter_map(|line| line.split(' ').next()).map(str::to_owned).collect()
+}
+
+/// The same with their versions and features.
+fn tree_lines(arguments: &[&str]) -> BTreeSet<String> {
     let tree = std::process::Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--prefix", "none", "--format", "{p}"])
+        .args(["tree", "--offline", "--prefix", "none", "--format", "{p} {f}"])
         .args(arguments)
         .current_dir(root())
         .output()
         .unwrap();
     assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
     let tree = String::from_utf8(tree.stdout).unwrap();
-    tree.lines().filter_map(|line| line.split(' ').next()).map(str::to_owned).collect()
+    tree.lines().map(|line| line.replace(" (*)", "")).collect()
+}
+
+/// Cargo.lock holds `half` at 2.4 for this: later versions enable a feature of `zerocopy`.
+#[test]
+fn the_tests_share_the_build_of_the_programs() {
+    let changed = &tree_lines(&["--edges", "normal,build"]) - &tree_lines(&["--workspace"]);
+    assert!(changed.is_empty(), "tests enable more features of {changed:?}: add those in broker/cli/Cargo.toml");
 }
 
 #[test]
@@ -263,7 +198,7 @@ fn nothing_inside_a_broker_brings_its_own_randomness_clock_or_threads() {
 }
 
 /// Crates that only the `trial` binary needs.
-const CLI_ONLY: &[&str] = &["clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "openssl", "signal-hook"];
+const CLI_ONLY: &[&str] = &["clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "signal-hook"];
 
 #[test]
 fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser() {
@@ -282,9 +217,16 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
 fn a_crate_that_simulates_its_own_code_builds_no_gateway() {
     let names = dependency_tree(&["--package", "outbox", "--edges", "normal,build,dev"]);
     assert!(names.contains("server"), "the tree is incomplete");
-    for name in ["gateway", "audit", "rustls"] {
+    for name in ["gateway", "audit", "tracer", "rustls", "owo-colors"] {
         assert!(!names.contains(name), "examples/outbox depends on {name}");
     }
+}
+
+/// `cargo run` builds it with the features that the broker needs too.
+#[test]
+fn the_trial_binary_needs_no_openssl() {
+    let users = dependency_tree(&["--workspace", "--edges", "normal,build", "--invert", "openssl-sys"]);
+    assert!(users.contains("broker") && !users.contains("trial"), "{users:?}");
 }
 
 /// The modules of the runner, lowest layer first.
@@ -298,7 +240,7 @@ fn a_module_of_the_runner_imports_only_from_lower_layers() {
     for (path, code) in crate::sources::below("trial/runner/src") {
         let Some(own) = path.split(['/', '.']).nth(3).and_then(layer) else { continue };
         seen.insert(own);
-        for import in code.split("crate::").skip(1) {
+        for import in code.replace("pub use crate::released", "").split("crate::").skip(1) {
             // rustfmt joins `use crate::a; use crate::b;` into one list.
             let list = import.strip_prefix('{').and_then(|list| list.split_once('}'));
             for name in list.map_or(vec![import], |(names, _)| names.split(", ").collect()) {
@@ -313,13 +255,29 @@ fn a_module_of_the_runner_imports_only_from_lower_layers() {
 #[test]
 fn a_crate_with_debug_assertions_is_tested_with_them() {
     let workspace = manifest(".");
-    for (folder, _) in ARROWS {
-        let profile =
-            workspace["profile"]["test"]["package"].get(manifest(folder)["package"]["name"].as_str().unwrap());
+    for (folder, _) in ALLOWED {
+        let profile = workspace["profile"]["dev"]["package"].get(manifest(folder)["package"]["name"].as_str().unwrap());
         let are_on = profile.and_then(|profile| profile.get("debug-assertions")?.as_bool()) == Some(true);
         let sources = Some(format!("{folder}/src")).filter(|sources| root().join(sources).is_dir());
         for (path, code) in crate::sources::below(sources.as_deref().unwrap_or(folder)) {
-            assert!(are_on || !code.contains("debug_assert"), "{path}: turn them on in [profile.test.package]");
+            assert!(
+                are_on || !code.contains("debug_assert"),
+                "{path}: use `assert!`, or turn them on in Cargo.toml and .ci/checked.toml"
+            );
         }
+    }
+}
+
+/// Clippy cannot tell a re-export from its item.
+#[test]
+fn only_released_modules_use_the_earlier_names() {
+    for (path, code) in
+        ["broker", "invariants", "reports", "scenarios", "trial"].into_iter().flat_map(crate::sources::below)
+    {
+        let code = code.replace("ExtendedKeyUsage", "");
+        let name = ["Extended", "_extended", "extended_api", ".extended()", "SUPPORTED."]
+            .into_iter()
+            .find(|name| code.contains(name));
+        assert!(path.ends_with("/released.rs") || name.is_none(), "{path} uses {name:?}: see its crate's released.rs");
     }
 }

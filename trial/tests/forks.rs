@@ -1,15 +1,16 @@
 //! Forks: a run is the same up to its fork, differs after it, and replays.
 
 use evidence::{Entry, What};
-use scenarios::Scenario;
-use trial::{Branch, Finished, Fork, Options, StepFault};
+use runner::Runner;
+use scenarios::Spec;
+use trial::{Branch, Finished, Fork, StepFault};
 
-fn scenario(name: &str) -> Scenario {
-    scenarios::catalogue().iter().find(|file| file.name() == name).unwrap().scenario().unwrap()
+fn scenario(name: &str) -> Spec {
+    scenarios::catalogue().iter().find(|file| file.name() == name).unwrap().spec().unwrap()
 }
 
 fn run(name: &str, branch: &Branch) -> Finished {
-    trial::run_branch(&scenario(name), 1, &Options::default(), branch)
+    Runner::new(&scenario(name)).branch(branch).run(1)
 }
 
 fn fork(name: &str, forks: &[&str]) -> Finished {

@@ -1,12 +1,12 @@
-//! Every link of the documentation leads somewhere.
+//! Checks of the repository's text: links, paths and the width of lines.
 
 use std::path::{Path, PathBuf};
 
 /// The top-level folders of sources that are not crates themselves.
 const FOLDERS: &[&str] = &["broker", "checks", "packaging"];
 
-/// The Markdown files of the repository, but for what builds and runs have left.
-fn pages(folder: &Path, pages: &mut Vec<PathBuf>) {
+/// The files with this ending, except those of builds and runs.
+fn files(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         // A symbolic link is an old path of a folder that is visited anyway.
@@ -15,17 +15,17 @@ fn pages(folder: &Path, pages: &mut Vec<PathBuf>) {
         }
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() && !name.starts_with('.') && !["target", "runs", "node_modules"].contains(&name.as_str()) {
-            self::pages(&path, pages);
-        } else if name.ends_with(".md") {
-            pages.push(path);
+            files(&path, ending, found);
+        } else if name.ends_with(ending) {
+            found.push(path);
         }
     }
 }
 
 #[test]
-fn every_link_between_pages_and_files_leads_somewhere() {
+fn every_link_between_pages_and_files_resolves() {
     let mut found = Vec::new();
-    pages(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), &mut found);
+    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), ".md", &mut found);
     let (mut checked, mut broken) = (0, Vec::new());
     for page in found {
         let text = std::fs::read_to_string(&page).unwrap();
@@ -49,7 +49,7 @@ fn every_link_between_pages_and_files_leads_somewhere() {
 fn every_source_path_in_the_pages_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut found = Vec::new();
-    pages(&root, &mut found);
+    files(&root, ".md", &mut found);
     let mut missing = Vec::new();
     for page in found {
         let text = std::fs::read_to_string(&page).unwrap();
@@ -76,5 +76,18 @@ fn the_paths_in_the_commands_of_a516b818_still_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for path in ["compat/run", "conform/recorded", "fuzz/libfuzzer", "python/build", "docs/deploy/Dockerfile"] {
         assert!(root.join(path).exists(), "{path} is gone; docs/compatibility.md says that it is kept");
+    }
+}
+
+/// rustfmt leaves comments, strings and macros as they are.
+#[test]
+fn no_rust_line_is_wider_than_120_columns() {
+    let mut found = Vec::new();
+    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), ".rs", &mut found);
+    assert!(!found.is_empty());
+    for file in found.iter().filter(|file| !file.to_string_lossy().contains("tests/releases/")) {
+        for (number, line) in (1..).zip(std::fs::read_to_string(file).unwrap().lines()) {
+            assert!(line.chars().count() <= 120, "{}:{number} is too wide", file.display());
+        }
     }
 }

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use evidence::Action;
-use scenarios::ExtendedScenario;
-use trial::Options;
+use runner::Runner;
+use scenarios::Spec;
 
 const SCENARIO: &str = r#"
 title = "A fast producer rests between faults"
@@ -17,8 +17,7 @@ traffic = { between_faults = "2/s" }
 /// Runs the scenario with a harmless fault, and returns a function that counts its sends in a range of milliseconds.
 fn sends(when: &str) -> impl Fn(Range<u128>) -> usize {
     let text = format!("{SCENARIO}[[faults]]\n{when}\nclock = {{ of = 'broker 1', offset = '+1ms' }}");
-    let finished =
-        trial::run_extended(&ExtendedScenario::parse("traffic.toml", &text).unwrap(), 1, &Options::default());
+    let finished = Runner::new(&Spec::parse("traffic.toml", &text).unwrap()).run(1);
     assert!(finished.is_as_expected(), "{:?}", finished.run.disappointments());
     let operations = finished.history.operations.iter();
     let invoked =

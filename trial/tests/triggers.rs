@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use evidence::What;
 use model::{Bug, Event};
-use scenarios::ExtendedScenario;
+use runner::Runner;
+use scenarios::Spec;
 use trial::{Finished, Options};
 
 const CLUSTER: &str = r#"
@@ -19,12 +20,12 @@ crash = "broker 3"
 for = "2s"
 "#;
 
-fn scenario(fault: &str) -> ExtendedScenario {
-    ExtendedScenario::parse("triggers.toml", &format!("{CLUSTER}[[faults]]\nfor = '10ms'\n{fault}")).unwrap()
+fn scenario(fault: &str) -> Spec {
+    Spec::parse("triggers.toml", &format!("{CLUSTER}[[faults]]\nfor = '10ms'\n{fault}")).unwrap()
 }
 
 fn run(fault: &str) -> Finished {
-    trial::run_extended(&scenario(fault), 1, &Options::default())
+    Runner::new(&scenario(fault)).run(1)
 }
 
 /// When the first such event of the workload happened.
@@ -60,13 +61,13 @@ fn a_fault_waits_for_a_coverage_point_and_a_saved_run_repeats_it() {
     let finished = run("at = '1s'\nafter = 'a connection was refused'\npause = 'broker 1'");
     assert_eq!(finished.happened()[1].at.as_secs(), 2);
     let mut saved = Vec::new();
-    reports::write_extended(&finished.scenario, &finished.run, &finished.history, &mut saved).unwrap();
-    let (scenario, ..) = reports::read_extended(&saved[..]).unwrap();
-    assert_eq!(trial::run_extended(&scenario, 1, &Options::default()).run.digest, finished.run.digest);
+    reports::save(&finished.scenario, &finished.run, &finished.history, &mut saved).unwrap();
+    let (scenario, ..) = reports::load(&saved[..]).unwrap();
+    assert_eq!(Runner::new(&scenario).run(1).run.digest, finished.run.digest);
 }
 
 #[test]
-fn a_fault_that_waits_in_vain_fails_the_run_unless_it_is_optional() {
+fn a_fault_that_is_never_triggered_fails_the_run_unless_it_is_optional() {
     let fault = "at = '1s'\nafter = 'log recovered'\nsame_node = true\npause = 'broker 1'";
     assert_eq!(run(fault).run.disappointments(), ["a fault never began; it waited for: log recovered"]);
     assert!(run(&format!("{fault}\noptional = true")).is_as_expected());
@@ -80,7 +81,7 @@ fn further_seeds_run_until_one_reaches_the_goal_or_violates_an_invariant() {
     let search = |faulty_seed| {
         let run = |seed| {
             let options = Options { plant: (seed == faulty_seed).then_some(Bug::AckWrongOffset), ..Options::default() };
-            trial::run_extended(if seed < 7 { &missing } else { &reaching }, seed, &options)
+            Runner::new(if seed < 7 { &missing } else { &reaching }).options(&options).run(seed)
         };
         let finished = trial::reach_goals(5, run, |_| {});
         (finished.run.seed, finished.is_as_expected())

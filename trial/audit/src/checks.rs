@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::comparison::{Baseline, Comparison};
-use crate::expectation::{Expectation, ExtendedExpectation, Guarantee};
+use crate::expectation::{Expectation, Guarantee, Pipeline};
 use crate::logs::Logs;
 use crate::traffic::Traffic;
 
@@ -11,7 +11,7 @@ use crate::traffic::Traffic;
 #[serde(default)]
 #[non_exhaustive]
 pub struct Checks {
-    pub pipelines: Vec<ExtendedExpectation>,
+    pub pipelines: Vec<Pipeline>,
     /// They are judged only after [`Checks::take_baselines`].
     pub comparisons: Vec<Comparison>,
     pub(crate) baselines: Vec<Baseline>,
@@ -27,7 +27,7 @@ impl Checks {
     /// The topics that are named as input or output.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
         let compared = self.comparisons.iter().filter_map(Comparison::topic);
-        self.pipelines.iter().flat_map(ExtendedExpectation::topics).chain(compared)
+        self.pipelines.iter().flat_map(Pipeline::topics).chain(compared)
     }
 
     /// Whether a pipeline or a comparison judges this topic as an output.

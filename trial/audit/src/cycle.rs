@@ -3,19 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::Time;
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 
 use crate::traffic::Traffic;
 
 /// The requests that move records or decide their fate, apart from fetches and commits.
-const WORK: [ExtendedKey; 6] = [
-    ExtendedKey::Produce,
-    ExtendedKey::AddPartitionsToTxn,
-    ExtendedKey::AddOffsetsToTxn,
-    ExtendedKey::EndTxn,
-    ExtendedKey::ShareFetch,
-    ExtendedKey::ShareAcknowledge,
-];
+const WORK: [Key; 6] =
+    [Key::Produce, Key::AddPartitionsToTxn, Key::AddOffsetsToTxn, Key::EndTxn, Key::ShareFetch, Key::ShareAcknowledge];
 
 #[derive(Debug)]
 #[non_exhaustive]
@@ -57,11 +51,11 @@ impl Cycle {
             .collect();
         let others =
             traffic.exchanges.iter().filter(|one| WORK.contains(&one.api) && !traffic.clients[one.client].is_feed);
-        let mut requests: Vec<(Time, Option<ExtendedKey>)> = others.map(|one| (one.sent, Some(one.api))).collect();
-        requests.extend(fetches.into_iter().map(|(at, _)| (at, Some(ExtendedKey::Fetch))).chain(commits));
+        let mut requests: Vec<(Time, Option<Key>)> = others.map(|one| (one.sent, Some(one.api))).collect();
+        requests.extend(fetches.into_iter().map(|(at, _)| (at, Some(Key::Fetch))).chain(commits));
         requests.sort_by_key(|(at, _)| *at);
 
-        let is_commit = |(_, api): &(Time, Option<ExtendedKey>)| api.is_none();
+        let is_commit = |(_, api): &(Time, Option<Key>)| api.is_none();
         let cycles = requests.split_inclusive(is_commit).skip(1).filter(|cycle| cycle.last().is_some_and(is_commit));
         let mut cycles: Vec<_> = cycles.collect();
         cycles.sort_by_key(|cycle| cycle.len());
@@ -69,7 +63,7 @@ impl Cycle {
         let steps = median.unwrap_or(&requests).iter().map(|(_, api)| {
             let request = api.map_or("commit".into(), |api| format!("{api:?}"));
             let number = *counts.entry(request.clone()).and_modify(|count| *count += 1).or_insert(1);
-            Step { request, number, is_fetch: matches!(api, Some(ExtendedKey::Fetch | ExtendedKey::ShareFetch)) }
+            Step { request, number, is_fetch: matches!(api, Some(Key::Fetch | Key::ShareFetch)) }
         });
         let has_commits = median.is_some();
         Cycle { steps: steps.filter(|step| has_commits || step.number == 1).collect(), has_commits }

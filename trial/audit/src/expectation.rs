@@ -24,7 +24,7 @@ pub struct Expectation {
 /// Any pipeline: it may also have several output topics, and another number of outputs than one for each input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct ExtendedExpectation {
+pub struct Pipeline {
     pub(crate) input: String,
     /// An output may be in any of these.
     pub(crate) outputs: Vec<String>,
@@ -86,7 +86,7 @@ impl Id {
     }
 }
 
-impl ExtendedExpectation {
+impl Pipeline {
     /// The input topic, and then the output topics.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.input).chain(&self.outputs).map(String::as_str)
@@ -115,10 +115,10 @@ fn times(text: &str) -> Option<RangeInclusive<usize>> {
     (min <= max && 0 < max).then_some(min..=max)
 }
 
-impl FromStr for ExtendedExpectation {
+impl FromStr for Pipeline {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<ExtendedExpectation, String> {
+    fn from_str(text: &str) -> Result<Pipeline, String> {
         let (topics, rest) = text.split_once(':').ok_or_else(|| format!("the guarantee is missing; {EXAMPLE}"))?;
         let (input, outputs) = topics.split_once("->").ok_or_else(|| format!("the arrow is missing; {EXAMPLE}"))?;
         let names = std::iter::once(input).chain(outputs.split('|')).map(topic_name);
@@ -153,7 +153,7 @@ impl FromStr for ExtendedExpectation {
             ["as", id @ ..] => Id::parse(id).filter(|(_, rest)| rest.is_empty()).ok_or_else(unexpected)?.0,
             _ => return Err(unexpected()),
         };
-        Ok(ExtendedExpectation { input, outputs, guarantee, times, input_id, output_id })
+        Ok(Pipeline { input, outputs, guarantee, times, input_id, output_id })
     }
 }
 
@@ -161,24 +161,24 @@ impl FromStr for Expectation {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Expectation, String> {
-        let ExtendedExpectation { input, outputs, guarantee, times, input_id, output_id } = text.parse()?;
+        let Pipeline { input, outputs, guarantee, times, input_id, output_id } = text.parse()?;
         match (&outputs[..], times == (1..=1) && input_id == output_id, input_id) {
             ([output], true, Id::Part(matching)) => {
                 Ok(Expectation { input, output: output.clone(), guarantee, matching })
             }
-            _ => Err("several outputs, 'times', 'as' and 'by value' need an ExtendedExpectation".into()),
+            _ => Err("several outputs, 'times', 'as' and 'by value' need an Pipeline".into()),
         }
     }
 }
 
-impl From<Expectation> for ExtendedExpectation {
-    fn from(Expectation { input, output, guarantee, matching }: Expectation) -> ExtendedExpectation {
+impl From<Expectation> for Pipeline {
+    fn from(Expectation { input, output, guarantee, matching }: Expectation) -> Pipeline {
         let (input_id, output_id) = (Id::Part(matching.clone()), Id::Part(matching));
-        ExtendedExpectation { input, outputs: vec![output], guarantee, times: 1..=1, input_id, output_id }
+        Pipeline { input, outputs: vec![output], guarantee, times: 1..=1, input_id, output_id }
     }
 }
 
-impl fmt::Display for ExtendedExpectation {
+impl fmt::Display for Pipeline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let guarantee = if self.guarantee == Guarantee::ExactlyOnce { "exactly-once" } else { "at-least-once" };
         write!(f, "{} -> {}: {guarantee}", self.input, self.outputs.join(" | "))?;
@@ -198,7 +198,7 @@ impl fmt::Display for ExtendedExpectation {
 
 impl fmt::Display for Expectation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        ExtendedExpectation::from(self.clone()).fmt(f)
+        Pipeline::from(self.clone()).fmt(f)
     }
 }
 
@@ -221,4 +221,4 @@ impl fmt::Display for Matching {
     }
 }
 
-stored_as_text!(Expectation, ExtendedExpectation);
+stored_as_text!(Expectation, Pipeline);

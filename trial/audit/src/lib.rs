@@ -3,7 +3,7 @@
 //! ```text
 //!   frames ──▶ Tap ──▶ Traffic ──┬──▶ history    for the invariants about the cluster
 //!               │                ├──▶ progress   whether the application has recovered, or finished its work
-//!               ▼                └──▶ Audit      findings, by the user's Checks and the Logs that the cluster has in the end
+//!               ▼                └──▶ Audit      findings, by the user's Checks and the cluster's final Logs
 //!   Trigger, refuse: faults that are tied to requests
 //! ```
 //! Nothing here does I/O or reads a clock, so a replay gives the same findings.
@@ -42,6 +42,7 @@ mod names;
 mod positions;
 mod progress;
 mod refusal;
+mod released;
 pub mod report;
 mod shares;
 mod tap;
@@ -51,7 +52,7 @@ mod trigger;
 pub use checks::Checks;
 pub use comparison::Comparison;
 pub use cycle::{Cycle, Step};
-pub use expectation::{Expectation, ExtendedExpectation, Guarantee, Matching, topic_name};
+pub use expectation::{Expectation, Guarantee, Matching, Pipeline, topic_name};
 pub use findings::{Audit, Finding, Kind};
 pub use history::history;
 pub use logs::{Log, Logs};
@@ -60,6 +61,7 @@ pub use progress::{
     Mark, Usage, has_duplicate, is_complete, is_drained, is_idle, is_quiet, last_progress, timeouts_end,
 };
 pub use refusal::{REFUSABLE, batch_identities, refuse};
+pub use released::*;
 pub use tap::{Observed, Origin, Tap};
 pub use traffic::{InjectedFault, Partition, Traffic};
 pub use trigger::Trigger;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Time;
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 
 use crate::checks::Checks;
 use crate::expectation::Expectation;
@@ -182,6 +182,6 @@ fn joins(traffic: &Traffic) -> impl DoubleEndedIterator<Item = &Exchange> {
     traffic.positions.joins.iter().map(|index| &traffic.exchanges[*index])
 }
 
-pub(crate) fn is_join(api: ExtendedKey) -> bool {
-    matches!(api, ExtendedKey::JoinGroup | ExtendedKey::SyncGroup)
+pub(crate) fn is_join(api: Key) -> bool {
+    matches!(api, Key::JoinGroup | Key::SyncGroup)
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use model::Time;
 use protocol::ErrorCode;
-use protocol::ExtendedKey;
 use protocol::records::Record;
+use protocol::wire::Key;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::logs::Records;
@@ -93,7 +93,7 @@ pub(crate) struct Process {
 pub(crate) struct Exchange {
     pub(crate) client: usize,
     pub(crate) broker: u32,
-    pub(crate) api: ExtendedKey,
+    pub(crate) api: Key,
     pub(crate) sent: Time,
     pub(crate) outcome: Outcome,
     /// For JoinGroup: the session timeout and the rebalance timeout.
@@ -212,7 +212,7 @@ impl Traffic {
     }
 
     /// Whether a client has sent this request.
-    pub fn uses(&self, api: ExtendedKey) -> bool {
+    pub fn uses(&self, api: Key) -> bool {
         self.exchanges.iter().any(|exchange| exchange.api == api)
     }
 

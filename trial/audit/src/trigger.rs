@@ -4,19 +4,18 @@
 use std::str::FromStr;
 
 use protocol::APIS;
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 
 use crate::tap::Observed;
 
 const EXAMPLE: &str = "for example: the next EndTxn, the 100th Produce to orders, the next commit";
 /// The requests whose topics the tap knows.
-const WITH_TOPICS: [ExtendedKey; 4] =
-    [ExtendedKey::Produce, ExtendedKey::Fetch, ExtendedKey::OffsetCommit, ExtendedKey::TxnOffsetCommit];
+const WITH_TOPICS: [Key; 4] = [Key::Produce, Key::Fetch, Key::OffsetCommit, Key::TxnOffsetCommit];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trigger {
     /// None: any commit that changes an offset, in a transaction or not.
-    api: Option<ExtendedKey>,
+    api: Option<Key>,
     topic: Option<String>,
     /// How many more requests must match, including the one that is selected.
     remaining: u32,
@@ -26,8 +25,8 @@ pub struct Trigger {
 
 impl Trigger {
     /// The APIs that it may select.
-    pub fn apis(&self) -> Vec<ExtendedKey> {
-        self.api.map_or(vec![ExtendedKey::OffsetCommit, ExtendedKey::TxnOffsetCommit], |api| vec![api])
+    pub fn apis(&self) -> Vec<Key> {
+        self.api.map_or(vec![Key::OffsetCommit, Key::TxnOffsetCommit], |api| vec![api])
     }
 
     /// Counts a request, or the response to one. Returns true if it is the selected one.

@@ -1,7 +1,7 @@
 //! Findings about consumers and pipelines, each beside the correct behaviour that looks most like it.
 
-use protocol::Response;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
+use protocol::wire::Response;
 
 use crate::session::Fate::Acknowledged;
 use crate::session::Session;
@@ -88,7 +88,7 @@ fn a_duplicate_names_the_kill_that_caused_it_and_not_a_later_fault() {
 }
 
 #[test]
-fn a_test_waits_for_the_session_of_a_dead_member_and_twice_if_that_died_in_a_rebalance() {
+fn a_test_waits_one_session_for_a_dead_member_and_two_if_it_died_in_a_rebalance() {
     let seconds = |response| {
         let mut session = Session::new();
         session.exchange(5, &JoinGroupRequest::default().with_session_timeout_ms(45_000), response);

@@ -1,7 +1,7 @@
 //! What a user can declare besides a simple pipeline, and records as JSON.
 
 use audit::json_lines::{self, InputRecord};
-use audit::{Checks, Comparison, ExtendedExpectation};
+use audit::{Checks, Comparison, Pipeline};
 use bytes::Bytes;
 
 use crate::session::Fate::{Acknowledged, Refused};
@@ -93,13 +93,13 @@ fn outputs_are_compared_with_those_of_a_run_without_faults() {
 }
 
 #[test]
-fn declarations_are_written_as_they_are_read() {
+fn declarations_round_trip() {
     for text in [
         "a -> b | c: exactly-once times 0..1",
         "a -> b: at-least-once times 2.. by value",
         "a -> b: exactly-once times 3 by key as header id",
     ] {
-        assert_eq!(text.parse::<ExtendedExpectation>().unwrap().to_string(), text);
+        assert_eq!(text.parse::<Pipeline>().unwrap().to_string(), text);
     }
     for text in [
         "a -> b | b: exactly-once",
@@ -107,7 +107,7 @@ fn declarations_are_written_as_they_are_read() {
         "a -> b: exactly-once times 0",
         "a -> b: exactly-once times 2..1",
     ] {
-        assert!(text.parse::<ExtendedExpectation>().is_err(), "{text}");
+        assert!(text.parse::<Pipeline>().is_err(), "{text}");
     }
     for text in ["*", "totals: same-records", "totals: last-value ignoring at, trace.id"] {
         assert_eq!(text.parse::<Comparison>().unwrap().to_string(), text);
@@ -116,7 +116,7 @@ fn declarations_are_written_as_they_are_read() {
 }
 
 #[test]
-fn a_feed_file_is_read_as_people_save_it() {
+fn a_feed_file_is_read_as_editors_save_it() {
     let lines = [
         r#"{"key": "a", "value": {"price": 1.10}}"#,
         r#"{"id": 12345678901234567890123}"#,

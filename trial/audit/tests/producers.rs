@@ -1,8 +1,8 @@
 //! Findings about sends and transactions, each beside the correct behaviour that looks most like it.
 
-use protocol::Response;
 use protocol::messages::{EndTxnRequest, EndTxnResponse, WireProducerId, transactional_id};
 use protocol::records::ProducerFields;
+use protocol::wire::Response;
 
 use crate::session::Fate::*;
 use crate::session::Session;
@@ -22,6 +22,15 @@ fn a_failed_send_is_lost_unless_it_is_retried_or_its_process_was_killed_first() 
     assert_eq!(Session::new().produce("a", Refused).produce("a", Acknowledged).findings(&[]), NONE);
     assert_eq!(Session::new().produce("a", Refused).kill().produce("b", Acknowledged).findings(&[]), NONE);
     assert_eq!(Session::new().produce("a", WrittenWithoutResponse).findings(&[]), NONE);
+}
+
+#[test]
+fn a_send_that_fails_just_before_the_end_is_lost_only_if_no_client_would_retry_it() {
+    for (fate, findings) in [(Denied, &["lost-send"][..]), (Refused, &[])] {
+        let mut session = Session::new();
+        session.idle_seconds = 0;
+        assert_eq!(session.produce("a", fate).findings(&[]), findings);
+    }
 }
 
 #[test]
@@ -83,7 +92,7 @@ fn a_transaction_is_left_open_until_its_producer_ends_it() {
 }
 
 #[test]
-fn a_sequence_number_that_is_used_twice_is_a_mistake_of_the_client_and_not_of_the_cluster() {
+fn a_reused_sequence_number_is_blamed_on_the_client_and_not_the_cluster() {
     assert_eq!(idempotent().produce("a", Acknowledged).produce("b", Duplicate).findings(&[]), ["reused-sequence"]);
     assert_eq!(
         idempotent().produce("a", WrittenWithoutResponse).produce("b", Duplicate).findings(&[]),

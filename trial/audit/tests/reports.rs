@@ -9,7 +9,7 @@ use crate::session::Fate::{Acknowledged, Refused, WrittenWithoutResponse};
 use crate::session::Session;
 
 #[test]
-fn a_key_cannot_control_a_page_a_terminal_or_the_xml() {
+fn a_key_is_escaped_in_html_terminal_and_xml_output() {
     let (audit, _) = Session::new().produce("<script>\u{1b}[2J\"&", Refused).judge(&[]);
     let text = report::text(&audit);
     assert!(text.contains("key <script>\u{fffd}[2J"), "{text}");
@@ -23,7 +23,7 @@ fn a_key_cannot_control_a_page_a_terminal_or_the_xml() {
 }
 
 #[test]
-fn an_expectation_is_written_as_it_is_read() {
+fn an_expectation_round_trips() {
     for text in
         ["a -> b: exactly-once", "a.b -> c-d: at-least-once by header id", "a -> b: exactly-once by field order.id"]
     {
@@ -44,7 +44,7 @@ fn errors_have_kafkas_names() {
 }
 
 #[test]
-fn the_page_has_a_time_axis_the_length_of_each_fault_and_a_name_of_its_own_for_each_lane() {
+fn the_page_has_a_time_axis_fault_durations_and_unique_lane_names() {
     let mut session = Session::new();
     for (middle, fate) in [(1, WrittenWithoutResponse), (2, Acknowledged)] {
         session.client_id = format!("{0}{middle}{0}", "x".repeat(100));

@@ -8,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 use evidence::Table;
 use model::{LeaderEpoch, Offset, Time, Timestamp, mark_transactional, patch_batch};
 use protocol::consumer_protocol::encode_assignment;
+use protocol::encode_request;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -15,7 +16,7 @@ use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::*;
 use protocol::records::{Compression, ProducerFields, Record, StoredRecord, encode_batch};
-use protocol::{Response, decode_request, encode_request, encode_response};
+use protocol::wire::{Response, decode_request, encode_response};
 
 /// What becomes of a Produce request.
 #[derive(Clone, Copy, PartialEq)]
@@ -24,6 +25,7 @@ pub(crate) enum Fate {
     AcknowledgedAndLost,
     WrittenWithoutResponse,
     Refused,
+    Denied,
     /// The broker recognizes the retry of the last record.
     Duplicate,
 }
@@ -39,6 +41,8 @@ pub(crate) struct Session {
     pub(crate) producer: ProducerFields,
     pub(crate) is_transactional: bool,
     pub(crate) timestamp: i64,
+    /// Between its last request and its end.
+    pub(crate) idle_seconds: u64,
     logs: BTreeMap<&'static str, Vec<Record>>,
     pub(crate) committed: Option<i64>,
 }
@@ -59,6 +63,7 @@ impl Session {
             timestamp: 0,
             logs,
             committed: None,
+            idle_seconds: 2,
         }
     }
 
@@ -88,7 +93,7 @@ impl Session {
     }
 
     /// Without a response the request stays open.
-    pub(crate) fn exchange<R: RequestMessage>(&mut self, version: i16, request: &R, response: Option<Response>) {
+    pub(crate) fn exchange<R: AnyRequest>(&mut self, version: i16, request: &R, response: Option<Response>) {
         let frame = encode_request(version, 7, &string(&self.client_id), request).unwrap().slice(4..);
         let origin = Origin { connection: self.process, process: self.process, broker: 1 };
         self.now = self.now + Duration::from_millis(1);
@@ -130,6 +135,7 @@ impl Session {
         let end = self.logs[self.output].len() as i64;
         let result = match fate {
             Fate::Refused => PartitionProduceResponse::default().with_error_code(19).with_base_offset(-1),
+            Fate::Denied => PartitionProduceResponse::default().with_error_code(29).with_base_offset(-1),
             Fate::Duplicate => PartitionProduceResponse::default().with_base_offset(end - 1),
             _ => PartitionProduceResponse::default().with_base_offset(end),
         };
@@ -181,7 +187,7 @@ impl Session {
     }
 
     pub(crate) fn end(&mut self) -> (Traffic, Logs) {
-        self.wait(2);
+        self.wait(self.idle_seconds);
         let mut logs = Logs { at: self.now, ..Logs::default() };
         for (topic, records) in &self.logs {
             let stored = |(offset, record): (i64, &Record)| StoredRecord {

@@ -1,12 +1,12 @@
 //! Findings about share consumers, each beside the correct behaviour that looks most like it.
 
 use model::AcknowledgeType::{self, Accept, Renew};
-use protocol::Response;
 use protocol::messages::metadata_response::MetadataResponseTopic;
 use protocol::messages::share_acknowledge_request::{AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch};
 use protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData, ShareFetchableTopicResponse};
 use protocol::messages::*;
 use protocol::records::{Compression, ProducerFields, Record, encode_batch};
+use protocol::wire::Response;
 
 use crate::session::Fate::Acknowledged;
 use crate::session::Session;

@@ -20,14 +20,15 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use scenarios::{ExtendedScenario, Profile, Span};
+use runner::Runner;
+use scenarios::{Profile, Span, Spec};
 
 use crate::files::write_run;
 use crate::saved::{Repeated, SavedRun};
-use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_extended};
+use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_spec};
 use runner::Finished;
 use runner::Reason;
-use runner::driver::{Options, run_extended};
+use runner::driver::Options;
 use runner::reach_goals;
 
 /// A run that takes longer may never end, so its seed is reported.
@@ -36,8 +37,8 @@ const SLOW_RUN: Duration = Duration::from_secs(5);
 /// How long a failing scenario is shrunk if `TRIAL_SHRINK` is not set.
 pub(crate) const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
 
-/// Runs a scenario file with the seed that it pins, or with seed 1. `TRIAL_SEED`, `TRIAL_SEEDS` and `TRIAL_BUDGET`
-/// override that. Without `TRIAL_SEED`, a seed that misses only a goal is followed by further ones: see [`reach_goals`].
+/// Runs a scenario file with its pinned seed, or seed 1. `TRIAL_SEED`, `TRIAL_SEEDS` and `TRIAL_BUDGET` override that.
+/// Without `TRIAL_SEED`, a seed that misses only a goal is followed by more: see [`reach_goals`].
 ///
 /// A saved failure is repeated with its seed, planted bug and forks. The test passes once no further seed shows it.
 ///
@@ -73,7 +74,7 @@ pub fn assert_scenario_with(
     let options = Options { source: path.display().to_string(), ..Options::default() };
     let run = |seed| {
         let (finished, judged) = report_if_slow(seed, || {
-            let finished = run_extended(&scenario, seed, &options);
+            let finished = Runner::new(&scenario).options(&options).run(seed);
             let judged = judge(&finished);
             (finished, judged)
         });
@@ -98,7 +99,7 @@ pub fn assert_scenario_with(
 pub fn assert_random(profile: Profile, seeds: RangeInclusive<u64>) {
     Seeds::new(seeds, None).for_each(|seed| {
         let options = Options { source: "random".into(), ..Options::default() };
-        let finished = report_if_slow(seed, || run_extended(&ExtendedScenario::random(seed, profile), seed, &options));
+        let finished = report_if_slow(seed, || Runner::new(&Spec::random(seed, profile)).options(&options).run(seed));
         let replay = format!("trial fuzz --profile {profile} --from {seed} --seeds 1");
         assert_finished(&finished, Ok(()), &replay, |_| Ok(()));
     });
@@ -106,13 +107,13 @@ pub fn assert_random(profile: Profile, seeds: RangeInclusive<u64>) {
 
 /// None for an ordinary scenario, or if `TRIAL_SEED` asks for another run.
 fn repeat_saved_failure(path: &Path) -> Option<Finished> {
-    let saved = SavedRun::find(path).unwrap_or_else(|error| panic!("{error:?}"))?;
+    let saved = SavedRun::find(path).unwrap_or_else(fail)?;
     let manifest = &saved.manifest;
     let is_other_seed = std::env::var("TRIAL_SEED").is_ok_and(|seed| seed != manifest.seed.to_string());
     if manifest.failure.is_none() || manifest.needs.is_some() || saved.is_edited() || is_other_seed {
         return None;
     }
-    let replay = saved.replay().unwrap_or_else(|error| panic!("{error:?}"));
+    let replay = saved.replay().unwrap_or_else(fail);
     let Repeated { finished, not_reproduced, .. } = saved.repeat(replay, report_now);
     not_reproduced.iter().for_each(|sentence| report_now(sentence));
     Some(finished)
@@ -181,8 +182,8 @@ fn shrunk_scenario(
     let limits = ShrinkLimits::from_environment(SHRINK_DEFAULT).unwrap_or_else(|error| panic!("{error}"));
     let scenario = &finished.scenario;
     let Some(failure) = Failure::of(finished.run.seed, seen(finished, judged)) else { return String::new() };
-    let Ok(small) = shrink_extended(scenario.clone(), failure, limits, |scenario, seed| {
-        let finished = run_extended(scenario, seed, &Options::default());
+    let Ok(small) = shrink_spec(scenario.clone(), failure, limits, |scenario, seed| {
+        let finished = Runner::new(scenario).run(seed);
         let judged = judge(&finished);
         Ok::<_, Infallible>(seen(&finished, judged))
     });
@@ -231,10 +232,15 @@ fn report_now(line: &str) {
     let _closed = writeln!(std::io::stderr(), "trial: {line}");
 }
 
-pub(crate) fn read(path: &Path) -> ExtendedScenario {
+/// Panics with the error, its causes and its remedy. A user's crate has no renderer for them.
+pub(crate) fn fail<T>(error: miette::Report) -> T {
+    panic!("{error:#}{}", error.help().map(|help| format!(": {help}")).unwrap_or_default())
+}
+
+pub(crate) fn read(path: &Path) -> Spec {
     #[allow(clippy::disallowed_methods, reason = "the scenario files of the caller")]
     let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()));
-    ExtendedScenario::parse(&path.display().to_string(), &text).unwrap_or_else(|error| match error.remedy() {
+    Spec::parse(&path.display().to_string(), &text).unwrap_or_else(|error| match error.remedy() {
         Some(remedy) => panic!("{error}: {remedy}"),
         None => panic!("{error}"),
     })
@@ -323,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_says_how_many_seeds() {
+    fn the_environment_sets_the_number_of_seeds() {
         assert_eq!(overrides(&[]), Ok((3, 5)));
         assert_eq!(overrides(&[("TRIAL_SEEDS", "200")]), Ok((3, 202)));
         assert_eq!(overrides(&[("TRIAL_SEED", "17"), ("TRIAL_SEEDS", "200")]), Ok((17, 17)));
@@ -356,7 +362,7 @@ mod tests {
 
     #[test]
     #[allow(clippy::disallowed_methods, reason = "a budget is real time")]
-    fn a_budget_that_is_spent_still_buys_one_seed() {
+    fn an_exhausted_budget_still_runs_one_seed() {
         let mut seeds = Seeds { next: Some(4), last: u64::MAX, deadline: Some(Instant::now()), is_exact: false };
         assert_eq!((seeds.next(), seeds.next()), (Some(4), None));
     }

@@ -9,7 +9,7 @@ use miette::{IntoDiagnostic, WrapErr};
 use reports::{Finding, Run};
 use runner::Finished;
 use runner::files::write_file;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -48,14 +48,14 @@ pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBu
 }
 
 /// The same from the parts that a saved run has.
-pub fn write_run(folder: &Path, scenario: &ExtendedScenario, run: &Run, history: &History) -> miette::Result<PathBuf> {
+pub fn write_run(folder: &Path, scenario: &Spec, run: &Run, history: &History) -> miette::Result<PathBuf> {
     write_saved(folder, scenario, (run, history), &Manifest::of(run, Build::current()))
 }
 
 /// The same for a run that any build has made.
 pub fn write_saved(
     folder: &Path,
-    scenario: &ExtendedScenario,
+    scenario: &Spec,
     (run, history): (&Run, &History),
     manifest: &Manifest,
 ) -> miette::Result<PathBuf> {
@@ -63,12 +63,12 @@ pub fn write_saved(
     let mut summary = json(run, history, &reports::findings(run, history));
     summary["saved"] = saved.clone();
     let page = folder.join("report.html");
-    write_file(&page, reports::report_extended(scenario, run, history).as_bytes())?;
+    write_file(&page, reports::run_page(scenario, run, history).as_bytes())?;
     write_file(&folder.join(SCENARIO_FILE), manifest.scenario_file(scenario).as_bytes())?;
     write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
     write_file(&folder.join("run.json"), format!("{summary:#}\n").as_bytes())?;
     let (mut whole, mut operations) = (Vec::new(), Vec::new());
-    reports::write_extended(scenario, run, history, &mut whole).into_diagnostic()?;
+    reports::save(scenario, run, history, &mut whole).into_diagnostic()?;
     // The manifest becomes the last key of the first line.
     let end = whole.windows(2).position(|pair| pair == b"}\n").unwrap_or_else(|| unreachable!("a run has a head"));
     whole.splice(end..end, format!(",\"saved\":{saved}").into_bytes());

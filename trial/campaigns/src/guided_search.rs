@@ -1,5 +1,5 @@
-//! Guided search: keeps scenarios whose runs reached something new, and changes them. What is rare is changed more often. First come those by
-//! which an earlier fuzz reached something new, its latest finds before the others: they are the rarest.
+//! Guided search: keeps and mutates scenarios whose runs reached something new, rare ones more often. It starts with
+//! the finds of an earlier fuzz, latest first, because those are the rarest.
 //!
 //! ```text
 //!          ┌─ a fresh scenario, one time in three ───────────────────────┐
@@ -9,14 +9,14 @@
 //! ```
 //! New is a point in the code that no run had passed, or not so often; and two rare ones in the same run.
 //!
-//! Every other run is a scenario of the catalogue, because they reach situations that the generator does not. Most show a bug with only
-//! some seeds, so the catalogue is repeated. Such a scenario is changed only by its seed: it may use settings under which the faults of a
-//! random one could legally lose records.
+//! Every other run is a scenario of the catalogue, because they reach situations that the generator does not. Most show
+//! a bug with only some seeds, so the catalogue is repeated. Such a scenario is changed only by its seed: it may use
+//! settings under which the faults of a random one could legally lose records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use scenarios::{ExtendedScenario, Generator, catalogue};
+use scenarios::{Generator, Spec, catalogue};
 use sim::{Stream, Streams};
 
 use crate::replay::without_expectations;
@@ -39,7 +39,7 @@ pub(crate) struct GuidedSearch {
     /// Seeds that reached new coverage in an earlier campaign.
     first: Vec<u64>,
     /// The scenarios of the catalogue, and how many runs of them have been started.
-    catalogue: Vec<ExtendedScenario>,
+    catalogue: Vec<Spec>,
     catalogue_started: usize,
     is_catalogues_turn: bool,
     /// The seed of the next fresh scenario.
@@ -54,7 +54,7 @@ pub(crate) struct GuidedSearch {
 
 /// A scenario that reached something new.
 struct CorpusEntry {
-    scenario: ExtendedScenario,
+    scenario: Spec,
     seed: u64,
     features: Vec<Feature>,
     changed: u64,
@@ -65,8 +65,8 @@ impl GuidedSearch {
     pub(crate) fn new(profile: Generator, first: Vec<u64>, part: u64) -> GuidedSearch {
         let mut stream = Streams::new(part).stream("guide");
         let (kept, points, features) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        let catalogue = catalogue().iter().filter_map(|file| file.extended().ok());
-        let mut catalogue: Vec<ExtendedScenario> =
+        let catalogue = catalogue().iter().filter_map(|file| file.spec().ok());
+        let mut catalogue: Vec<Spec> =
             catalogue.filter(|one| one.length() <= LENGTH_MAX).map(without_expectations).collect();
         stream.shuffle(&mut catalogue);
         GuidedSearch {
@@ -85,7 +85,7 @@ impl GuidedSearch {
     }
 
     /// What to run next, and with which seed.
-    pub(crate) fn next(&mut self) -> (ExtendedScenario, u64) {
+    pub(crate) fn next(&mut self) -> (Spec, u64) {
         if let Some(seed) = self.first.pop() {
             return (self.profile.scenario(seed), seed);
         }
@@ -122,7 +122,7 @@ impl GuidedSearch {
                 _ => changed.set_workloads(donor),
             }
             // Some combinations are not valid scenarios.
-            if let Ok(whole) = ExtendedScenario::parse("changed", &changed.to_toml()) {
+            if let Ok(whole) = Spec::parse("changed", &changed.to_toml()) {
                 scenario = whole;
                 break;
             }
@@ -130,7 +130,7 @@ impl GuidedSearch {
         (scenario, seed)
     }
 
-    fn generate(&mut self) -> ExtendedScenario {
+    fn generate(&mut self) -> Spec {
         self.fresh += 1;
         self.profile.scenario(self.fresh)
     }
@@ -146,7 +146,7 @@ impl GuidedSearch {
     }
 
     /// Takes in how often a run passed each point.
-    pub(crate) fn learn(&mut self, scenario: ExtendedScenario, seed: u64, passed: &BTreeMap<String, u64>) {
+    pub(crate) fn learn(&mut self, scenario: Spec, seed: u64, passed: &BTreeMap<String, u64>) {
         self.runs += 1;
         let (mut features, mut rare) = (Vec::new(), Vec::new());
         for (point, hits) in passed {

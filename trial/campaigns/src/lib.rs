@@ -17,6 +17,7 @@ mod guided_search;
 pub mod hunt;
 #[doc(hidden)]
 pub mod points;
+mod released;
 #[doc(hidden)]
 pub mod replay;
 #[doc(hidden)]
@@ -33,9 +34,11 @@ pub mod why;
 pub mod workers;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
+pub use model::Bug;
+pub use released::*;
 pub use runner::workload::application::{ApplicationResult, Context, Emitted, Observed};
 pub use runner::{Finished, StepFault};
-pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, Small, shrink, shrink_extended};
+pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_spec};
 pub use simulation::{Explore, FailedRun, Simulation};
 pub use {client, scenarios};
 

@@ -5,14 +5,14 @@ use std::path::Path;
 use invariants::Clue;
 use model::Bug;
 use runner::workload::application::UserCode;
-use runner::{Branch, Finished, Fork, Options, Placements, Reason};
-use scenarios::{Expect, ExtendedScenario};
+use runner::{Branch, Finished, Fork, Options, Placements, Reason, Runner};
+use scenarios::{Expect, Spec};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone)]
 pub struct Replay {
     /// With the settings of `options` applied.
-    pub scenario: ExtendedScenario,
+    pub scenario: Spec,
     pub seed: u64,
     pub options: Options,
     pub forks: Vec<Fork>,
@@ -20,7 +20,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    pub fn new(scenario: ExtendedScenario, seed: u64, options: Options) -> Replay {
+    pub fn new(scenario: Spec, seed: u64, options: Options) -> Replay {
         Replay { scenario, seed, options, forks: Vec::new(), code: UserCode::default() }
     }
 
@@ -30,7 +30,7 @@ impl Replay {
     }
 
     pub fn run(&self, branch: &Branch) -> Finished {
-        runner::driver::run_with_code(&self.scenario, self.seed, &self.options, branch, &self.code)
+        Runner::new(&self.scenario).options(&self.options).branch(branch).code(&self.code).run(self.seed)
     }
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn replay_command(file: &Path, seed: u64, plant: Option<Bug>) -> Stri
 }
 
 /// Bounds and goals describe the scenario as it was written. With other faults or seeds only the invariants must hold.
-pub fn without_expectations(mut scenario: ExtendedScenario) -> ExtendedScenario {
+pub fn without_expectations(mut scenario: Spec) -> Spec {
     let allowed = scenario.expect.tolerated().cloned().collect();
     scenario.expect = Expect { allowed, ..Expect::default() };
     scenario.make_triggers_optional();

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shard_is_one_of_as_many_as_there_are() {
+    fn an_invalid_shard_is_refused() {
         for wrong in ["", "x", "1", "0/3", "4/3", "1/0", "-1/3", "1/2/3", "1/99999999999999999999999"] {
             wrong.parse::<Shard>().unwrap_err();
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use scenarios::{ExtendedScenario, Happened, Scenario, Span, Step};
+use scenarios::{Happened, Span, Spec, Step};
 
 use runner::Reason;
 
@@ -88,48 +88,24 @@ impl Failure {
     }
 }
 
-/// A shrunk scenario.
-#[derive(Clone, Debug)]
-pub struct Small {
-    /// With its seed, a title and an explanation.
-    pub scenario: Scenario,
-    pub reason: Reason,
-    /// How many runs it took.
-    pub runs: u32,
-}
-
-/// As [`Small`], for an [`ExtendedScenario`].
+/// The smallest failing scenario that was found, with its seed.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Shrunk {
-    pub scenario: ExtendedScenario,
+    pub scenario: Spec,
     pub reason: Reason,
     pub runs: u32,
 }
 
-/// Tries everything that makes a failing scenario smaller, until nothing does or the limits are met.
+/// Makes a failing scenario smaller, until no step does or a limit is reached.
 ///
 /// # Errors
 /// The first that `run` gives.
-pub fn shrink<E>(
-    scenario: Scenario,
+pub fn shrink_spec<E>(
+    scenario: Spec,
     failure: Failure,
     limits: ShrinkLimits,
-    mut run: impl FnMut(&Scenario, u64) -> Result<Seen, E>,
-) -> Result<Small, E> {
-    let shrunk = shrink_extended(scenario.into(), failure, limits, |scenario, seed| run(scenario, seed))?;
-    Ok(Small { scenario: shrunk.scenario.base, reason: shrunk.reason, runs: shrunk.runs })
-}
-
-/// As [`shrink()`], for everything that a scenario file can say.
-///
-/// # Errors
-/// The first that `run` gives.
-pub fn shrink_extended<E>(
-    scenario: ExtendedScenario,
-    failure: Failure,
-    limits: ShrinkLimits,
-    run: impl FnMut(&ExtendedScenario, u64) -> Result<Seen, E>,
+    run: impl FnMut(&Spec, u64) -> Result<Seen, E>,
 ) -> Result<Shrunk, E> {
     #[allow(clippy::disallowed_methods, reason = "a shrink has its time in the real world")]
     let began = Instant::now();
@@ -162,12 +138,8 @@ struct Shrinker<R> {
     rejected: BTreeSet<String>,
 }
 
-impl<E, R: FnMut(&ExtendedScenario, u64) -> Result<Seen, E>> Shrinker<R> {
-    fn fixpoint(
-        &mut self,
-        mut scenario: ExtendedScenario,
-        mut failure: Failure,
-    ) -> Result<(ExtendedScenario, Failure), E> {
+impl<E, R: FnMut(&Spec, u64) -> Result<Seen, E>> Shrinker<R> {
+    fn fixpoint(&mut self, mut scenario: Spec, mut failure: Failure) -> Result<(Spec, Failure), E> {
         loop {
             let before = scenario.clone();
             for step in Step::ALL {
@@ -182,14 +154,9 @@ impl<E, R: FnMut(&ExtendedScenario, u64) -> Result<Seen, E>> Shrinker<R> {
     }
 
     /// The first candidate of a step that fails in the same way.
-    fn step(
-        &mut self,
-        step: Step,
-        scenario: &ExtendedScenario,
-        failure: &Failure,
-    ) -> Result<Option<(ExtendedScenario, Failure)>, E> {
+    fn step(&mut self, step: Step, scenario: &Spec, failure: &Failure) -> Result<Option<(Spec, Failure)>, E> {
         let other_seeds = if matches!(step, Step::Clients | Step::Cluster) { OTHER_SEEDS } else { 0 };
-        for candidate in step.extended_candidates(scenario, failure.ended) {
+        for candidate in step.smaller(scenario, failure.ended) {
             if let Some(found) = self.still(&candidate, failure, other_seeds)? {
                 return Ok(Some((candidate, found)));
             }
@@ -198,12 +165,7 @@ impl<E, R: FnMut(&ExtendedScenario, u64) -> Result<Seen, E>> Shrinker<R> {
     }
 
     /// The failure of a scenario, if it is the same as before with its seed or one of some further ones.
-    fn still(
-        &mut self,
-        scenario: &ExtendedScenario,
-        failure: &Failure,
-        other_seeds: u64,
-    ) -> Result<Option<Failure>, E> {
+    fn still(&mut self, scenario: &Spec, failure: &Failure, other_seeds: u64) -> Result<Option<Failure>, E> {
         if self.rejected.contains(&scenario.to_toml()) {
             return Ok(None);
         }
@@ -235,27 +197,30 @@ mod tests {
     const BOUND: Duration = Duration::from_secs(10);
 
     /// Fails as long as there is a fault, and counts what it was asked.
-    fn shrunk(limits: ShrinkLimits) -> (usize, Small) {
-        let mut drawn = (1..100).map(|seed| random(seed, Profile::Standard));
+    fn shrunk(limits: ShrinkLimits) -> (usize, Shrunk) {
+        let mut drawn = (1..100).map(|seed| Spec::from(random(seed, Profile::Standard)));
         let scenario = drawn.find(|scenario| 1 < scenario.faults.len()).expect("most have several faults");
         let reason = Reason { promise: None, shape: "there is a fault".into(), event: None };
-        let seen = |scenario: &Scenario| Seen {
+        let seen = |scenario: &Spec| Seen {
             reasons: (!scenario.faults.is_empty()).then(|| (reason.clone(), String::new())).into_iter().collect(),
             ..Seen::default()
         };
         let failure = Failure::of(1, seen(&scenario)).expect("it has faults");
         let before = scenario.faults.len();
-        (before, shrink(scenario, failure, limits, |scenario, _| Ok::<_, ()>(seen(scenario))).expect("it always runs"))
+        (
+            before,
+            shrink_spec(scenario, failure, limits, |scenario, _| Ok::<_, ()>(seen(scenario))).expect("it always runs"),
+        )
     }
 
     #[test]
-    fn what_does_not_matter_goes() {
+    fn shrinking_removes_irrelevant_parts() {
         let (before, small) = shrunk(ShrinkLimits::default());
         assert!(1 < before && small.scenario.faults.len() == 1, "{before} faults, then {:?}", small.scenario.faults);
     }
 
     #[test]
-    fn the_environment_bounds_it_or_leaves_it_out() {
+    fn the_environment_limits_or_disables_shrinking() {
         let from_text = |text: &str| ShrinkLimits::from_text(Some(text.to_owned()), BOUND).map(|limits| limits.time);
         assert_eq!(ShrinkLimits::from_text(None, BOUND).map(|limits| limits.time), Ok(BOUND));
         assert_eq!(from_text("1min"), Ok(Duration::from_secs(60)));

@@ -5,13 +5,13 @@ use std::process::Command;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use runner::Finished;
 use runner::files::write_file;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use sim::Recording;
 
 use crate::replay::Replay;
 
 /// Runs a seed again in a process of its own. None if every event is the same, else the first that differs.
-pub fn compare(scenario: &ExtendedScenario, replay: &Replay, finished: &Finished) -> miette::Result<Option<String>> {
+pub fn compare(scenario: &Spec, replay: &Replay, finished: &Finished) -> miette::Result<Option<String>> {
     let folder = std::env::temp_dir().join(format!("trial-twice-{}-{}", std::process::id(), replay.seed));
     let result = run_again(scenario, replay, &folder);
     // The system cleans up its temporary folder if this fails.
@@ -23,7 +23,7 @@ pub fn compare(scenario: &ExtendedScenario, replay: &Replay, finished: &Finished
     Ok(recording.first_difference(&other).map(|difference| difference.to_string()))
 }
 
-fn run_again(scenario: &ExtendedScenario, replay: &Replay, folder: &std::path::Path) -> miette::Result<Recording> {
+fn run_again(scenario: &Spec, replay: &Replay, folder: &std::path::Path) -> miette::Result<Recording> {
     let events = folder.join("events");
     let file = folder.join("scenario.toml");
     write_file(&file, scenario.to_toml().as_bytes())?;

@@ -57,7 +57,7 @@ struct Entry {
     /// Only for requests that meet this condition.
     #[serde(default)]
     request: Condition,
-    /// Only once requests of the program have met each of these conditions, which leave the brokers in different states.
+    /// Only once the program's requests have met each of these conditions, which leave the brokers in different states.
     #[serde(default)]
     after: Vec<Condition>,
 }

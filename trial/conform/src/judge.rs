@@ -9,8 +9,8 @@ use crate::program::{Program, Reply, Step, scope};
 use crate::session::{Error, Pace};
 use crate::wire::error_codes;
 
-/// How often the reference must give a response before the subject is judged by it, in two rounds. A response that is one
-/// of two by chance passes the first one time in 32, which is too often for thousands of programs.
+/// How often the reference must give a response before the subject is judged by it, in two rounds. A response that is
+/// one of two by chance passes the first one time in 32, which is too often for thousands of programs.
 const CONFIRMING_RUNS: [usize; 2] = [5, 10];
 /// Each attempt to shrink runs a program once or twice.
 const ATTEMPTS_MAX: usize = 150;

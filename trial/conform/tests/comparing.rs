@@ -53,7 +53,7 @@ fn nothing_is_judged_after_a_request_that_changed_only_one_broker() {
 }
 
 #[test]
-fn judging_continues_after_a_first_metadata_request_that_one_broker_responds_to_before_it_has_the_topic() {
+fn judging_continues_if_one_broker_lacks_the_topic_in_its_first_metadata_response() {
     let create = r#"{"api":"Metadata","version":12,"request":{"topics":[{"name":"$a"}]}}"#;
     let topic = |code| json!({ "topics": [{ "name": "$a", "error_code": code }] });
     let expected = [topic("UNKNOWN_TOPIC_OR_PARTITION"), json!({})];

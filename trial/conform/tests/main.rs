@@ -1,4 +1,4 @@
-//! The tests of `conform` that need no broker. `trial/tests/conform.rs` runs the recorded programs.
+//! The tests of `conform` that need no broker. `trial/tests/exhaustive/conform.rs` runs the recorded programs.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod comparing;

@@ -12,7 +12,7 @@ fn disposable() -> Options {
 proptest! {
     /// Reading a file encodes each of its requests.
     #[test]
-    fn a_generated_program_can_be_encoded_and_survives_its_file(program in programs(disposable())) {
+    fn a_generated_program_can_be_encoded_and_round_trips_through_a_file(program in programs(disposable())) {
         let case = Case { name: "any".into(), program, expected: None };
         prop_assert_eq!(read_cases(&case.to_text()).unwrap(), [case]);
     }
@@ -32,7 +32,7 @@ fn only_a_disposable_cluster_gets_cluster_wide_programs() {
 }
 
 #[test]
-fn a_request_that_names_anything_of_others_is_cluster_wide() {
+fn a_request_that_names_foreign_resources_is_cluster_wide() {
     let is_cluster_wide = |api: &str, version: i16, request: &str| {
         case(&[&format!(r#"{{"api":"{api}","version":{version},"request":{request}}}"#)]).program.is_cluster_wide()
     };
@@ -86,6 +86,6 @@ fn a_mistake_in_a_file_is_reported_with_its_line() {
 #[test]
 fn programs_of_the_streams_theme_have_streams_heartbeats() {
     let themes = ["streams-groups".parse().unwrap()];
-    let text = |seed| format!("{:?}", conform::generate_extended(seed, &disposable(), &themes));
+    let text = |seed| format!("{:?}", conform::generate_with(seed, &disposable(), &themes));
     assert!((0..10).any(|seed| text(seed).contains("StreamsGroupHeartbeat")));
 }

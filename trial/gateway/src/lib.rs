@@ -6,6 +6,7 @@
 
 pub mod application;
 pub mod real;
+mod released;
 pub mod serve;
 
 pub use application::assert_application;

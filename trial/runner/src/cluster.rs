@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn separate_controllers_are_numbered_on_from_the_brokers_and_vote_alone() {
+    fn separate_controllers_are_numbered_after_the_brokers_and_are_the_only_voters() {
         let plans = plans(&Cluster { brokers: 2, controllers: 1, ..Cluster::default() });
         let names: Vec<_> = plans.iter().map(|plan| plan.name.as_str()).collect();
         assert_eq!(names, ["broker 1", "broker 2", "controller 3"]);

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
-use scenarios::{ExtendedScenario, ScenarioError, ScenarioFile, Setting};
+use scenarios::{ScenarioError, ScenarioFile, Setting, Spec};
 
 /// The cluster if no scenario is named.
 const PLAIN: &str = r#"
@@ -44,7 +44,7 @@ pub fn write_file(path: &Path, content: &[u8]) -> miette::Result<()> {
 /// A scenario, and what to call it: a file's path, or its name in the catalogue.
 pub struct NamedScenario {
     pub source: String,
-    pub scenario: ExtendedScenario,
+    pub scenario: Spec,
 }
 
 /// Reads the scenario of a path, or of a name in the catalogue.
@@ -54,16 +54,16 @@ pub fn read_scenario(name: &str) -> miette::Result<NamedScenario> {
 
 /// Reads a scenario with other values in it. Mistakes are shown in the text that came of them.
 pub fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(ExtendedScenario::parse, name, settings)
+    read_with_parser(Spec::parse, name, settings)
 }
 
 /// Reads a scenario for `trial serve`, which needs no simulated clients.
 fn read_served_scenario(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(ExtendedScenario::parse_ground, name, settings)
+    read_with_parser(Spec::parse_ground, name, settings)
 }
 
 fn read_with_parser(
-    parse: fn(&str, &str) -> Result<ExtendedScenario, ScenarioError>,
+    parse: fn(&str, &str) -> Result<Spec, ScenarioError>,
     name: &str,
     settings: &[Setting],
 ) -> miette::Result<NamedScenario> {
@@ -129,5 +129,5 @@ pub fn served_scenario(name: Option<&str>, settings: &[Setting]) -> miette::Resu
         return read_served_scenario(name, settings);
     }
     let text = settings.iter().try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
-    Ok(NamedScenario { source: "the cluster".into(), scenario: ExtendedScenario::parse_ground("the cluster", &text)? })
+    Ok(NamedScenario { source: "the cluster".into(), scenario: Spec::parse_ground("the cluster", &text)? })
 }

@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fork_is_written_as_it_is_read() {
+    fn a_fork_round_trips() {
         for text in [
             "event 0: seed 7",
             "event 12: seed 7 for disk",

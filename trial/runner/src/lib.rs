@@ -26,14 +26,16 @@ mod fork;
 pub mod nodes;
 mod old;
 pub mod real;
+mod released;
 mod results;
 mod subject;
 pub mod view;
 pub mod workload;
 
 pub use driver::goals::reach_goals;
-pub use driver::{Options, quoted, run, run_branch, run_extended, run_extended_branch};
+pub use driver::{Options, Runner, quoted};
 pub use fork::{Branch, Fork, StepFault};
+pub use released::root::*;
 pub use results::Finished;
 pub use results::branch::{BranchResults, Placements};
 pub use results::lesson::{is_green, shows_surprise};

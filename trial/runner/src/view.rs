@@ -255,8 +255,8 @@ impl ClusterView {
         self.refetched_at.get(&NodeName(node.into())).copied().flatten()
     }
 
-    /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined. One that has been
-    /// offline since does not count, because a broker does not wait long for a partition without a leader.
+    /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined. One that has
+    /// been offline since does not count, because a broker does not wait long for a partition without a leader.
     pub(crate) fn out_of_sync_since(&self, broker: BrokerId, time: Time) -> Option<PartitionName> {
         let is_missing = |state: &PartitionState| {
             let was_online = state.leader.is_some() && state.online_at.is_none_or(|at| at <= time);
@@ -448,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn who_gave_its_replica_up_holds_none() {
+    fn a_broker_that_was_reassigned_away_is_no_longer_a_replica() {
         let mut view = ClusterView::default();
         view.name_topic("payments", TopicId(7));
         let moves = [placed(0, &[5, 2, 3], &[]), placed(1, &[1, 2, 5, 3], &[1]), placed(2, &[1, 2, 5], &[])];
@@ -512,7 +512,7 @@ mod tests {
     }
 
     #[test]
-    fn another_node_that_leads_the_quorum_is_another_controller() {
+    fn a_new_quorum_leader_counts_as_a_controller_change() {
         let mut view = ClusterView::default();
         let leads = |node: &str, epoch| {
             entry(node, Event::QuorumLeader { epoch: LeaderEpoch(epoch), log_end: model::Offset(0) })

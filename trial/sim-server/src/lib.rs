@@ -1,7 +1,7 @@
 //! The broker, compiled for the simulated host.
 //!
-//! `server` is generic over its host, so its machine code is generated in the crate that names the host. Nothing here is
-//! generic or inlined. That keeps the code in this crate, and an edit of the harness does not compile it again.
+//! `server` is generic over its host, so its machine code is generated in the crate that names the host. Nothing here
+//! is generic or inlined. That keeps the code in this crate, and an edit of the harness does not compile it again.
 
 use std::pin::Pin;
 

@@ -17,7 +17,7 @@ pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
     let words: Vec<String> = arguments.words.iter().flat_map(|words| words.split_whitespace()).map(plain).collect();
     let mut found: Vec<(&str, Vec<(&str, String)>)> = Vec::new();
     for entry in catalogue() {
-        let scenario = entry.extended()?;
+        let scenario = entry.spec()?;
         let about = plain(&format!("{} {} {}", entry.path, scenario.title, scenario.teaches));
         if !words.iter().all(|word| about.contains(word)) {
             continue;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use conform::{Case, ExtendedTheme, Intended, Options, Remote, Versions, read_cases};
+use conform::{Case, Intended, Options, ProgramTheme, Remote, Versions, read_cases};
 use miette::{IntoDiagnostic, WrapErr, bail, miette};
 use model::Endpoint;
 use trial::SimulatedBroker;
@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     /// Only programs about these: records, idempotence, transactions, offsets, classic-groups, consumer-groups,
     /// migration, topics, configs, cluster, share-groups, streams-groups
     #[arg(long, value_name = "THEME", value_delimiter = ',')]
-    theme: Vec<ExtendedTheme>,
+    theme: Vec<ProgramTheme>,
     /// Report only differences in the responses of these APIs, such as Fetch,ListOffsets
     #[arg(long, value_name = "API", value_delimiter = ',', value_parser = parse_api)]
     only: Vec<String>,
@@ -57,7 +57,12 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "J", default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=64))]
     jobs: u64,
     /// The folder for the programs that show a difference, and for the coverage table
-    #[arg(long, value_name = "DIR", default_value = "runs/conform", value_parser = PathBufValueParser::new().try_map(folder))]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "runs/conform",
+        value_parser = PathBufValueParser::new().try_map(folder)
+    )]
     out: PathBuf,
 }
 
@@ -74,7 +79,7 @@ pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
     let Shared { versions, has_users, lacking } = check_brokers(arguments)?;
     let programs = if arguments.files.is_empty() {
         let options = Options { is_disposable: arguments.disposable, has_users, ..Options::new(versions) };
-        let themes = if arguments.theme.is_empty() { ExtendedTheme::all() } else { arguments.theme.clone() };
+        let themes = if arguments.theme.is_empty() { ProgramTheme::all() } else { arguments.theme.clone() };
         let count = arguments.programs.unwrap_or(if arguments.time.is_some() { u64::MAX } else { PROGRAMS_DEFAULT });
         Programs::Generated { options, themes, first_seed: arguments.seed, count }
     } else {
@@ -140,7 +145,8 @@ fn check_brokers(arguments: &Arguments) -> miette::Result<Shared> {
     let lacking = if arguments.reference.is_some() { subject.lacks(&reference) } else { Vec::new() };
     if lacking.contains(&"CreateTopics") {
         print_stderr(
-            "warning: the subject lacks CreateTopics, so topics are created by Metadata; give both sides the same num.partitions",
+            "warning: the subject lacks CreateTopics, so topics are created by Metadata; \
+             give both sides the same num.partitions",
         );
     }
     if lacking.contains(&"DeleteTopics") {

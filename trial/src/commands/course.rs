@@ -1,4 +1,4 @@
-//! What `trial lesson` and `trial site` share: a lesson's scenario is run, as it is or with its line changed, and measured.
+//! What `trial lesson` and `trial site` share: a lesson's scenario is run, with or without its change, and measured.
 
 mod browser;
 pub(crate) mod lesson;
@@ -11,6 +11,7 @@ use evidence::What;
 use invariants::Outcome;
 use model::Event;
 use reports::{FindingKind, Run};
+use runner::Runner;
 use scenarios::{Counted, Lesson, LineChange, Scenario};
 use trial::{Finished, Options, Records};
 
@@ -51,8 +52,9 @@ pub(crate) fn play(lesson: &Lesson, change: Option<&LineChange>, seed: u64, sour
             (change.becomes.clone(), text, scenario)
         }
     };
-    let finished =
-        trial::run(&scenario, seed, &Options { source: source.into(), to_the_end: true, ..Options::default() });
+    let finished = Runner::new(&scenario.clone().into())
+        .options(&Options { source: source.into(), to_the_end: true, ..Options::default() })
+        .run(seed);
     let records = finished.records();
     Ok(LessonRun { line, text, finished, records })
 }
@@ -101,7 +103,7 @@ impl LessonRun {
         slots
     }
 
-    /// What is wrong with the run, in a sentence: an expectation that was missed, or what the lesson's invariant is about.
+    /// What is wrong with the run, in a sentence: a missed expectation, or what the lesson's invariant is about.
     pub(crate) fn finding(&self, lesson: &Lesson) -> Option<String> {
         let run = self.run();
         let counted = self.which(lesson.number.count).map_or(0, BTreeSet::len) as u64;
@@ -184,7 +186,11 @@ fn first_sentence(text: &str) -> &str {
 /// The page that shows two runs, event by event.
 pub(crate) fn comparison(before: &LessonRun, after: &LessonRun) -> String {
     let [before, after] = [&before.finished, &after.finished];
-    reports::comparison((&before.run, &before.history), (&after.run, &after.history))
+    reports::comparison_page(
+        [&before.scenario, &after.scenario],
+        (&before.run, &before.history),
+        (&after.run, &after.history),
+    )
 }
 
 /// A letter for each choice.

@@ -9,6 +9,7 @@ use super::{Exit, print, write_file};
 
 /// The crate that this program was built from.
 const HERE: &str = env!("CARGO_MANIFEST_DIR");
+const PACKAGE: &str = env!("CARGO_PKG_NAME");
 
 const LIBRARY: &str = "//! Your code goes here. `tests/outbox.rs` shows how to run it in a simulation.\n";
 
@@ -77,8 +78,8 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
     let source = source(from.as_deref())?;
     let manifest = format!(
         "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\n\n[dev-dependencies]\n\
-         # The default features add the command line, which tests do not need.\n\
-         trial = {{ {source}, default-features = false }}\n\
+         # The simulator alone. For real clients and processes, see docs/own-repository.md.\n\
+         trial = {{ {source} }}\n\
          serde = {{ version = \"1\", features = [\"derive\"] }}\n\
          tokio = {{ version = \"1\", features = [\"io-util\", \"macros\"] }}\n\n\
          # Simulated clusters are slow without optimization.\n[profile.test]\nopt-level = 1\n\n[workspace]\n"
@@ -104,22 +105,28 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
     Ok(Exit::AsExpected)
 }
 
-/// What a manifest says of the crate `trial`.
+/// Where the new manifest finds the crate `campaigns`.
 fn source(from: Option<&str>) -> miette::Result<String> {
     let quoted = |text: &str| toml::Value::from(text).to_string();
     match from {
-        Some(url) if url.contains("://") || url.starts_with("git@") => Ok(format!("git = {}", quoted(url))),
+        // Cargo does not know git's short form.
+        Some(short) if short.starts_with("git@") => source(Some(&format!("ssh://{}", short.replacen(':', "/", 1)))),
+        Some(url) if url.contains("://") => Ok(format!("package = \"campaigns\", git = {}", quoted(url))),
+        // `packaging/crates` has renamed the packages for a registry.
+        None if PACKAGE != "trial" => {
+            Ok(format!("package = \"{PACKAGE}-campaigns\", version = {}", quoted(env!("CARGO_PKG_VERSION"))))
+        }
         folder => {
             let folder = Path::new(folder.unwrap_or(HERE));
             let trial = [folder.to_owned(), folder.join("trial")].into_iter().find(|folder| is_trial(folder));
-            let trial = trial.and_then(|folder| folder.canonicalize().ok()).ok_or_else(|| {
+            let trial = trial.and_then(|folder| folder.join("campaigns").canonicalize().ok()).ok_or_else(|| {
                 miette!(
                     help = "pass its folder or the URL of its git repository with --from",
                     "cannot find the crate `trial` in {}",
                     folder.display()
                 )
             })?;
-            Ok(format!("path = {}", quoted(&trial.to_string_lossy())))
+            Ok(format!("package = \"campaigns\", path = {}", quoted(&trial.to_string_lossy())))
         }
     }
 }

@@ -16,6 +16,7 @@ use miette::miette;
 use model::Bug;
 use parking_lot::Mutex;
 use reports::{Finding, FindingKind, View, findings};
+use runner::Runner;
 use scenarios::{Setting, WordError};
 use trial::real::{self, Broker, Logs};
 use trial::{Finished, Fork};
@@ -58,7 +59,8 @@ pub(crate) struct Arguments {
     /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug, conflicts_with = "on")]
     plant: Option<Bug>,
-    /// Change the run at an event, such as 'event 1200: seed 7' or 'event 1200: crash broker 2 for 5s' (see docs/debugging.md)
+    /// Change the run at an event, such as 'event 1200: seed 7' or 'event 1200: crash broker 2 for 5s' (see
+    /// docs/debugging.md)
     #[arg(long = "fork", value_name = "FORK", conflicts_with = "on")]
     forks: Vec<Fork>,
     /// Continue after an invariant is violated, to see what clients suffer
@@ -151,7 +153,7 @@ fn one(
     replay.options.record = arguments.twice || arguments.record.is_some();
     replay.options.to_the_end |= arguments.keep_going;
     let source = &input.replay.options.source;
-    let run = |seed| trial::run_extended_branch(&replay.scenario, seed, &replay.options, &replay.branch(&[]));
+    let run = |seed| Runner::new(&replay.scenario).options(&replay.options).branch(&replay.branch(&[])).run(seed);
     let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !replay.forks.is_empty();
     let saved = input.saved.as_ref().filter(|saved| saved.manifest.seed == seed);
 
@@ -290,7 +292,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_is_any_text() {
+    fn a_star_matches_any_text() {
         let home = tempfile::tempdir().unwrap();
         let path = |name: &str| format!("{}/[a]/{name}", home.path().display());
         for name in ["leader.toml", "leader.txt", ".hidden.toml"] {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use audit::{Audit, ExtendedExpectation};
+use audit::{Audit, Pipeline};
 use campaigns::saved::SavedRun;
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
@@ -18,12 +18,12 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, findings};
 use runner::files::served_scenario;
-use scenarios::{ExtendedScenario, Setting};
+use scenarios::{Setting, Spec};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 use trial::serve::{
     Command, Folder, Gate, Hand, Header, Judged, Kept, Live, Outside, Pace, Plan, Replay, Security, ServeError, listen,
-    now, run_extended,
+    now, run_session,
 };
 use trial::{Finished, Options, quoted};
 
@@ -84,7 +84,7 @@ pub(crate) struct Serve {
     audit: bool,
     /// With --audit, check a pipeline as `trial test` does, such as 'orders -> invoices: exactly-once'
     #[arg(long = "expect", value_name = "PIPELINE", requires = "audit")]
-    expectations: Vec<ExtendedExpectation>,
+    expectations: Vec<Pipeline>,
     #[command(flatten)]
     secure: Secure,
 }
@@ -114,7 +114,7 @@ impl Serve {
 pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
     let mut header = requested_cluster(arguments, data.as_ref().and_then(Folder::header))?;
-    let scenario = ExtendedScenario::parse_ground(&header.source, &header.scenario)?;
+    let scenario = Spec::parse_ground(&header.source, &header.scenario)?;
     if arguments.data.is_some() && scenario.cluster.has_tiered_storage() {
         let help = "remove --data, or remove remote.log.storage.system.enable from the scenario";
         return Err(miette!(
@@ -169,7 +169,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside, is_checked: arguments.is_checked(), epoch };
-    let Judged { mut finished, audit, .. } = run_extended(&scenario, seed, &options, gate, &plan);
+    let Judged { mut finished, audit, .. } = run_session(&scenario, seed, &options, gate, &plan);
     hand.end(&finished.run.digest).map_err(|error| {
         let help = "free some space in that folder and start again; it holds everything that was acknowledged";
         miette!(help = help, "the cluster stopped because its data cannot be saved: {error}")
@@ -193,13 +193,12 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     Ok(Exit::AsExpected)
 }
 
-/// The world that is asked for. What nobody says is as in the one that was kept, if there is one; what somebody says must be.
+/// The requested cluster. If a stored one exists, omitted options default to it, and given options must match it.
 fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
     let NamedScenario { source, mut scenario } = match kept {
-        Some(kept) if arguments.scenario.is_none() && arguments.settings.is_empty() => NamedScenario {
-            source: kept.source.clone(),
-            scenario: ExtendedScenario::parse_ground(&kept.source, &kept.scenario)?,
-        },
+        Some(kept) if arguments.scenario.is_none() && arguments.settings.is_empty() => {
+            NamedScenario { source: kept.source.clone(), scenario: Spec::parse_ground(&kept.source, &kept.scenario)? }
+        }
         _ => served_scenario(arguments.scenario.as_deref(), &arguments.settings)?,
     };
     if arguments.audit {
@@ -217,7 +216,7 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
     let Some(kept) = kept else {
         return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.is_checked(), now()));
     };
-    let is_same = ExtendedScenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
+    let is_same = Spec::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
         return Err(miette!(
             help = "choose another folder, or omit the scenario, --set, --seed and --listen to resume that cluster",
@@ -275,7 +274,7 @@ fn remove_stale(file: &Path) -> miette::Result<()> {
 /// Says when the cluster is ready and when it is late, and ends it.
 #[allow(clippy::disallowed_methods, reason = "a served world lasts in the real one")]
 fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand, pace: &Pace) -> miette::Result<()> {
-    // Until the cluster is ready it hears nobody, and has nothing to lose: a signal ends the process. So does a second one.
+    // Until the cluster is ready it has no clients or data to lose: a signal ends the process. So does a second one.
     let (ends_at_once, is_signalled) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
     for signal in [SIGINT, SIGTERM] {
         flag::register_conditional_shutdown(signal, 128 + signal, ends_at_once.clone()).into_diagnostic()?;
@@ -322,11 +321,11 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     if plan.has_real_cluster {
         return Err(miette!(help = "its report.html has the findings", "a test on a real cluster does not replay"));
     }
-    let scenario = ExtendedScenario::parse_ground(&source, &scenario)?;
+    let scenario = Spec::parse_ground(&source, &scenario)?;
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
-    let Judged { mut finished, audit, .. } = run_extended(&scenario, seed, &options, gate, &plan);
+    let Judged { mut finished, audit, .. } = run_session(&scenario, seed, &options, gate, &plan);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
     let findings = findings(&finished.run, &finished.history);
     print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });

@@ -5,14 +5,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use audit::{Comparison, ExtendedExpectation};
+use audit::{Comparison, Pipeline};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::bail;
 use parking_lot::Mutex;
 use scenarios::{Setting, Span};
 use trial::application::{
-    COPIES_MAX, ExtendedFeed, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
+    COPIES_MAX, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
 };
 use trial::serve::{FaultProfile, ScheduledFault};
 
@@ -22,9 +22,8 @@ use super::serve::Secure;
 use super::{Exit, folder, parse_span, print, print_stderr, program};
 
 #[derive(Args)]
-#[command(
-    after_help = "Examples:\n  trial test --time simulated --feed 'orders: 20/s' --expect 'orders -> invoices: exactly-once' -- python3 billing.py\n  trial test trial.toml --seeds 5"
-)]
+#[command(after_help = "Examples:\n  trial test --time simulated --feed 'orders: 20/s' --expect 'orders -> invoices: \
+                  exactly-once' -- python3 billing.py\n  trial test trial.toml --seeds 5")]
 pub(crate) struct Arguments {
     /// A TOML file with these options, and with one or several services. Flags add to its lists, and replace its other
     /// values and its faults
@@ -37,11 +36,11 @@ pub(crate) struct Arguments {
     /// Write input records, such as 'orders: 20/s'. 'from FILE', 'like TEMPLATE' or 'run COMMAND' after the rate gives
     /// records of your own, as JSON
     #[arg(long = "feed", value_name = "TOPIC: RATE")]
-    feeds: Vec<ExtendedFeed>,
+    feeds: Vec<FeedSpec>,
     /// Check a pipeline, such as 'orders -> invoices: exactly-once' or 'orders -> invoices | rejected: at-least-once'.
     /// Records are matched by key, unless 'by header NAME', 'by field NAME' or 'by value' follows
     #[arg(long = "expect", value_name = "PIPELINE")]
-    expectations: Vec<ExtendedExpectation>,
+    expectations: Vec<Pipeline>,
     /// Compare an output topic with a run without faults, such as 'totals' or 'totals: last-value ignoring updated_at'
     /// [default: every output topic]
     #[arg(long = "compare", value_name = "TOPIC", num_args = 0..=1, default_missing_value = "*")]
@@ -71,7 +70,8 @@ pub(crate) struct Arguments {
     /// The least time that the faults and the feed go on, for each seed [default: 40s]
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     lasts: Option<Duration>,
-    /// The faults to generate: standard, brokers, requests, application or none [default: standard, or none with --fault]
+    /// The faults to generate: standard, brokers, requests, application or none [default: standard, or none with
+    /// --fault]
     #[arg(long = "faults", value_name = "PROFILE")]
     profile: Option<FaultProfile>,
     /// Inject this fault, such as 'at 5s: crash leader of orders/0 for 2s' or 'drop the response to the next EndTxn'
@@ -106,7 +106,12 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "SPAN", value_parser = |text: &str| text.parse::<Span>().map_err(|error| error.message))]
     shrink_for: Option<Span>,
     /// The folder for junit.xml, and for the recording, report and logs of a failure
-    #[arg(long, value_name = "DIR", default_value = "runs/test", value_parser = PathBufValueParser::new().try_map(folder))]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "runs/test",
+        value_parser = PathBufValueParser::new().try_map(folder)
+    )]
     out: PathBuf,
     /// Print one JSON object and nothing else
     #[arg(long)]

@@ -1,4 +1,5 @@
 //! Programs for each release. `.ci/releases` checks the scenario files and the names in these folders.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "they use the released names")]
 
 #[path = "31770f6/program.rs"]
 mod release_31770f6;

@@ -23,8 +23,8 @@ pub(crate) fn below(folder: &str) -> Vec<(String, String)> {
     files
 }
 
-/// `text` without comment lines and top-level `#[cfg(test)]` items. Relies on rustfmt: only the last line of an item both starts
-/// in the first column and ends with `;` or `}`.
+/// `text` without comment lines and top-level `#[cfg(test)]` items. Relies on rustfmt: only the last line of an item
+/// both starts in the first column and ends with `;` or `}`.
 fn code(text: &str) -> String {
     let mut code = String::new();
     let mut in_test_item = false;
@@ -40,6 +40,7 @@ fn code(text: &str) -> String {
 
 #[test]
 fn code_after_a_test_module_is_kept() {
-    let text = "#[cfg(test)]\nmod tests;\n// Why.\nfn one() {}\n#[cfg(test)]\nmod more {\n    fn test() {}\n\n}\nfn two() {}\n";
+    let text = "#[cfg(test)]\nmod tests;\n// Why.\nfn one() {}\n#[cfg(test)]\nmod more {\n    fn test() {}\n\n}\n\
+                fn two() {}\n";
     assert_eq!(code(text), "fn one() {}\nfn two() {}\n");
 }

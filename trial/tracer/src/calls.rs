@@ -37,7 +37,7 @@ const TIMEVAL: Format = Format::Pointer(1_000);
 pub(crate) enum Kind {
     /// It only waits. `left` is the argument that points to where an interrupted call writes the time that was left.
     Sleep { left: Option<usize> },
-    /// It returns 0 at its timeout, and does not block if that is zero. `updates`: it writes back the time that is left.
+    /// It returns 0 at its timeout, and does not block if that is zero. `updates`: it writes back the remaining time.
     Poll { updates: bool },
     /// As a `Poll` that updates, and it clears its sets at its timeout.
     Select,

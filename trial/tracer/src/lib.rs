@@ -1,5 +1,5 @@
-//! Runs unmodified programs on a simulated clock, or servers on a disk that can lose power. It needs x86-64 Linux, and no
-//! privileges. On other systems it is empty.
+//! Runs unmodified programs on a simulated clock, or servers on a disk that can lose power. It needs x86-64 Linux, and
+//! no privileges. On other systems it is empty.
 //!
 //! ```text
 //! clock      the public face: moves the time, and waits until every thread waits

@@ -1,4 +1,4 @@
-//! Attaches to a new process, and gives each new program its filter or the simulated clock before its first instruction.
+//! Attaches to a new process and gives each new program its filter or the simulated clock before its first instruction.
 
 use std::io;
 use std::process::Command;
@@ -25,8 +25,8 @@ pub(crate) fn spawn(command: &mut Command) -> io::Result<Pid> {
     Ok(Pid::from_raw(command.spawn()?.id().cast_signed()))
 }
 
-/// Only PTRACE_SEIZE lets a tracer interrupt a thread and keep it paused, and `Command::spawn` leaves no moment for that.
-/// So the process is released into a stop, and seized there.
+/// Only PTRACE_SEIZE lets a tracer interrupt a thread and keep it paused, and `Command::spawn` leaves no moment for
+/// that. So the process is released into a stop, and seized there.
 pub(crate) fn seize(process: Pid) -> nix::Result<()> {
     let options = Options::PTRACE_O_EXITKILL
         | Options::PTRACE_O_TRACESECCOMP

@@ -20,7 +20,9 @@ use nix::unistd::{Pid, gettid};
 
 use crate::page::{CLOCK_IDS, PAGE_BYTES, READ_COST};
 
-std::arch::global_asm!(include_str!("vdso.s"), page = const PAGE_BYTES, clocks = const CLOCK_IDS, cost = const READ_COST);
+std::arch::global_asm!(
+    include_str!("vdso.s"), page = const PAGE_BYTES, clocks = const CLOCK_IDS, cost = const READ_COST
+);
 
 // SAFETY: `vdso.s` defines the symbol, in a read-only section, and pads it to this length.
 unsafe extern "C" {

@@ -1,6 +1,6 @@
 //! What the tracer does at a system call that the filter has stopped.
 //!
-//! A call with a timeout runs without one. At its simulated deadline it is interrupted, and gets the result of a timeout.
+//! A call with a timeout runs without one. At its simulated deadline it is interrupted, and gets a timeout result.
 
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::sync::atomic::Ordering;

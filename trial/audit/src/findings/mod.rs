@@ -208,7 +208,8 @@ impl Kind {
                 "set acks=all, so that a record is acknowledged only when every in-sync replica has it"
             }
             Kind::RetryDuplicate => {
-                "set enable.idempotence=true, and leave retries to the producer instead of sending again after a timeout"
+                "set enable.idempotence=true, and leave retries to the producer instead of sending again \
+                 after a timeout"
             }
             Kind::RetryReordering => "set enable.idempotence=true, or max.in.flight.requests.per.connection=1",
             Kind::MissingOutput => {
@@ -231,8 +232,8 @@ impl Kind {
             }
             Kind::UnprocessedJob => {
                 "accept a record only after its output is acknowledged: set share.acknowledgement.mode=explicit, flush \
-                 the producer, and release what failed; if it was never delivered, set share.auto.offset.reset=earliest \
-                 on the group"
+                 the producer, and release what failed; if it was never delivered, set \
+                 share.auto.offset.reset=earliest on the group"
             }
             Kind::ExpiredLock => {
                 "take fewer records with share.acquire.mode=record_limit and max.poll.records, renew their locks, or \
@@ -243,8 +244,8 @@ impl Kind {
                  set, upgrade the client library"
             }
             Kind::DifferentOutput => {
-                "write the output, the state and the offsets in one transaction; if a field may differ between runs, add \
-                 'ignoring FIELD', and if duplicates are harmless, compare with 'last-value'"
+                "write the output, the state and the offsets in one transaction; if a field may differ between runs, \
+                 add 'ignoring FIELD', and if duplicates are harmless, compare with 'last-value'"
             }
             Kind::FailedCheck => {
                 "make each write idempotent, and commit an offset only after its record's effects are durable"

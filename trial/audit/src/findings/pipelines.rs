@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::checks::Checks;
-use crate::expectation::{ExtendedExpectation, Guarantee, Id};
+use crate::expectation::{Guarantee, Id, Pipeline};
 use crate::logs::{Logs, Records};
 use crate::names::{counted, shown};
 use crate::shares::SharedRecord;
@@ -40,7 +40,7 @@ type ById<'a> = BTreeMap<Bytes, Vec<Place<'a>>>;
 
 /// The inputs and outputs of one pipeline.
 pub(crate) struct Matched<'a> {
-    pipeline: &'a ExtendedExpectation,
+    pipeline: &'a Pipeline,
     inputs: ById<'a>,
     outputs: ById<'a>,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Matched<'a> {
 impl<'a> Matched<'a> {
     /// # Errors
     /// If a record has no id.
-    pub(crate) fn new(pipeline: &'a ExtendedExpectation, of: &dyn Fn(&str) -> Records<'a>) -> Result<Self, String> {
+    pub(crate) fn new(pipeline: &'a Pipeline, of: &dyn Fn(&str) -> Records<'a>) -> Result<Self, String> {
         let inputs = by_id(of(&pipeline.input), &pipeline.input_id)?;
         let outputs = by_id(pipeline.outputs.iter().flat_map(|topic| of(topic)), &pipeline.output_id)?;
         Ok(Matched { pipeline, inputs, outputs })
@@ -83,10 +83,10 @@ impl<'a> Matched<'a> {
     fn ambiguity(&self) -> Result<Option<String>, String> {
         let contents = |places: &Vec<Place<'_>>| places.iter().map(|place| place.hash).collect::<BTreeSet<_>>().len();
         let (records, ids) = (self.inputs.values().map(contents).sum::<usize>(), self.inputs.len());
-        let ExtendedExpectation { input, input_id, guarantee, .. } = self.pipeline;
+        let Pipeline { input, input_id, guarantee, .. } = self.pipeline;
         let text = format!(
-            "the {input_id} cannot tell the records of {input} apart: {records} records have only {ids} different ones, so a \
-             duplicate can hide a loss; match them {HOW_TO_MATCH}, or use --compare"
+            "the {input_id} cannot tell the records of {input} apart: {records} records have only {ids} different \
+             ones, so a duplicate can hide a loss; match them {HOW_TO_MATCH}, or use --compare"
         );
         match guarantee {
             Guarantee::AtLeastOnce if ids * 2 <= records => Err(text),
@@ -106,7 +106,10 @@ fn by_id<'a>(
     let mut by_id = ById::new();
     for ((partition, offset), one) in records {
         let id = id.of(&one.record).ok_or_else(|| {
-            format!("the record at offset {offset} of {partition} has no {id}; name what input and output share with {HOW_TO_MATCH}")
+            format!(
+                "the record at offset {offset} of {partition} has no {id}; \
+                     name what input and output share with {HOW_TO_MATCH}"
+            )
         })?;
         by_id.entry(id).or_default().push(Place { partition, offset, hash: one.hash });
     }
@@ -119,10 +122,10 @@ fn by_id<'a>(
 /// Why the pipeline cannot be checked.
 pub(super) fn judge(
     (traffic, logs, checks): (&Traffic, &Logs, &Checks),
-    pipeline: &ExtendedExpectation,
+    pipeline: &Pipeline,
     is_under_way: bool,
 ) -> Result<Judged, String> {
-    let ExtendedExpectation { input, input_id, .. } = pipeline;
+    let Pipeline { input, input_id, .. } = pipeline;
     let matched = Matched::new(pipeline, &|topic| logs.committed_records(traffic, topic))?;
     let (inputs, outputs, output) = (&matched.inputs, &matched.outputs, pipeline.outputs.join(" or "));
     if inputs.is_empty() {
@@ -173,7 +176,7 @@ struct Sends<'a> {
 }
 
 impl<'a> Sends<'a> {
-    fn new(traffic: &'a Traffic, pipeline: &ExtendedExpectation) -> Sends<'a> {
+    fn new(traffic: &'a Traffic, pipeline: &Pipeline) -> Sends<'a> {
         let mut by_id: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for send in traffic.own_sends().filter(|send| pipeline.writes(&send.partition.topic)) {
             for id in send.records.iter().filter_map(|one| pipeline.output_id.of(&one.record)) {

@@ -155,7 +155,17 @@ fn had_time(traffic: &Traffic, send: &Send) -> bool {
     let is_consumer = traffic.positions.fetched.values().any(|by_process| by_process.contains_key(&process));
     traffic.killed_by(send.client).is_none()
         && !(is_consumer && traffic.gone_early(send.client).is_some())
-        && traffic.ended.is_none_or(|end| send.sent + IN_FLIGHT_MAX < end)
+        && (traffic.ended.is_none_or(|end| send.sent + IN_FLIGHT_MAX < end) || !is_consumer && is_given_up(send))
+}
+
+/// Whether it got an error that no client retries, not even in smaller batches or with another producer epoch.
+fn is_given_up(send: &Send) -> bool {
+    use ErrorCode::{InvalidProducerEpoch, MessageTooLarge, OutOfOrderSequenceNumber, UnknownProducerId};
+    let Outcome::Responded { error, .. } = send.outcome else { return false };
+    ErrorCode::try_from_code(error).is_some_and(|error| {
+        !error.is_retriable()
+            && !matches!(error, InvalidProducerEpoch | MessageTooLarge | OutOfOrderSequenceNumber | UnknownProducerId)
+    })
 }
 
 /// What can stand for a record that is not in its log. An application may process an input again and write other

@@ -30,8 +30,8 @@ pub(super) fn reused(traffic: &Traffic, stored: impl Fn(&Send, i64) -> Option<u6
                     continue;
                 }
                 let text = format!(
-                    "{} to {} from {} at {}: sequence {sequence} of producer {producer} in epoch {epoch} was that of the \
-                     record at offset {offset}",
+                    "{} to {} from {} at {}: sequence {sequence} of producer {producer} in epoch {epoch} was that of \
+                     the record at offset {offset}",
                     record.label(),
                     send.partition,
                     traffic.clients[send.client],

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Time;
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
@@ -157,7 +157,7 @@ fn waiting(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<Inst
 
 /// kafka-go lets a fetch wait for ten seconds by default.
 fn long_wait(exchange: &Exchange) -> Duration {
-    if matches!(exchange.api, ExtendedKey::Fetch | ExtendedKey::ShareFetch) { 2 * LONG_WAIT } else { LONG_WAIT }
+    if matches!(exchange.api, Key::Fetch | Key::ShareFetch) { 2 * LONG_WAIT } else { LONG_WAIT }
 }
 
 fn describe(traffic: &Traffic, exchange: &Exchange, wait: Duration) -> String {
@@ -166,8 +166,8 @@ fn describe(traffic: &Traffic, exchange: &Exchange, wait: Duration) -> String {
             "a rebalance waits for dead members until session.timeout.ms ({session} in this client), and for slow ones \
              until max.poll.interval.ms ({rebalance})"
         ),
-        (ExtendedKey::SyncGroup, _) => "it waits for the group's leader until that member's session.timeout.ms".into(),
-        (ExtendedKey::Fetch | ExtendedKey::ShareFetch, _) => {
+        (Key::SyncGroup, _) => "it waits for the group's leader until that member's session.timeout.ms".into(),
+        (Key::Fetch | Key::ShareFetch, _) => {
             "the timeout is fetch.max.wait.ms plus request.timeout.ms (socket.timeout.ms in librdkafka)".into()
         }
         _ => "the timeout is request.timeout.ms (socket.timeout.ms in librdkafka)".into(),
@@ -182,7 +182,7 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
     let last = exchanges.last()?;
     let client = &traffic.clients[last.client];
     let last_of =
-        |api: ExtendedKey| exchanges.iter().rev().filter(move |one| one.api == api && one.outcome != Outcome::Waiting);
+        |api: Key| exchanges.iter().rev().filter(move |one| one.api == api && one.outcome != Outcome::Waiting);
     for recent in exchanges.iter().rev().take_while(|one| end < one.sent + LONG_WAIT) {
         let (Outcome::Responded { error, .. }, false) = (recent.outcome, recent.outcome.is_success()) else { continue };
         let is_same =
@@ -204,18 +204,12 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
     });
     let connection = lost.flatten().map_or(String::new(), |(broker, at)| {
         format!(
-            "; its connection to broker {broker} closed at {} and it has opened no other, which reconnect.backoff.max.ms \
-             and socket.connection.setup.timeout.ms govern",
+            "; its connection to broker {broker} closed at {} and it has opened no other, which \
+             reconnect.backoff.max.ms and socket.connection.setup.timeout.ms govern",
             traffic.clock(at)
         )
     });
-    let apis = [
-        ExtendedKey::Fetch,
-        ExtendedKey::ShareFetch,
-        ExtendedKey::Produce,
-        ExtendedKey::OffsetCommit,
-        ExtendedKey::EndTxn,
-    ];
+    let apis = [Key::Fetch, Key::ShareFetch, Key::Produce, Key::OffsetCommit, Key::EndTxn];
     let latest =
         apis.into_iter().filter_map(|api| Some(format!("{api:?} at {}", traffic.clock(last_of(api).next()?.sent))));
     let latest = latest.collect::<Vec<_>>().join(", ");

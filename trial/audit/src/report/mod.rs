@@ -57,7 +57,9 @@ pub fn json(audit: &Audit) -> Value {
         value
     });
     let faults: Vec<&str> = audit.traffic.faults.iter().map(|fault| fault.words.as_str()).collect();
-    json!({ "findings": findings.collect::<Value>(), "incomplete": audit.missed, "notes": audit.notes, "faults": faults })
+    json!({
+        "findings": findings.collect::<Value>(), "incomplete": audit.missed, "notes": audit.notes, "faults": faults,
+    })
 }
 
 fn fault(audit: &Audit, finding: &Finding) -> String {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use maud::{Markup, PreEscaped, html};
 use model::Time;
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 
 use super::{LIMITS, fault, printable, summary};
 use crate::findings::Audit;
@@ -135,8 +135,8 @@ fn ticks(length: Duration) -> Markup {
     }
 }
 
-fn row_of(api: ExtendedKey) -> Option<usize> {
-    use ExtendedKey::*;
+fn row_of(api: Key) -> Option<usize> {
+    use Key::*;
     match api {
         Produce => Some(0),
         Fetch | ShareFetch | ListOffsets => Some(1),

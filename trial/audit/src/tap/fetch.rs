@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use model::{Marker, batches};
+use protocol::decode_response;
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::records::batch_records;
-use protocol::{ExtendedRequest, decode_response};
+use protocol::wire::Request;
 
 use super::{Observed, Pending, Received, Tap, first_error};
 use crate::traffic::{Hashed, Partition, Read};
@@ -16,7 +17,7 @@ const READ_COMMITTED: i8 = 1;
 
 impl Tap {
     pub(super) fn fetch(&mut self, connection: u32, pending: &mut Pending) {
-        let ExtendedRequest::Fetch(request) = &pending.request else { return };
+        let Request::Fetch(request) = &pending.request else { return };
         for topic in &request.topics {
             let name = self.topic(&topic.topic, topic.topic_id);
             let positions = &mut self.connections.entry(connection).or_default().positions;

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use model::Time;
 use model::streams::TaskSet;
+use protocol::ErrorCode;
 use protocol::consumer_protocol::decode_assignment;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, OffsetCommitRequest,
     StreamsGroupHeartbeatRequest, SyncGroupRequest, TxnOffsetCommitRequest, string,
 };
-use protocol::{ErrorCode, ExtendedRequest};
+use protocol::wire::Request;
 
 use super::{Pending, Received, Tap, first_error};
 use crate::traffic::{Assignment, Client, Commit, Outcome, Partition};
@@ -22,24 +23,24 @@ type Offsets = Vec<(Partition, i64)>;
 const BROKERS_SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Notes for how long the client's group would wait for it if it died now.
-pub(super) fn note_session(client: &mut Client, request: &ExtendedRequest) {
+pub(super) fn note_session(client: &mut Client, request: &Request) {
     let of_epoch = |epoch: i32| (epoch != -1).then_some(BROKERS_SESSION_TIMEOUT);
     client.session_timeout = match request {
-        ExtendedRequest::JoinGroup(join) => u64::try_from(join.session_timeout_ms).ok().map(Duration::from_millis),
-        ExtendedRequest::ConsumerGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
-        ExtendedRequest::ShareGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
-        ExtendedRequest::StreamsGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
-        ExtendedRequest::LeaveGroup(_) => None,
+        Request::JoinGroup(join) => u64::try_from(join.session_timeout_ms).ok().map(Duration::from_millis),
+        Request::ConsumerGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        Request::ShareGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        Request::StreamsGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        Request::LeaveGroup(_) => None,
         _ => return,
     };
 }
 
 /// Clients send their `max.poll.interval.ms` as the rebalance timeout.
-pub(super) fn poll_interval(request: &ExtendedRequest) -> Option<Duration> {
+pub(super) fn poll_interval(request: &Request) -> Option<Duration> {
     let milliseconds = match request {
-        ExtendedRequest::JoinGroup(join) => join.rebalance_timeout_ms,
-        ExtendedRequest::ConsumerGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
-        ExtendedRequest::StreamsGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
+        Request::JoinGroup(join) => join.rebalance_timeout_ms,
+        Request::ConsumerGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
+        Request::StreamsGroupHeartbeat(heartbeat) => heartbeat.rebalance_timeout_ms,
         _ => return None,
     };
     u64::try_from(milliseconds).ok().map(Duration::from_millis)
@@ -55,7 +56,7 @@ impl Tap {
         pending.observed.topics = offsets.iter().map(|(partition, _)| partition.topic.clone()).collect();
         let (client, sent) = (pending.client, pending.sent);
         let transaction = match &pending.request {
-            ExtendedRequest::TxnOffsetCommit(request) => {
+            Request::TxnOffsetCommit(request) => {
                 let producer =
                     (request.transactional_id.as_str().into(), request.producer_id.0, request.producer_epoch);
                 self.open_transaction(producer, client, sent)
@@ -68,10 +69,10 @@ impl Tap {
         }
     }
 
-    fn offsets(&self, request: &ExtendedRequest) -> Option<(Arc<str>, Offsets)> {
+    fn offsets(&self, request: &Request) -> Option<(Arc<str>, Offsets)> {
         let mut offsets = Vec::new();
         let group = match request {
-            ExtendedRequest::OffsetCommit(request) => {
+            Request::OffsetCommit(request) => {
                 for topic in &request.topics {
                     let (name, partitions) = (self.topic(&topic.name, topic.topic_id), topic.partitions.iter());
                     offsets.extend(
@@ -80,7 +81,7 @@ impl Tap {
                 }
                 &request.group_id
             }
-            ExtendedRequest::TxnOffsetCommit(request) => {
+            Request::TxnOffsetCommit(request) => {
                 for topic in &request.topics {
                     let (name, partitions) = (topic.name.as_str(), topic.partitions.iter());
                     offsets.extend(
@@ -95,7 +96,7 @@ impl Tap {
     }
 
     pub(super) fn committed(&mut self, response: &Received<'_>) -> Option<i16> {
-        let error = if let ExtendedRequest::OffsetCommit(_) = response.pending.request {
+        let error = if let Request::OffsetCommit(_) = response.pending.request {
             let topics = response.decode::<OffsetCommitRequest>()?.topics;
             first_error(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
         } else {
@@ -117,14 +118,14 @@ impl Tap {
 
     pub(super) fn leave_or_delete(&mut self, pending: &Pending) {
         let deleted = match &pending.request {
-            ExtendedRequest::LeaveGroup(request) => {
+            Request::LeaveGroup(request) => {
                 for member in request.members.iter().map(|member| &member.member_id).chain([&request.member_id]) {
                     self.assign(pending, [&request.group_id, member], BTreeSet::new(), pending.sent);
                 }
                 return;
             }
-            ExtendedRequest::DeleteGroups(request) => request.groups_names.as_slice(),
-            ExtendedRequest::OffsetDelete(request) => std::slice::from_ref(&request.group_id),
+            Request::DeleteGroups(request) => request.groups_names.as_slice(),
+            Request::OffsetDelete(request) => std::slice::from_ref(&request.group_id),
             _ => return,
         };
         if let Some(traffic) = self.kept() {
@@ -135,19 +136,19 @@ impl Tap {
     pub(super) fn membership(&mut self, received: &Received<'_>) -> Option<i16> {
         self.kept()?;
         let (group, member, error, assigned) = match &received.pending.request {
-            ExtendedRequest::JoinGroup(request) => (
+            Request::JoinGroup(request) => (
                 request.group_id.as_str(),
                 request.member_id.clone(),
                 received.decode::<JoinGroupRequest>()?.error_code,
                 None,
             ),
-            ExtendedRequest::Heartbeat(request) => (
+            Request::Heartbeat(request) => (
                 request.group_id.as_str(),
                 request.member_id.clone(),
                 received.decode::<HeartbeatRequest>()?.error_code,
                 None,
             ),
-            ExtendedRequest::SyncGroup(request) => {
+            Request::SyncGroup(request) => {
                 let response = received.decode::<SyncGroupRequest>()?;
                 let assigned =
                     decode_assignment(&response.assignment).filter(|_| response.error_code == 0).map(|topics| {
@@ -158,7 +159,7 @@ impl Tap {
                     });
                 (request.group_id.as_str(), request.member_id.clone(), response.error_code, assigned)
             }
-            ExtendedRequest::ConsumerGroupHeartbeat(request) => {
+            Request::ConsumerGroupHeartbeat(request) => {
                 let response = received.decode::<ConsumerGroupHeartbeatRequest>()?;
                 let mut assigned = (request.member_epoch < 0 || response.assignment.is_some()).then(BTreeSet::new);
                 for topic in response.assignment.iter().flat_map(|assignment| &assignment.topic_partitions) {
@@ -173,7 +174,7 @@ impl Tap {
                     assigned,
                 )
             }
-            ExtendedRequest::StreamsGroupHeartbeat(request) => {
+            Request::StreamsGroupHeartbeat(request) => {
                 let response = received.decode::<StreamsGroupHeartbeatRequest>()?;
                 if let Some(topology) = request.topology.as_ref().filter(|_| response.error_code == 0) {
                     self.topologies.insert(request.group_id.clone(), topology.clone());

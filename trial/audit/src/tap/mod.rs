@@ -11,14 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::Time;
 use model::streams::Topology;
-use model::{MetadataVersion, Time};
-use protocol::ExtendedKey;
 use protocol::messages::{
     AnyRequest, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, ShareGroupHeartbeatRequest, TopicName,
     Uuid,
 };
-use protocol::{ExtendedRequest, correlation_id, decode_extended_request, decode_response};
+use protocol::wire::Key;
+use protocol::wire::{Request, decode_request};
+use protocol::{correlation_id, decode_response};
 
 use self::transactions::Producer;
 use crate::names::shown;
@@ -41,7 +42,7 @@ pub struct Origin {
 /// What a [`Trigger`](crate::Trigger) needs to know of a request or its response.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    pub api: ExtendedKey,
+    pub api: Key,
     pub expects_response: bool,
     pub(crate) topics: Vec<Arc<str>>,
     /// It commits an offset other than the group's last one.
@@ -83,7 +84,7 @@ struct Connection {
 struct Pending {
     correlation_id: i32,
     version: i16,
-    request: ExtendedRequest,
+    request: Request,
     observed: Observed,
     sent: Time,
     client: usize,
@@ -117,11 +118,11 @@ impl Tap {
     /// A client sent this frame, which is without its length.
     pub fn request(&mut self, origin: Origin, frame: Bytes, now: Time) -> Option<Observed> {
         let bytes = frame.len();
-        let (header, request) = decode_extended_request(MetadataVersion::NEWEST, frame).ok()?;
-        let api = protocol::extended_api(header.api_key)?.key;
-        self.produced_bytes += if api == ExtendedKey::Produce { bytes } else { 0 };
+        let (header, request) = decode_request(frame).ok()?;
+        let api = protocol::wire::api(header.api_key)?.key;
+        self.produced_bytes += if api == Key::Produce { bytes } else { 0 };
         self.limit();
-        let expects_response = !matches!(&request, ExtendedRequest::Produce(produce) if produce.acks == 0);
+        let expects_response = !matches!(&request, Request::Produce(produce) if produce.acks == 0);
         let observed =
             Observed { api, expects_response, topics: Vec::new(), changes_offsets: false, is_empty_fetch: false };
         let client = self.client(origin.process, header.client_id.as_deref().unwrap_or_default(), now);
@@ -148,7 +149,7 @@ impl Tap {
                 traffic.positions.poll_interval.max(groups::poll_interval(&pending.request));
             let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };
             let group_timeouts_ms = match &pending.request {
-                ExtendedRequest::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
+                Request::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
                 _ => None,
             };
             traffic.exchanges.push(Exchange {
@@ -161,15 +162,13 @@ impl Tap {
             });
         }
         match api {
-            ExtendedKey::Produce => self.produce(&mut pending),
-            ExtendedKey::Fetch => self.fetch(origin.connection, &mut pending),
-            ExtendedKey::OffsetCommit | ExtendedKey::TxnOffsetCommit => self.commit(&mut pending),
-            ExtendedKey::ShareFetch | ExtendedKey::ShareAcknowledge => self.acknowledge(&mut pending),
-            ExtendedKey::EndTxn => self.end_transaction(&pending),
-            ExtendedKey::LeaveGroup | ExtendedKey::DeleteGroups | ExtendedKey::OffsetDelete => {
-                self.leave_or_delete(&pending)
-            }
-            ExtendedKey::DeleteTopics => self.delete_topics(&pending),
+            Key::Produce => self.produce(&mut pending),
+            Key::Fetch => self.fetch(origin.connection, &mut pending),
+            Key::OffsetCommit | Key::TxnOffsetCommit => self.commit(&mut pending),
+            Key::ShareFetch | Key::ShareAcknowledge => self.acknowledge(&mut pending),
+            Key::EndTxn => self.end_transaction(&pending),
+            Key::LeaveGroup | Key::DeleteGroups | Key::OffsetDelete => self.leave_or_delete(&pending),
+            Key::DeleteTopics => self.delete_topics(&pending),
             _ => {}
         }
         let observed = pending.observed.clone();
@@ -184,8 +183,8 @@ impl Tap {
         let (id, waiting) = (correlation_id(frame).ok()?, &self.connections.get(&connection)?.pending);
         let pending = waiting.front().filter(|pending| pending.correlation_id == id)?;
         Some(match pending.observed.api {
-            ExtendedKey::Fetch => self.peek_fetch(pending, frame),
-            ExtendedKey::ShareFetch => self.peek_share_fetch(pending, frame),
+            Key::Fetch => self.peek_fetch(pending, frame),
+            Key::ShareFetch => self.peek_share_fetch(pending, frame),
             _ => pending.observed.clone(),
         })
     }
@@ -200,18 +199,18 @@ impl Tap {
         };
         let response = Received { pending: &pending, frame, at: now };
         let error = match &pending.request {
-            ExtendedRequest::Produce(_) => self.produced(&response),
-            ExtendedRequest::Fetch(request) => self.fetched(connection, request, &response),
-            ExtendedRequest::OffsetCommit(_) | ExtendedRequest::TxnOffsetCommit(_) => self.committed(&response),
-            ExtendedRequest::ShareFetch(request) => self.share_fetched(request, &response),
-            ExtendedRequest::ShareAcknowledge(_) => share::acknowledge_error(&response),
-            ExtendedRequest::ShareGroupHeartbeat(_) => {
+            Request::Produce(_) => self.produced(&response),
+            Request::Fetch(request) => self.fetched(connection, request, &response),
+            Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) => self.committed(&response),
+            Request::ShareFetch(request) => self.share_fetched(request, &response),
+            Request::ShareAcknowledge(_) => share::acknowledge_error(&response),
+            Request::ShareGroupHeartbeat(_) => {
                 response.decode::<ShareGroupHeartbeatRequest>().map(|all| all.error_code)
             }
-            ExtendedRequest::InitProducerId(request) => self.initialized(request, &response),
-            ExtendedRequest::EndTxn(request) => self.transaction_ended(request, &response),
-            ExtendedRequest::Metadata(_) => self.learn_topics(&response),
-            ExtendedRequest::FindCoordinator(_) => response.decode::<FindCoordinatorRequest>().map(|found| {
+            Request::InitProducerId(request) => self.initialized(request, &response),
+            Request::EndTxn(request) => self.transaction_ended(request, &response),
+            Request::Metadata(_) => self.learn_topics(&response),
+            Request::FindCoordinator(_) => response.decode::<FindCoordinatorRequest>().map(|found| {
                 first_error(found.coordinators.iter().map(|one| one.error_code).chain([found.error_code]))
             }),
             _ => self.membership(&response),
@@ -282,7 +281,7 @@ impl Tap {
     }
 
     fn delete_topics(&mut self, pending: &Pending) {
-        let ExtendedRequest::DeleteTopics(DeleteTopicsRequest { topics, topic_names, .. }) = &pending.request else {
+        let Request::DeleteTopics(DeleteTopicsRequest { topics, topic_names, .. }) = &pending.request else {
             return;
         };
         let named = topic_names.iter().map(|name| name.as_str().into());

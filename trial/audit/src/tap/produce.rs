@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{BatchHeader, Time};
+use protocol::ErrorCode;
 use protocol::messages::ProduceRequest;
 use protocol::records::{Record, decode_batches};
-use protocol::{ErrorCode, ExtendedRequest};
+use protocol::wire::Request;
 
 use super::{Pending, Received, Tap, first_error};
 use crate::positions::Written;
@@ -15,7 +16,7 @@ use crate::traffic::{Hashed, Outcome, Partition, Send, Traffic};
 const FEED: u32 = u32::MAX;
 
 impl Tap {
-    /// The test's own producer has a result for a record that it sent at `sent`: its offset, or none if that is unknown.
+    /// The test's own producer has a result for a record that it sent at `sent`: its offset, or none if unknown.
     pub fn fed(&mut self, partition: Partition, record: Record, offset: Option<i64>, [sent, now]: [Time; 2]) {
         let client = self.client(FEED, "feed", now);
         let Some(traffic) = self.kept() else { return };
@@ -39,7 +40,7 @@ impl Tap {
     }
 
     pub(super) fn produce(&mut self, pending: &mut Pending) {
-        let ExtendedRequest::Produce(request) = &mut pending.request else { return };
+        let Request::Produce(request) = &mut pending.request else { return };
         let (client, sent, acks) = (pending.client, pending.sent, request.acks);
         let first = self.kept().map_or(0, |traffic| traffic.sends.len());
         let mut named = BTreeSet::new();

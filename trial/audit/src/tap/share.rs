@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::AcknowledgeType;
+use protocol::decode_response;
 use protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest, StrBytes, TopicName, Uuid};
 use protocol::records::decode_batches;
-use protocol::{ExtendedRequest, decode_response};
+use protocol::wire::Request;
 
 use super::{Observed, Pending, Received, Tap, first_error};
 use crate::shares::Delivery;
@@ -30,8 +31,8 @@ macro_rules! acknowledgements {
 impl Tap {
     pub(super) fn acknowledge(&mut self, pending: &mut Pending) {
         let (group, member, batches) = match &pending.request {
-            ExtendedRequest::ShareFetch(request) => acknowledgements!(request),
-            ExtendedRequest::ShareAcknowledge(request) => acknowledgements!(request),
+            Request::ShareFetch(request) => acknowledgements!(request),
+            Request::ShareAcknowledge(request) => acknowledgements!(request),
             _ => return,
         };
         for ((topic, index), offsets, types) in batches.into_iter().filter(|(_, offsets, _)| !offsets.is_empty()) {

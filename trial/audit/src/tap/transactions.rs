@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
-use protocol::ExtendedRequest;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
+use protocol::wire::Request;
 
 use super::produce::note_written;
 use super::{Pending, Received, Tap};
@@ -42,7 +42,7 @@ impl Tap {
     }
 
     pub(super) fn end_transaction(&mut self, pending: &Pending) {
-        let ExtendedRequest::EndTxn(request) = &pending.request else { return };
+        let Request::EndTxn(request) = &pending.request else { return };
         if self.kept().is_some() {
             *self.unanswered_ends.entry(producer_of(request)).or_default() += 1;
         }

@@ -133,7 +133,8 @@ impl fmt::Display for Coverage {
             None => writeln!(f, "second faults  none were placed")?,
             Some(recoveries) => writeln!(
                 f,
-                "second faults  {pairs_run} runs, which cover every step of {recoveries_covered} of the {recoveries} different recoveries"
+                "second faults  {pairs_run} runs, which cover every step of {recoveries_covered} of the {recoveries} \
+                 different recoveries"
             )?,
         }
         if self.failures.is_empty()

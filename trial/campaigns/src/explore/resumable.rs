@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use model::Bug;
 use runner::files::write_file;
 use runner::{Branch, Fork, Options, Placements, Reason};
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 
 use super::state::{Outcome, State};
 use super::{Coverage, Failure, Runs, explore};
@@ -44,11 +44,7 @@ struct Exploration<'a> {
 }
 
 /// As [`explore`]. It also saves a report of each kind of failure, and adds it to `coverage`.
-pub fn explore_in_workers(
-    scenario: ExtendedScenario,
-    settings: &Settings,
-    coverage: &mut Coverage,
-) -> miette::Result<Exit> {
+pub fn explore_in_workers(scenario: Spec, settings: &Settings, coverage: &mut Coverage) -> miette::Result<Exit> {
     let Settings { seed, plant, ref out, .. } = *settings;
     let (scenario, file) = (without_expectations(scenario), out.join(SCENARIO_FILE));
     let options = Options { source: file.display().to_string(), plant, ..Options::default() };

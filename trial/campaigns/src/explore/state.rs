@@ -48,7 +48,9 @@ impl State {
         let path = folder.join(format!("explore-{}-of-{}.jsonl", shard.number, shard.of));
         let scenario = format!("{:016x}", xxh3_64(replay.scenario.to_toml().as_bytes()));
         let Replay { seed, options, .. } = replay;
-        let header = json!({ "explore": VERSION, "build": build_id()?, "scenario": scenario, "seed": seed, "plant": options.plant });
+        let header = json!({
+            "explore": VERSION, "build": build_id()?, "scenario": scenario, "seed": seed, "plant": options.plant,
+        });
         let (header, bytes) = (format!("{header}\n"), if path.exists() { read_file(&path)? } else { Vec::new() });
         let earlier = bytes.strip_prefix(header.as_bytes());
         if earlier.is_none() {

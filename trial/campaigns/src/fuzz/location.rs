@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_working_copy_lies_below_runs() {
+    fn the_local_copy_of_a_bucket_is_under_the_runs_folder() {
         let folder = |text: &str| Location::parse(text.into()).map(|place| place.folder).ok();
         assert_eq!(folder("/shared/fuzz"), Some("/shared/fuzz".into()));
         assert_eq!(folder("s3://nightly/fuzz/2/"), Some("runs/s3/nightly/fuzz/2".into()));

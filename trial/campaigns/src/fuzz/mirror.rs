@@ -1,5 +1,5 @@
-//! Results between an object store and their working copy. Nothing can be appended to an object, so a fuzz works in a folder as
-//! always, and what changes there is uploaded.
+//! Results between an object store and their working copy. Nothing can be appended to an object, so a fuzz works in a
+//! folder as always, and what changes there is uploaded.
 //!
 //! Either way the state file is read first and written last: it never names a reduced failure whose files are missing.
 #![allow(clippy::disallowed_methods, reason = "real files go to a real store, by the clock on the wall")]
@@ -61,7 +61,7 @@ impl Mirror {
     }
 }
 
-/// The folders with the results of these places. No shell expands `*` in a URL, so one stands for the fuzzes right below it, too.
+/// The result folders of these locations. No shell expands `*` in a URL, so a URL includes the fuzzes right below it.
 pub(super) fn gather(places: &[Location]) -> miette::Result<Vec<PathBuf>> {
     let mut folders = Vec::new();
     for place in places {

@@ -28,8 +28,8 @@ use miette::miette;
 use model::Bug;
 use parking_lot::Mutex;
 use runner::files::write_file;
-use runner::{Finished, Options, Reason};
-use scenarios::{ExtendedScenario, Generator};
+use runner::{Finished, Options, Reason, Runner};
+use scenarios::{Generator, Spec};
 
 pub use self::findings::Findings;
 use self::findings::{SeedResult, ShrunkFailure};
@@ -84,7 +84,7 @@ pub struct RealRuns<'a> {
     /// The flags that select the broker.
     pub flags: String,
     /// Runs a scenario with a seed. If it fails, it writes its report beside the scenario's file.
-    pub run: &'a (dyn Fn(&ExtendedScenario, u64, &Path) -> miette::Result<Finished> + Sync),
+    pub run: &'a (dyn Fn(&Spec, u64, &Path) -> miette::Result<Finished> + Sync),
 }
 
 /// What a campaign reports while it runs.
@@ -118,7 +118,7 @@ struct Generated {
     number: u64,
     seed: u64,
     /// None: the random one of its seed.
-    changed: Option<ExtendedScenario>,
+    changed: Option<Spec>,
 }
 
 /// A campaign in progress, shared by its threads.
@@ -252,7 +252,7 @@ impl<'a> Fuzz<'a> {
         }
     }
 
-    fn scenario(&self, generated: &Generated) -> ExtendedScenario {
+    fn scenario(&self, generated: &Generated) -> Spec {
         generated.changed.clone().unwrap_or_else(|| self.settings.profile.scenario(generated.seed))
     }
 
@@ -337,7 +337,7 @@ impl<'a> Fuzz<'a> {
         };
         let (plant, scenario) = (self.settings.plant, self.scenario(generated));
         let options = Options { source: "twice".into(), plant, record: true, ..Options::default() };
-        let finished = runner::run_extended(&scenario, first.seed, &options);
+        let finished = Runner::new(&scenario).options(&options).run(first.seed);
         let event = twice::compare(&scenario, &Replay::new(scenario.clone(), first.seed, options), &finished)?;
         Ok(Some(event.map_or(second.clone(), |event| format!("{second}\n{event}"))))
     }

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_is_named_in_spans() {
+    fn remaining_seeds_are_listed_as_ranges() {
         assert_eq!(left(1, Some(10), "1/1", &[1, 2, 4, 8]), (Some(6), "3, 5 to 7, 9 to 10".into()));
         assert_eq!(left(1, Some(10), "2/3", &[1, 2, 99]), (Some(2), "5 to 8 in steps of 3".into()));
         assert_eq!(left(5, Some(2), "1/1", &[5, 6]), (Some(0), String::new()));

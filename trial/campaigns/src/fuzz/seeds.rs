@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_done_is_not_done_again() {
+    fn finished_seeds_are_not_run_again() {
         assert_eq!(all(5, 7, "1/3", &[6, 8]), [5, 11]);
         assert_eq!(all(5, 2, "1/1", &[5, 6, 99]), [0; 0]);
     }
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_failed_before_is_tried_first() {
+    fn seeds_that_failed_before_run_first() {
         let again = [9, 40].into();
         let plan = Plan::new(7, Some(4), "1/1".parse().unwrap());
         let mut seeds = Seeds::new(plan, BTreeSet::new(), again);

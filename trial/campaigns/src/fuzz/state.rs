@@ -7,8 +7,8 @@
 //! {"small":…,"reason":…}                                            the first failure of a kind, shrunk
 //! {"end":"all_ran","wall_ms":…}                                     why it ended
 //! ```
-//! Another program gives other runs: then all seeds are run again, those first that failed. As long as a fuzz runs, it holds a lock on
-//! its file, which others may share.
+//! Another program gives other runs: then all seeds are run again, those first that failed. As long as a fuzz runs, it
+//! holds a lock on its file, which others may share.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use miette::{IntoDiagnostic, miette};
-use scenarios::{ExtendedScenario, SERVER_KEYS, catalogue};
+use scenarios::{SERVER_KEYS, Spec, catalogue};
 use server::keys::TOPIC_SETTINGS;
 
 use super::location::Location;
@@ -38,7 +38,7 @@ pub fn table(places: &[Location], points: Option<&Path>, is_listed: impl Fn(bool
         }
     }
     let mut files = 0;
-    for scenario in catalogue().iter().filter_map(|entry| entry.extended().ok()) {
+    for scenario in catalogue().iter().filter_map(|entry| entry.spec().ok()) {
         files += 1;
         count(&mut words, &scenario, |row| &mut row.1)?;
     }
@@ -66,11 +66,7 @@ pub fn table(places: &[Location], points: Option<&Path>, is_listed: impl Fn(bool
 const REQUEST_PREFIX: &str = "a node was asked by ";
 
 /// Counts the words of a scenario, each once.
-fn count(
-    words: &mut KeyCounts,
-    scenario: &ExtendedScenario,
-    of: impl Fn(&mut (usize, usize)) -> &mut usize,
-) -> miette::Result<()> {
+fn count(words: &mut KeyCounts, scenario: &Spec, of: impl Fn(&mut (usize, usize)) -> &mut usize) -> miette::Result<()> {
     let value: toml::Value = toml::from_str(&scenario.to_toml()).into_diagnostic()?;
     let mut keys = BTreeSet::new();
     collect_keys(&mut keys, String::new(), &value);

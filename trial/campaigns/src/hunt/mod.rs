@@ -17,7 +17,7 @@ use model::Bug;
 use parking_lot::Mutex;
 use runner::Reason;
 use runner::files::{read_text, write_file};
-use scenarios::{ExtendedScenario, Profile};
+use scenarios::{Profile, Spec};
 use serde::{Deserialize, Serialize};
 
 use self::store::Reducer;
@@ -89,7 +89,7 @@ struct PinnedSeeds {
 pub struct Hunt<'a> {
     settings: Settings<'a>,
     corpus: Vec<u64>,
-    stored: BTreeMap<Bug, ExtendedScenario>,
+    stored: BTreeMap<Bug, Spec>,
     /// The bugs that no thread has taken; with `--together`, the scenarios.
     next: Mutex<Range<usize>>,
     /// The results so far.
@@ -196,7 +196,7 @@ impl<'a> Hunt<'a> {
             let (scenario, seed) = match (&mut guide, self.stored.get(&bug)) {
                 (Some(guide), _) => guide.next(),
                 (None, Some(scenario)) => (scenario.clone(), seed),
-                (None, None) => (ExtendedScenario::random(seed, Profile::Standard), seed),
+                (None, None) => (Spec::random(seed, Profile::Standard), seed),
             };
             let response = self.probe(&mut worker, &scenario, seed, &[bug])?;
             if let Response::Completed(result) = &response {
@@ -230,13 +230,7 @@ impl<'a> Hunt<'a> {
         Ok(hunted)
     }
 
-    fn probe(
-        &self,
-        worker: &mut Worker,
-        scenario: &ExtendedScenario,
-        seed: u64,
-        bugs: &[Bug],
-    ) -> miette::Result<Response> {
+    fn probe(&self, worker: &mut Worker, scenario: &Spec, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
         let response = worker.probe(scenario, seed, bugs)?;
         if let Response::Completed(result) = &response {
             *self.cpu.lock() += result.cpu;
@@ -245,13 +239,7 @@ impl<'a> Hunt<'a> {
     }
 
     /// Stores a scenario that has shown a bug, if that is requested. False if the hunt must find a better one.
-    fn store(
-        &self,
-        worker: &mut Worker,
-        bug: Bug,
-        reason: &Reason,
-        scenario: &ExtendedScenario,
-    ) -> miette::Result<bool> {
+    fn store(&self, worker: &mut Worker, bug: Bug, reason: &Reason, scenario: &Spec) -> miette::Result<bool> {
         let Some(folder) = self.settings.store else { return Ok(true) };
         let mut reducer = Reducer { worker, bug, reason: reason.clone(), seeds: 1.. };
         let is_stored = reducer.store(scenario.clone(), folder, self.settings.shrink_for)?;

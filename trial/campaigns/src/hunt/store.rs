@@ -1,4 +1,4 @@
-//! A folder with a scenario file for each bug, which finds it whatever becomes of the generator and the broker's timing.
+//! A folder with a scenario file per bug, which finds it whatever becomes of the generator and the broker's timing.
 //!
 //! A change of timing has the effect of a new seed. Ordinary shrinking keeps one seed, and may end with a scenario that
 //! fails only with that seed. Here every run has a new one.
@@ -12,11 +12,11 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use runner::Reason;
 use runner::files::{read_text, write_file};
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 
 use super::parse_bug;
 use crate::replay::is_same_failure;
-use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_extended};
+use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_spec};
 use crate::workers::{Response, Worker, seen};
 
 /// A scenario is stored if `HITS` of at most `TRIES` new seeds show the bug.
@@ -30,7 +30,7 @@ pub(super) fn file(folder: &Path, bug: Bug) -> PathBuf {
     folder.join(format!("{}.toml", bug.name()))
 }
 
-pub(super) fn read(folder: &Path) -> miette::Result<BTreeMap<Bug, ExtendedScenario>> {
+pub(super) fn read(folder: &Path) -> miette::Result<BTreeMap<Bug, Spec>> {
     let failed = || format!("cannot read {}", folder.display());
     let mut stored = BTreeMap::new();
     for entry in std::fs::read_dir(folder).into_diagnostic().wrap_err_with(failed)? {
@@ -38,7 +38,7 @@ pub(super) fn read(folder: &Path) -> miette::Result<BTreeMap<Bug, ExtendedScenar
         let path = entry.path().display().to_string();
         if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".toml") {
             let bug = parse_bug(name).map_err(|error| miette!("{path}: {error}"))?;
-            stored.insert(bug, ExtendedScenario::parse(&path, &read_text(&entry.path())?)?);
+            stored.insert(bug, Spec::parse(&path, &read_text(&entry.path())?)?);
         }
     }
     if stored.is_empty() {
@@ -57,10 +57,10 @@ pub(super) struct Reducer<'a> {
 
 impl Reducer<'_> {
     /// Shrinks for `time` at most, and writes the result. False if the scenario shows the bug with too few seeds.
-    pub(super) fn store(&mut self, original: ExtendedScenario, folder: &Path, time: Duration) -> miette::Result<bool> {
+    pub(super) fn store(&mut self, original: Spec, folder: &Path, time: Duration) -> miette::Result<bool> {
         let Some(failure) = self.reliable_failure(&original)? else { return Ok(false) };
         let (first, limits) = (failure.seed, ShrinkLimits { time, ..ShrinkLimits::default() });
-        let shrunk = shrink_extended(original.clone(), failure, limits, |candidate, seed| {
+        let shrunk = shrink_spec(original.clone(), failure, limits, |candidate, seed| {
             // A candidate gets no second chance, and must fail twice in a row.
             let mut run = || self.run_next(candidate).map(|(_, seen)| seen);
             if seed != first || run()?.reasons.is_empty() { Ok(Seen::default()) } else { run() }
@@ -77,7 +77,7 @@ impl Reducer<'_> {
     }
 
     /// The last of enough failures, if its seed passes without the bug.
-    fn reliable_failure(&mut self, scenario: &ExtendedScenario) -> miette::Result<Option<Failure>> {
+    fn reliable_failure(&mut self, scenario: &Spec) -> miette::Result<Option<Failure>> {
         let mut hits = 0;
         for _ in 0..TRIES {
             let (seed, seen) = self.run_next(scenario)?;
@@ -91,7 +91,7 @@ impl Reducer<'_> {
     }
 
     /// Runs a new seed with the bug. The details of a violation depend on the seed, so only its invariant is compared.
-    fn run_next(&mut self, scenario: &ExtendedScenario) -> miette::Result<(u64, Seen)> {
+    fn run_next(&mut self, scenario: &Spec) -> miette::Result<(u64, Seen)> {
         let seed = self.seeds.next().unwrap_or_default();
         let Seen { reasons, ended, .. } = self.run(scenario, seed, Some(self.bug))?;
         let same = reasons.into_iter().find(|(other, _)| is_same_failure(&self.reason, other));
@@ -100,7 +100,7 @@ impl Reducer<'_> {
         Ok((seed, Seen { reasons, ended, happened: Vec::new() }))
     }
 
-    fn run(&mut self, scenario: &ExtendedScenario, seed: u64, plant: Option<Bug>) -> miette::Result<Seen> {
+    fn run(&mut self, scenario: &Spec, seed: u64, plant: Option<Bug>) -> miette::Result<Seen> {
         let mut response = self.worker.probe(scenario, seed, plant.as_slice())?;
         if let Response::Completed(result) = &mut response {
             // This includes the start of the cluster, which leaves a margin for other seeds.

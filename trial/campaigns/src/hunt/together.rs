@@ -5,7 +5,7 @@
 
 use model::Bug;
 use runner::Reason;
-use scenarios::{ExtendedScenario, Profile};
+use scenarios::{Profile, Spec};
 
 use super::{Hunt, first_reason};
 use crate::workers::{Response, Worker};
@@ -19,7 +19,7 @@ pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
     while hunt.error.lock().is_none() && !hunt.has_found_enough() {
         let Some(number) = hunt.next.lock().next() else { break };
         let seed = hunt.settings.from.saturating_add(number as u64);
-        let scenario = ExtendedScenario::random(seed, Profile::Standard);
+        let scenario = Spec::random(seed, Profile::Standard);
         let mut search = Search { hunt, worker: &mut worker, scenario, own_seed: seed, seed, sound_seed: None };
         search.examine(hunt.settings.bugs())?;
         hunt.hunted.lock().iter_mut().filter(|hunted| !hunted.found).for_each(|hunted| hunted.seeds += 1);
@@ -31,7 +31,7 @@ pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
 struct Search<'a> {
     hunt: &'a Hunt<'a>,
     worker: &'a mut Worker,
-    scenario: ExtendedScenario,
+    scenario: Spec,
     /// The seed that generated the scenario.
     own_seed: u64,
     seed: u64,

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use runner::files::write_file;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use scenarios::internal::{vary, with_default_intervals};
 
 use super::{BugResult, Hunt, first_reason, store};
@@ -18,7 +18,7 @@ impl Hunt<'_> {
         &self,
         worker: &mut Worker,
         found: &BugResult,
-        stored: &ExtendedScenario,
+        stored: &Spec,
     ) -> miette::Result<bool> {
         let name = found.bug.name();
         // Other bugs of compaction and retention need them to act during the workload.
@@ -43,7 +43,7 @@ impl Hunt<'_> {
         Ok(true)
     }
 
-    fn shows(&self, worker: &mut Worker, found: &BugResult, scenario: &ExtendedScenario) -> miette::Result<bool> {
+    fn shows(&self, worker: &mut Worker, found: &BugResult, scenario: &Spec) -> miette::Result<bool> {
         for seed in (found.seed.unwrap_or(found.from)..).take(store::SEEDS as usize) {
             if first_reason(&self.probe(worker, scenario, seed, &[found.bug])?).is_some()
                 && self.probe(worker, scenario, seed, &[])?.reasons().is_empty()

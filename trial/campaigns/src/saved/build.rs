@@ -39,7 +39,7 @@ fn commit_of_sources() -> Option<String> {
 impl fmt::Display for Build {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.version, &self.commit) {
-            (None, _) => f.write_str("release 85fcbc68 or earlier"),
+            (None, _) => f.write_str("release 0.1.3 or earlier"),
             (Some(version), None) => write!(f, "trial {version} (unknown commit)"),
             (Some(version), Some(commit)) => write!(f, "trial {version} (commit {commit:.8})"),
         }

@@ -5,7 +5,7 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::Run;
 use runner::{Fork, Reason};
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -71,7 +71,7 @@ impl Manifest {
     }
 
     /// The text of a scenario file that begins with this manifest. That of a failure also pins its seed.
-    pub(crate) fn scenario_file(&self, scenario: &ExtendedScenario) -> String {
+    pub(crate) fn scenario_file(&self, scenario: &Spec) -> String {
         let mut scenario = scenario.clone();
         // A TOML integer cannot hold every seed.
         if self.failure.is_some() && i64::try_from(self.seed).is_ok() {
@@ -99,7 +99,7 @@ impl Manifest {
     }
 }
 
-/// The main one comes first. A violation that the scenario expects counts too, because a shrunk scenario expects its own.
+/// The main one comes first. An expected violation counts too, because a shrunk scenario expects its own.
 pub(super) fn failures(run: &Run) -> Vec<Reason> {
     let expect = &run.scenario.expect;
     let mut broken: Vec<&Verdict> = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken).collect();

@@ -10,7 +10,7 @@ use std::path::Path;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use runner::Options;
 use runner::files::read_text;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use serde::Deserialize;
 
 pub use self::build::Build;
@@ -66,7 +66,7 @@ impl SavedRun {
             };
             return Err(miette!(help = format!("its command was: {command}"), "{why}: {source}"));
         }
-        let scenario = ExtendedScenario::parse(source, text)
+        let scenario = Spec::parse(source, text)
             .wrap_err_with(|| format!("cannot read the scenario that {} saved", manifest.build))?;
         let options = Options {
             source: source.clone(),

@@ -68,8 +68,8 @@ fn run(replay: Replay) -> Repeated {
     Repeated { finished: replay.run(&replay.branch(&[])), replay, not_reproduced: None }
 }
 
-/// The next seed. Another build also numbers events and steps differently, so every second attempt of a forked run keeps
-/// the seed and moves the forks: by 1, -1, 2, -2 and so on.
+/// The next seed. Another build also numbers events and steps differently, so every second attempt of a forked run
+/// keeps the seed and moves the forks: by 1, -1, 2, -2 and so on.
 fn neighbour(replay: &Replay, attempt: u64) -> Replay {
     let mut next = replay.clone();
     if next.forks.is_empty() || attempt.is_multiple_of(2) {

@@ -10,7 +10,7 @@ use runner::{Branch, Finished, Fork};
 use super::{determinism, threads};
 use crate::assert::{SHRINK_DEFAULT, explain, seen};
 use crate::replay::Replay;
-use crate::shrink::{Failure, ShrinkLimits, shrink_extended};
+use crate::shrink::{Failure, ShrinkLimits, shrink_spec};
 use crate::why::Inquiry;
 
 /// Enough to tell a failure in most forks from one in few.
@@ -61,11 +61,11 @@ impl FailedRun {
 
     /// The run as one HTML page.
     pub fn report(&self) -> String {
-        reports::report_extended(&self.finished.scenario, &self.finished.run, &self.finished.history)
+        reports::run_page(&self.finished.scenario, &self.finished.run, &self.finished.history)
     }
 
-    /// The same failure in the smallest scenario that is found within `TRIAL_SHRINK`, by default ten seconds. A run with
-    /// forks stays as it is, since their steps would move.
+    /// The same failure in the smallest scenario that is found within `TRIAL_SHRINK`, by default ten seconds. A run
+    /// with forks stays as it is, since their steps would move.
     ///
     /// # Panics
     /// If `TRIAL_SHRINK` is not a duration.
@@ -77,7 +77,7 @@ impl FailedRun {
             return self;
         };
         let with = |scenario, seed| Replay { scenario, seed, ..(*self.replay).clone() };
-        let Ok(shrunk) = shrink_extended(self.replay.scenario.clone(), failure, limits, |scenario, seed| {
+        let Ok(shrunk) = shrink_spec(self.replay.scenario.clone(), failure, limits, |scenario, seed| {
             Ok::<_, Infallible>(seen(&with(scenario.clone(), seed).run(&Branch::default()), Ok(())))
         });
         let seed = shrunk.scenario.seed.unwrap_or(self.replay.seed);

@@ -8,13 +8,14 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 
+use model::Bug;
 use runner::workload::application::{ApplicationResult, Context, Observed, UserCode};
 use runner::{Finished, Fork, Options, StepFault};
-use scenarios::{Application, ExtendedScenario, INVARIANTS};
+use scenarios::{Application, INVARIANTS, Spec};
 
 pub use self::failed::FailedRun;
 use self::threads::Exploration;
-use crate::assert::{Seeds, read, report_if_slow, test_command};
+use crate::assert::{Seeds, fail, read, report_if_slow, test_command};
 use crate::explore::{Coverage, explore};
 use crate::replay::{Replay, without_expectations};
 use crate::shard::Shard;
@@ -26,9 +27,10 @@ use crate::shard::Shard;
 #[derive(Clone)]
 #[must_use = "nothing runs before `run`, `fuzz` or `explore` is called"]
 pub struct Simulation {
-    scenario: ExtendedScenario,
+    scenario: Spec,
     source: String,
     code: UserCode,
+    plant: Option<Bug>,
 }
 
 /// Which faults [`Simulation::explore_with`] places.
@@ -65,8 +67,8 @@ impl Explore {
 }
 
 impl Simulation {
-    pub fn new(scenario: impl Into<ExtendedScenario>) -> Simulation {
-        Simulation { scenario: scenario.into(), source: "simulation".into(), code: UserCode::default() }
+    pub fn new(scenario: impl Into<Spec>) -> Simulation {
+        Simulation { scenario: scenario.into(), source: "simulation".into(), code: UserCode::default(), plant: None }
     }
 
     /// # Panics
@@ -89,7 +91,7 @@ impl Simulation {
         assert!(earlier.is_none(), "there are two applications {name:?}; for instances, use `count` in the scenario");
         if self.scenario.applications.iter().all(|application| application.name != name) {
             self.scenario.applications.push(Application::new(name));
-            if let Err(error) = ExtendedScenario::parse_ground(&self.source, &self.scenario.to_toml()) {
+            if let Err(error) = Spec::parse_ground(&self.source, &self.scenario.to_toml()) {
                 panic!("{}: {}", error.message(), error.remedy().unwrap_or_default());
             }
         }
@@ -108,6 +110,11 @@ impl Simulation {
         assert!(!is_taken, "there is already an invariant {name:?}; choose another name");
         self.code.invariants.push((name, Arc::new(check)));
         self
+    }
+
+    /// Plants a bug in every broker, to see whether your invariants notice it. `docs/bugs.md` lists the bugs.
+    pub fn plant(self, bug: Bug) -> Simulation {
+        Simulation { plant: Some(bug), ..self }
     }
 
     /// Runs the scenario as it is written.
@@ -176,7 +183,7 @@ impl Simulation {
         let mut runs =
             Exploration { replay: &replay, only_applications, recoveries: Default::default(), failure: None };
         let mut coverage = Coverage::new(options.faults, Shard { number: 1, of: 1 });
-        explore(&mut runs, options.depth, &mut coverage).unwrap_or_else(|error| panic!("{error:?}"));
+        explore(&mut runs, options.depth, &mut coverage).unwrap_or_else(fail);
         if let Some(forks) = runs.failure {
             let passed = self.replay(seed, &forks.iter().map(Fork::to_string).collect::<Vec<_>>())?;
             return Err(FailedRun::unrepeatable(Replay { forks, ..replay }, passed));
@@ -189,8 +196,8 @@ impl Simulation {
         self.replay_of(without_expectations(self.scenario.clone()), seed)
     }
 
-    fn replay_of(&self, scenario: ExtendedScenario, seed: u64) -> Replay {
-        let options = Options { source: self.source.clone(), ..Options::default() };
+    fn replay_of(&self, scenario: Spec, seed: u64) -> Replay {
+        let options = Options { source: self.source.clone(), plant: self.plant, ..Options::default() };
         Replay { code: self.code.clone(), ..Replay::new(scenario, seed, options) }
     }
 }

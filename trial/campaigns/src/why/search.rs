@@ -147,7 +147,7 @@ impl<F: FnMut(&[Vec<Fork>]) -> Result<Vec<bool>, Stop>> Search<F> {
             (low, high) = if here - from > to - here { (low, middle) } else { (middle, high) };
             intervals.push((low, high));
         }
-        // Noise can lead the bisection astray, and a rise can be gradual. The narrowest interval that is confirmed counts.
+        // Noise can lead the bisection astray, and a rise can be gradual. The narrowest confirmed interval counts.
         let event = high;
         for (after, until) in intervals.into_iter().rev() {
             let from = self.sample(Point::new(later_faults, after), 2 * forks)?;
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_draw_that_decides_is_found_with_its_kind() {
+    fn the_deciding_random_choice_is_found_with_its_kind() {
         let explanation = explain(|forks| match forks.last() {
             Some(&Fork::Reseed { event, seed, only: None | Some(Randomness::Disk) }) if event < 31_337 => seed % 5 == 0,
             _ => true,

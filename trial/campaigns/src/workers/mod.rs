@@ -23,9 +23,9 @@ use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
-use runner::{Branch, Finished, Fork, Options, Reason};
+use runner::{Branch, Finished, Fork, Options, Reason, Runner};
 use rustix::time::{ClockId, clock_gettime};
-use scenarios::{ExtendedScenario, Generator, Happened};
+use scenarios::{Generator, Happened, Spec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -200,7 +200,7 @@ fn work(job: &Job) -> miette::Result<RunResult> {
         ScenarioSource::Random(profile) => {
             profile.parse::<Generator>().map_err(|error| miette!("{error}"))?.scenario(job.seed)
         }
-        ScenarioSource::File(text) => ExtendedScenario::parse(&job.source, text)?,
+        ScenarioSource::File(text) => Spec::parse(&job.source, text)?,
     };
     let mut options = Options {
         source: job.source.clone(),
@@ -209,11 +209,11 @@ fn work(job: &Job) -> miette::Result<RunResult> {
         ..Options::default()
     };
     let branch = Branch::of(job.forks.clone());
-    let mut finished = runner::run_extended_branch(&scenario, job.seed, &options, &branch);
+    let mut finished = Runner::new(&scenario).options(&options).branch(&branch).run(job.seed);
     if options.without_trace && !finished.is_as_expected() {
         // A failure is reported with its faults, which only the trace has.
         options.without_trace = false;
-        finished = runner::run_extended_branch(&scenario, job.seed, &options, &branch);
+        finished = Runner::new(&scenario).options(&options).branch(&branch).run(job.seed);
     }
     if let Some(folder) = &job.report {
         write_report(folder, &finished)?;
@@ -222,9 +222,9 @@ fn work(job: &Job) -> miette::Result<RunResult> {
 }
 
 fn run_branch(job: &BranchJob) -> miette::Result<Finished> {
-    let scenario = ExtendedScenario::parse("the forked scenario", &job.scenario)?;
+    let scenario = Spec::parse("the forked scenario", &job.scenario)?;
     let options = Options { plant: job.plant, without_trace: true, ..Options::default() };
-    Ok(runner::run_extended_branch(&scenario, job.seed, &options, &job.branch))
+    Ok(Runner::new(&scenario).options(&options).branch(&job.branch).run(job.seed))
 }
 
 /// The handle of a worker process, which is restarted whenever it has died.
@@ -250,7 +250,7 @@ impl Worker {
 
     /// Runs a scenario with these bugs. Unlike a job it is not run again for its trace if it fails, so the result lacks
     /// the events and times.
-    pub(crate) fn probe(&mut self, scenario: &ExtendedScenario, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
+    pub(crate) fn probe(&mut self, scenario: &Spec, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
         let mut scenario = scenario.clone();
         // A TOML integer cannot hold every seed.
         scenario.seed = None;
@@ -302,7 +302,7 @@ impl Drop for Worker {
     }
 }
 
-/// Never returns if the signal that ended a worker reaches this process too, as on ctrl-c: that is no failure of the run.
+/// Never returns if the signal that ended a worker reaches this process too, as on ctrl-c: the run has not failed.
 fn wait_if_interrupted(signal: Option<i32>) {
     if !signal.is_some_and(|signal| INTERRUPTS.contains(&signal)) {
         return;

@@ -6,13 +6,13 @@ use std::time::Duration;
 use model::Bug;
 use runner::files::write_file;
 use runner::{Finished, Fork, Options, quoted};
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 
 use super::{Job, Response, RunResult, ScenarioSource, Worker};
 use crate::files::SCENARIO_FILE;
 use crate::replay::{Replay, replay_command, without_expectations};
 use crate::saved::Manifest;
-use crate::shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_extended};
+use crate::shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_spec};
 use crate::why::main_reason;
 
 pub struct Shrinker {
@@ -27,23 +27,23 @@ impl Shrinker {
         Shrinker { worker: Worker::default(), plant, forks: Vec::new(), limits }
     }
 
-    /// Every run gets these forks. A step of shrinking that moves their events usually loses the failure, and is rejected.
+    /// Every run gets these forks. A shrinking step that moves their events usually loses the failure, and is rejected.
     pub fn with_forks(self, forks: Vec<Fork>) -> Shrinker {
         Shrinker { forks, ..self }
     }
 
     /// The first reason why a run fails; none if it goes as expected.
-    pub fn failure(&mut self, scenario: &ExtendedScenario, seed: u64) -> miette::Result<Option<Failure>> {
+    pub fn failure(&mut self, scenario: &Spec, seed: u64) -> miette::Result<Option<Failure>> {
         Ok(Failure::of(seed, seen(self.run(scenario, seed)?)))
     }
 
     /// The smallest scenario that fails like this one.
-    pub fn shrink(&mut self, scenario: ExtendedScenario, failure: Failure) -> miette::Result<Shrunk> {
-        shrink_extended(scenario, failure, self.limits, |scenario, seed| Ok(seen(self.run(scenario, seed)?)))
+    pub fn shrink(&mut self, scenario: Spec, failure: Failure) -> miette::Result<Shrunk> {
+        shrink_spec(scenario, failure, self.limits, |scenario, seed| Ok(seen(self.run(scenario, seed)?)))
     }
 
-    /// Writes a shrunk scenario and its report, and returns the replay command. The file expects the violated invariant,
-    /// and those that are violated as a consequence.
+    /// Writes a shrunk scenario and its report, and returns the replay command. The file expects the violated
+    /// invariant, and those that are violated as a consequence.
     pub fn keep(&mut self, small: &Shrunk, folder: &Path) -> miette::Result<String> {
         let file = folder.join(SCENARIO_FILE);
         let mut scenario = small.scenario.clone();
@@ -69,7 +69,7 @@ impl Shrinker {
         Ok(replay_command(&file, seed, self.plant) + &forks)
     }
 
-    fn run(&mut self, scenario: &ExtendedScenario, seed: u64) -> miette::Result<Response> {
+    fn run(&mut self, scenario: &Spec, seed: u64) -> miette::Result<Response> {
         let what = ScenarioSource::File(scenario.to_toml());
         self.worker.run(&Job {
             seed,

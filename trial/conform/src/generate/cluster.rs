@@ -56,9 +56,12 @@ pub(super) fn describe_quorum(draft: &mut Draft) {
 
 /// Allows everyone to read one of the program's topics.
 pub(super) fn acls(draft: &mut Draft) {
-    let filter = json!({ "resource_type_filter": 2, "resource_name_filter": topic_name(0), "operation": 1, "permission_type": 1 });
+    let filter = json!({
+        "resource_type_filter": 2, "resource_name_filter": topic_name(0), "operation": 1, "permission_type": 1,
+    });
     let acl = json!({
-        "resource_type": 2, "resource_name": topic_name(0), "principal": "User:*", "host": "*", "operation": 3, "permission_type": 3,
+        "resource_type": 2, "resource_name": topic_name(0),
+        "principal": "User:*", "host": "*", "operation": 3, "permission_type": 3,
     });
     match draft.below(3) {
         0 => draft.request("DescribeAcls", filter),

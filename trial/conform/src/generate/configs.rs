@@ -116,7 +116,9 @@ fn alter(draft: &mut Draft, api: &str, resource: Value, configs: Vec<Value>) {
 
 fn describe_resource(draft: &mut Draft, resource: Value) {
     let is_broker = resource["resource_type"] == BROKER_RESOURCE;
-    let request = json!({ "resources": [resource], "include_synonyms": draft.chance(30), "include_documentation": draft.chance(10) });
+    let request = json!({
+        "resources": [resource], "include_synonyms": draft.chance(30), "include_documentation": draft.chance(10),
+    });
     let version = draft.version("DescribeConfigs");
     if is_broker {
         // A mutation could ask for all settings, which describe the machine.

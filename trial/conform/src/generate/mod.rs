@@ -62,10 +62,10 @@ pub enum Theme {
     ShareGroups,
 }
 
-/// A [`Theme`], or one that was added since a516b818.
+/// Any theme. New ones are added here, because [`Theme`] is exhaustive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum ExtendedTheme {
+pub enum ProgramTheme {
     Base(Theme),
     StreamsGroups,
 }
@@ -90,14 +90,14 @@ impl Options {
 /// # Panics
 /// If the options have no theme.
 pub fn generate(seed: u64, options: &Options) -> Program {
-    generate_extended(seed, options, &base_themes(options))
+    generate_with(seed, options, &base_themes(options))
 }
 
 /// The same with these themes instead of those of the options.
 ///
 /// # Panics
 /// If there is no theme.
-pub fn generate_extended(seed: u64, options: &Options, themes: &[ExtendedTheme]) -> Program {
+pub fn generate_with(seed: u64, options: &Options, themes: &[ProgramTheme]) -> Program {
     let mut key = [0; 32];
     key[..8].copy_from_slice(&seed.to_le_bytes());
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
@@ -115,11 +115,11 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
     programs_of(options, themes)
 }
 
-fn base_themes(options: &Options) -> Vec<ExtendedTheme> {
-    options.themes.iter().copied().map(ExtendedTheme::Base).collect()
+fn base_themes(options: &Options) -> Vec<ProgramTheme> {
+    options.themes.iter().copied().map(ProgramTheme::Base).collect()
 }
 
-fn programs_of(options: Options, themes: Vec<ExtendedTheme>) -> impl Strategy<Value = Program> {
+fn programs_of(options: Options, themes: Vec<ProgramTheme>) -> impl Strategy<Value = Program> {
     let seed = || any::<u64>().no_shrink();
     let themes = prop::sample::select(themes).no_shrink();
     (themes, seed(), prop::collection::vec(seed(), 4..=16)).prop_map(move |(theme, seed, episode_seeds)| {
@@ -129,9 +129,9 @@ fn programs_of(options: Options, themes: Vec<ExtendedTheme>) -> impl Strategy<Va
         episodes.iter_mut().skip(1).for_each(|(weight, _)| *weight *= draft.pick(&[0, 1, 1, 1, 3]));
         topics::prepare(&mut draft, theme);
         match theme {
-            ExtendedTheme::Base(Theme::ShareGroups) => share_groups::prepare(&mut draft),
-            ExtendedTheme::StreamsGroups => streams_groups::prepare(&mut draft),
-            ExtendedTheme::Base(_) => {}
+            ProgramTheme::Base(Theme::ShareGroups) => share_groups::prepare(&mut draft),
+            ProgramTheme::StreamsGroups => streams_groups::prepare(&mut draft),
+            ProgramTheme::Base(_) => {}
         }
         for seed in episode_seeds {
             draft.reseed(seed);
@@ -362,21 +362,17 @@ impl FromStr for Theme {
     }
 }
 
-impl ExtendedTheme {
+impl ProgramTheme {
     const STREAMS_GROUPS: &str = "streams-groups";
 
-    pub fn all() -> Vec<ExtendedTheme> {
-        Theme::NAMES
-            .iter()
-            .map(|(theme, _)| ExtendedTheme::Base(*theme))
-            .chain([ExtendedTheme::StreamsGroups])
-            .collect()
+    pub fn all() -> Vec<ProgramTheme> {
+        Theme::NAMES.iter().map(|(theme, _)| ProgramTheme::Base(*theme)).chain([ProgramTheme::StreamsGroups]).collect()
     }
 
     fn episodes(self) -> &'static [Episode] {
         match self {
-            ExtendedTheme::Base(theme) => theme.episodes(),
-            ExtendedTheme::StreamsGroups => &[
+            ProgramTheme::Base(theme) => theme.episodes(),
+            ProgramTheme::StreamsGroups => &[
                 (14, streams_groups::join),
                 (16, streams_groups::heartbeat),
                 (5, streams_groups::leave),
@@ -402,19 +398,19 @@ impl ExtendedTheme {
 
     fn inspections(self) -> &'static [fn(&mut Draft)] {
         match self {
-            ExtendedTheme::Base(theme) => theme.inspections(),
-            ExtendedTheme::StreamsGroups => &[streams_groups::describe],
+            ProgramTheme::Base(theme) => theme.inspections(),
+            ProgramTheme::StreamsGroups => &[streams_groups::describe],
         }
     }
 }
 
-impl FromStr for ExtendedTheme {
+impl FromStr for ProgramTheme {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<ExtendedTheme, String> {
+    fn from_str(text: &str) -> Result<ProgramTheme, String> {
         if text == Self::STREAMS_GROUPS {
-            return Ok(ExtendedTheme::StreamsGroups);
+            return Ok(ProgramTheme::StreamsGroups);
         }
-        text.parse().map(ExtendedTheme::Base).map_err(|choices| format!("{choices}, {}", Self::STREAMS_GROUPS))
+        text.parse().map(ProgramTheme::Base).map_err(|choices| format!("{choices}, {}", Self::STREAMS_GROUPS))
     }
 }

@@ -173,7 +173,11 @@ pub(super) fn delete_records(draft: &mut Draft) {
 
 pub(super) fn offset_for_leader_epoch(draft: &mut Draft) {
     let topics = draft.topics_with("partitions", |draft, index| {
-        json!({ "partition": index, "current_leader_epoch": leader_epoch(draft), "leader_epoch": draft.pick(&[0, 0, 0, 1, -1]) })
+        json!({
+            "partition": index,
+            "current_leader_epoch": leader_epoch(draft),
+            "leader_epoch": draft.pick(&[0, 0, 0, 1, -1]),
+        })
     });
     draft.request("OffsetForLeaderEpoch", json!({ "replica_id": -1, "topics": topics }));
 }

@@ -71,7 +71,9 @@ fn send_in_session(draft: &mut Draft, worker: usize, api: &str, batches: Value, 
 
 fn send_fetch(draft: &mut Draft, worker: usize, batches: Value) {
     let (records, mode) = draft.pick(&[(500, 0), (500, 0), (500, 1), (1, 1), (2, 1), (1, 0)]);
-    let limits = json!({ "max_wait_ms": WAIT_MS, "min_bytes": 1, "max_records": records, "batch_size": 500, "share_acquire_mode": mode });
+    let limits = json!({
+        "max_wait_ms": WAIT_MS, "min_bytes": 1, "max_records": records, "batch_size": 500, "share_acquire_mode": mode,
+    });
     send_in_session(draft, worker, "ShareFetch", batches, limits);
 }
 
@@ -171,7 +173,9 @@ pub(super) fn use_share_coordinator(draft: &mut Draft) {
     let (state_epoch, leader_epoch) = (draft.pick(&[5, 5, 4]), draft.pick(&[3, 3, 2]));
     let batches =
         json!([{ "first_offset": 4, "last_offset": 6, "delivery_state": draft.pick(&[0, 2, 4]), "delivery_count": 1 }]);
-    let write = json!({ "state_epoch": state_epoch, "leader_epoch": leader_epoch, "start_offset": 2, "state_batches": batches });
+    let write = json!({
+        "state_epoch": state_epoch, "leader_epoch": leader_epoch, "start_offset": 2, "state_batches": batches,
+    });
     let read = ("ReadShareGroupState", json!({ "leader_epoch": 3 }));
     for (api, partition) in [
         ("InitializeShareGroupState", json!({ "state_epoch": 5, "start_offset": 1 })),

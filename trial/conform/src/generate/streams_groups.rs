@@ -46,12 +46,21 @@ fn topology(draft: &mut Draft) -> Value {
         json!({ "subtopology_id": "0", "source_topics": [first], "repartition_sink_topics": ["$repartition"] });
     let reader =
         json!({ "subtopology_id": "1", "repartition_source_topics": repartition, "state_changelog_topics": changelog });
-    let joined = json!({ "source_topics": [second], "copartition_groups": [{ "source_topics": [0], "repartition_source_topics": [0] }] });
+    let joined = json!({
+        "source_topics": [second], "copartition_groups": [{ "source_topics": [0], "repartition_source_topics": [0] }],
+    });
     let subtopologies = draft.weighted(&[
         (4, json!([{ "subtopology_id": "0", "source_topics": [first] }])),
         (5, json!([{ "subtopology_id": "0", "source_topics": [first], "state_changelog_topics": changelog }])),
         (2, json!([{ "subtopology_id": "0", "source_topics": [first, second] }])),
-        (2, json!([{ "subtopology_id": "0", "source_topics": [first, second], "copartition_groups": [{ "source_topics": [0, 1] }] }])),
+        (
+            2,
+            json!([{
+                "subtopology_id": "0",
+                "source_topics": [first, second],
+                "copartition_groups": [{ "source_topics": [0, 1] }],
+            }]),
+        ),
         (4, json!([writer, reader])),
         (3, json!([writer, with(reader.clone(), joined)])),
         (1, json!([reader])),

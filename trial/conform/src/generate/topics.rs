@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::ExtendedTheme::{self, Base};
+use super::ProgramTheme::{self, Base};
 use super::draft::{Draft, TOPICS, named_topic, padded, topic_name, with};
 use super::{Theme, configs};
 
@@ -10,7 +10,7 @@ use super::{Theme, configs};
 const TIMEOUT_MS: i32 = 30_000;
 
 /// Creates the first topics of a program. Only later requests are mutated.
-pub(super) fn prepare(draft: &mut Draft, theme: ExtendedTheme) {
+pub(super) fn prepare(draft: &mut Draft, theme: ProgramTheme) {
     let count = if theme == Base(Theme::Cluster) { 1 } else { draft.pick(&[1, 1, 2]) };
     let stores_records = matches!(theme, Base(Theme::Records | Theme::Idempotence | Theme::Transactions));
     let topics: Vec<Value> = (0..count)

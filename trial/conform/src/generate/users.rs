@@ -50,7 +50,8 @@ pub(super) fn add(draft: &mut Draft, program: &Program) -> Program {
 fn acl(resource: i8, name: (&str, i8), operation: i8, permission: i8) -> Value {
     let (name, pattern) = if resource == CLUSTER { ("kafka-cluster", LITERAL) } else { name };
     json!({
-        "resource_type": resource, "resource_name": name, "resource_pattern_type": pattern, "principal": PRINCIPAL, "host": "*",
+        "resource_type": resource, "resource_name": name, "resource_pattern_type": pattern,
+        "principal": PRINCIPAL, "host": "*",
         "operation": operation, "permission_type": permission,
     })
 }
@@ -73,8 +74,10 @@ fn random_acl(draft: &mut Draft) -> Value {
 
 fn change(draft: &mut Draft) -> Step {
     let filter = json!({
-        "resource_type_filter": draft.pick(&[TOPIC, GROUP, CLUSTER]), "resource_name_filter": null, "pattern_type_filter": LITERAL,
-        "principal_filter": PRINCIPAL, "host_filter": null, "operation": draft.pick(&[ANY, ALL]), "permission_type": ANY,
+        "resource_type_filter": draft.pick(&[TOPIC, GROUP, CLUSTER]), "resource_name_filter": null,
+        "pattern_type_filter": LITERAL,
+        "principal_filter": PRINCIPAL, "host_filter": null,
+        "operation": draft.pick(&[ANY, ALL]), "permission_type": ANY,
     });
     let (api, request) = match draft.below(3) {
         0 => ("CreateAcls", json!({ "creations": [random_acl(draft)] })),

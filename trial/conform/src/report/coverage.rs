@@ -59,7 +59,8 @@ impl Coverage {
             rows.entry((api, code)).or_default()[column].push(*version);
         }
         let mut text = format!("# Coverage\n\n{}.\n\n", self.summary());
-        text += "| API | error code | versions on both sides | only the reference | only the subject |\n|---|---|---|---|---|\n";
+        text += "| API | error code | versions on both sides | only the reference | only the subject |\n\
+                 |---|---|---|---|---|\n";
         for ((api, code), versions) in rows {
             let _infallible = writeln!(text, "| {api} | {code} | {} |", versions.map(|of| ranges(&of)).join(" | "));
         }

@@ -38,7 +38,9 @@ impl<H: Host> Session<H> {
             };
         }
         let now = self.host.wall_clock().0 / 1000;
-        let claims = json!({ "sub": user.as_deref().unwrap_or(SUPER_USER), "iat": now - 1, "exp": now + TOKEN_LIFETIME_SECONDS });
+        let claims = json!({
+            "sub": user.as_deref().unwrap_or(SUPER_USER), "iat": now - 1, "exp": now + TOKEN_LIFETIME_SECONDS,
+        });
         let [header, claims] = [json!({ "alg": "none" }), claims].map(|part| BASE64.encode(part.to_string()));
         let request = json!({ "auth_bytes": format!("n,,\x01auth=Bearer {header}.{claims}.\x01\x01") });
         handshake(connection).await;

@@ -9,7 +9,7 @@
 //! normalize   remove from a response what may legally differ
 //! clean_up    delete what a program created
 //! ```
-//! Only the given address is contacted, never one that a response names. `under_faults` is for the simulator's clusters.
+//! Only the given address is contacted, never one that a response names. `under_faults` is for simulated clusters.
 
 mod clean_up;
 mod execute;

@@ -190,7 +190,9 @@ mod tests {
             let batches: Vec<Value> = sizes.iter().map(|size| json!({ BATCH_BYTES: size })).collect();
             json!({ "partition_index": index, "records": batches })
         };
-        json!({ "responses": [{ "topic": "a", "partitions": Vec::from_iter(partitions.iter().enumerate().map(partition)) }] })
+        json!({
+            "responses": [{ "topic": "a", "partitions": Vec::from_iter(partitions.iter().enumerate().map(partition)) }],
+        })
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Runs a program as one more client of a simulated cluster with several brokers and faults. Faults leave no one
-//! right response, so each must only be well-formed. The cluster's invariants must hold, and it must serve the program's
+//! Runs a program as one more client of a simulated cluster with several brokers and faults. Faults leave no one right
+//! response, so each must only be well-formed. The cluster's invariants must hold, and it must serve the program's
 //! groups and transactions afterwards.
 
 use std::time::Duration;

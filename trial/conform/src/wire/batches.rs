@@ -79,7 +79,7 @@ pub(super) fn encode(batches: &Value) -> Result<Vec<u8>, String> {
 
 impl Batch {
     fn has(&self, flaw: &str) -> bool {
-        debug_assert!(FLAWS.contains(&flaw));
+        assert!(FLAWS.contains(&flaw));
         self.flaw.as_deref() == Some(flaw)
     }
 

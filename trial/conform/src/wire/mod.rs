@@ -1,4 +1,4 @@
-//! Kafka's wire protocol, driven by a description of its messages. A message is a JSON object with a key for each field.
+//! Kafka's wire protocol, driven by a description of its messages. A message is a JSON object with a key per field.
 
 mod batches;
 mod connection;

@@ -1,4 +1,4 @@
-//! `trial test --explore`: a kill and a lost response at each request of one processing cycle, each in a run of its own.
+//! `trial test --explore`: a kill and a lost response at each request of one processing cycle, each in its own run.
 
 use std::collections::BTreeMap;
 
@@ -56,9 +56,9 @@ impl Exploration {
             false => "one request of each kind, since the application did not commit twice",
         };
         format!(
-            "cycle     {cycle}: {}\ncovered   {} of its {} requests, with {tried} of {} faults: a kill before each request \
-             but a fetch, a kill before its response, and a lost response\nleft out  heartbeats, metadata, rebalances, \
-             the start, calls to other services, and two faults at once\n",
+            "cycle     {cycle}: {}\ncovered   {} of its {} requests, with {tried} of {} faults: a kill before each \
+             request but a fetch, a kill before its response, and a lost response\n\
+             left out  heartbeats, metadata, rebalances, the start, calls to other services, and two faults at once\n",
             kinds.join(", "),
             self.chosen,
             self.cycle.steps.len(),

@@ -21,7 +21,7 @@ const EXAMPLE: &str = "after the rate, write 'with aborts', and one of 'from FIL
 
 /// `orders: 20/s`, optionally followed by `with aborts`, and by `from FILE`, `like TEMPLATE` or `run COMMAND`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExtendedFeed {
+pub struct FeedSpec {
     pub(super) base: Feed,
     has_aborts: bool,
     origin: Option<(Origin, String)>,
@@ -36,7 +36,7 @@ enum Origin {
 
 const ORIGINS: [(&str, Origin); 3] = [("from", Origin::File), ("like", Origin::Template), ("run", Origin::Command)];
 
-impl ExtendedFeed {
+impl FeedSpec {
     pub(super) fn topic(&self) -> &str {
         &self.base.topic
     }
@@ -124,10 +124,10 @@ impl ExtendedFeed {
     }
 }
 
-impl FromStr for ExtendedFeed {
+impl FromStr for FeedSpec {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<ExtendedFeed, String> {
+    fn from_str(text: &str) -> Result<FeedSpec, String> {
         let colon = text.find(':').unwrap_or(0);
         let words = [" with ", " from ", " like ", " run "].into_iter().filter_map(|word| text[colon..].find(word));
         let (base, rest) = text.split_at(words.min().map_or(text.len(), |at| colon + at));
@@ -145,11 +145,11 @@ impl FromStr for ExtendedFeed {
         if let Some((Origin::Template, template)) = &origin {
             Source::Template(template.clone()).check()?;
         }
-        Ok(ExtendedFeed { base, has_aborts: after.is_some(), origin })
+        Ok(FeedSpec { base, has_aborts: after.is_some(), origin })
     }
 }
 
-impl fmt::Display for ExtendedFeed {
+impl fmt::Display for FeedSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", self.base, if self.has_aborts { " with aborts" } else { "" })?;
         let Some((origin, argument)) = &self.origin else { return Ok(()) };

@@ -43,15 +43,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use miette::{bail, miette};
 use parking_lot::{Mutex, RwLock};
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 
 use self::explore::Exploration;
-pub use self::feeds::ExtendedFeed;
+pub use self::feeds::FeedSpec;
 pub use self::options::{COPIES_MAX, JOBS_MAX, Options, SEEDS_MAX, Service, Variable};
 pub use self::results::Results;
 use self::results::Run;
 pub use self::time::TimeMode;
 use crate::real::Broker;
+pub use crate::released::application::*;
 use crate::serve::{FaultProfile, Plan, Terminator};
 use runner::files;
 
@@ -86,7 +87,7 @@ pub enum Message<'a> {
 /// What all runs of a test share.
 struct Runner<'a> {
     options: &'a Options,
-    scenario: ExtendedScenario,
+    scenario: Spec,
     terminator: Option<Arc<Terminator>>,
     /// None: the cluster is simulated.
     broker: Option<Broker>,
@@ -144,7 +145,7 @@ impl<'a> Runner<'a> {
         }
         let mut named = files::served_scenario(options.scenario.as_deref(), &options.settings)?;
         plan.complete(&mut named.scenario);
-        let scenario = ExtendedScenario::parse_ground(&named.source, &named.scenario.to_toml())?;
+        let scenario = Spec::parse_ground(&named.source, &named.scenario.to_toml())?;
         let broker = options.on.as_ref().map(Broker::find).transpose()?;
         if let Some(name) = broker.as_ref().map(|broker| broker.profile().name) {
             runner::real::check(&scenario, &named.source)?;

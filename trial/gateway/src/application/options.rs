@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use audit::{Comparison, ExtendedExpectation};
+use audit::{Comparison, Pipeline};
 use scenarios::{Setting, Span};
 
-use super::{ExtendedFeed, TimeMode};
+use super::{FeedSpec, TimeMode};
 use crate::real::On;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
@@ -27,8 +27,8 @@ pub const COPIES_MAX: u32 = 64;
 pub struct Options {
     pub services: Vec<Service>,
     pub env: Vec<Variable>,
-    pub feeds: Vec<ExtendedFeed>,
-    pub expectations: Vec<ExtendedExpectation>,
+    pub feeds: Vec<FeedSpec>,
+    pub expectations: Vec<Pipeline>,
     pub comparisons: Vec<Comparison>,
     pub setup: Option<String>,
     pub check: Option<String>,

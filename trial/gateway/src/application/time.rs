@@ -84,7 +84,7 @@ impl Runner<'_> {
         }
     }
 
-    /// Runs the seed again, with the same ports and date. Returns the run that counts: the second if only that one fails.
+    /// Runs the seed again, with the same ports and date. Returns the run that counts: the second if only it fails.
     pub(super) fn repeat(&self, mut first: Run, plan: &Plan) -> miette::Result<Run> {
         // The path is in the environment, whose size moves the program's addresses. So the name keeps its length.
         let name = first.folder.file_name().unwrap_or_default().to_string_lossy();

@@ -20,7 +20,7 @@ use runner::real::Relay;
 use rustix::event::{PollFd, Timespec, poll};
 use rustix::process::Signal;
 use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, timerfd_create, timerfd_settime};
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use server::Config;
 use sim::{Knock, SimHost, World};
 use tempfile::TempDir;
@@ -67,7 +67,7 @@ struct Route {
 
 impl Cluster {
     /// Reserves ports and creates the folders. The processes start with their nodes.
-    pub(super) fn open(broker: &Broker, scenario: &ExtendedScenario, gateway: &[SocketAddr]) -> io::Result<Cluster> {
+    pub(super) fn open(broker: &Broker, scenario: &Spec, gateway: &[SocketAddr]) -> io::Result<Cluster> {
         let (plans, failure) = (plans_of(scenario), Failure::default());
         let (folder, mut addresses) = (TempDir::with_prefix("trial-cluster-")?, Addresses::reserve(&plans, gateway)?);
         let (mut nodes, mut routes) = (BTreeMap::new(), Vec::new());

@@ -36,8 +36,8 @@ use miette::miette;
 use parking_lot::Mutex;
 use runner::files::write_file;
 use runner::real::RealCluster;
-use runner::{Finished, Options};
-use scenarios::ExtendedScenario;
+use runner::{Finished, Options, Runner};
+use scenarios::Spec;
 
 #[doc(hidden)]
 pub use self::broker::Description;
@@ -65,15 +65,10 @@ pub(crate) struct OpenCluster {
 ///
 /// # Errors
 /// If the scenario is impossible there, or a process cannot be started.
-pub fn run(
-    broker: &Broker,
-    scenario: &ExtendedScenario,
-    seed: u64,
-    options: &Options,
-) -> miette::Result<(Finished, Logs)> {
+pub fn run(broker: &Broker, scenario: &Spec, seed: u64, options: &Options) -> miette::Result<(Finished, Logs)> {
     runner::real::check(scenario, &options.source)?;
     let cluster = OpenCluster::new(broker, scenario, &[])?;
-    let finished = runner::driver::run_on(cluster.servers.clone(), scenario, seed, options);
+    let finished = Runner::new(scenario).options(options).on(cluster.servers.clone()).run(seed);
     Ok((finished, cluster.close()?))
 }
 
@@ -86,11 +81,7 @@ pub fn interrupt() {
 
 impl OpenCluster {
     /// The brokers advertise the addresses of `gateway`, if it has any.
-    pub(crate) fn new(
-        broker: &Broker,
-        scenario: &ExtendedScenario,
-        gateway: &[SocketAddr],
-    ) -> miette::Result<OpenCluster> {
+    pub(crate) fn new(broker: &Broker, scenario: &Spec, gateway: &[SocketAddr]) -> miette::Result<OpenCluster> {
         let mut clusters = CLUSTERS.lock();
         let clusters = clusters.as_mut().ok_or_else(|| miette!("the run was interrupted"))?;
         let cluster = Cluster::open(broker, scenario, gateway);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use evidence::Entry;
 use futures_util::future::BoxFuture;
 use runner::real::Relay;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use server::Config;
 use sim::{SimHost, World};
 use tokio::sync::watch;
@@ -17,7 +17,7 @@ use super::{Broker, Logs};
 pub(super) enum Cluster {}
 
 impl Cluster {
-    pub(super) fn open(_: &Broker, _: &ExtendedScenario, _: &[SocketAddr]) -> io::Result<Cluster> {
+    pub(super) fn open(_: &Broker, _: &Spec, _: &[SocketAddr]) -> io::Result<Cluster> {
         Err(io::Error::other("--on needs Linux on x86-64"))
     }
 

@@ -6,15 +6,16 @@
 //!                                      ▼                 │ Input
 //!                                  recording ───────▶ replay
 //! ```
-//! The simulation takes external input only at ticks, which the `frontend` paces by real time, or the caller by the application's simulated clock. So the same inputs at the same
-//! ticks reproduce the run exactly. `session` runs the scenario and executes commands: `words` and `control` parse a
-//! fault, and the `injector` begins it, or arms it on the `wire`. Each `proxy` of the gateway shows its frames to the
-//! tap of the crate `audit`, which judges the application by them and by the `final_read`.
+//! The simulation takes external input only at ticks, which the `frontend` paces by real time, or the caller by the
+//! application's simulated clock. So the same inputs at the same ticks reproduce the run exactly. `session` runs the
+//! scenario and executes commands: `words` and `control` parse a fault, and the `injector` begins it, or arms it on the
+//! `wire`. Each `proxy` of the gateway shows its frames to the tap of the crate `audit`, which judges the application
+//! by them and by the `final_read`.
 //!
-//! A `plan` with a test adds the `director`, with its `feed`, and its scheduled and generated faults. `served` runs all of this in a
-//! thread of the caller.
+//! A `plan` with a test adds the `director`, with its `feed`, and its scheduled and generated faults. `served` runs all
+//! of this in a thread of the caller.
 //!
-//! The `terminator` handles TLS and SASL on the real side of a connection; `access` has the users on the simulated side.
+//! The `terminator` handles TLS and SASL on the real side of a connection; `access` has the simulated side's users.
 //!
 //! With `--data`, `persistent` sits between the gateway and `live`. It saves the simulated disks (`folder`, `disks`)
 //! before a response leaves, and the next session starts its servers on them (`resume`).
@@ -62,11 +63,12 @@ pub use self::recording::replay::{Difference, Replay};
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::served::{Served, with_cluster, with_recorded_cluster};
 pub(crate) use self::served::{Site, Venue};
-pub use self::session::{Judged, run, run_extended, run_with};
+pub use self::session::{Judged, run_session};
 pub use self::stored::disks::Stored;
 pub use self::stored::folder::Folder;
 pub use self::stored::migration::Contents;
 pub use self::stored::persistent::Kept;
+pub use crate::released::serve::*;
 
 /// Simulated time between two polls for external input.
 pub(crate) const TICK: Duration = Duration::from_millis(1);

@@ -134,7 +134,7 @@ impl Signal {
 }
 
 impl Plan {
-    /// Gives a scenario the defaults of a test: three replicas, short broker sessions, and the topics that this plan names.
+    /// Gives a scenario the defaults of a test: three replicas, short broker sessions, and this plan's topics.
     pub fn complete(&self, scenario: &mut Scenario) {
         let replicas = scenario.cluster.brokers.min(3);
         let in_sync = (replicas - 1).max(1);

@@ -7,7 +7,7 @@ use std::sync::mpsc::Receiver;
 use std::thread::{Builder, JoinHandle};
 
 use model::Timestamp;
-use scenarios::{ExtendedScenario, Scenario};
+use scenarios::{Scenario, Spec};
 
 use super::network::live::{Hand, Live, ServeError, listen, now};
 use super::recording::Recorder;
@@ -75,7 +75,7 @@ fn judge_clients<T>(seed: u64, record: Option<&Path>, expectations: &[&str], tes
     plan.checks.pipelines = expectations.iter().map(parse).collect();
     let mut scenario = Scenario::parse_ground("the cluster", PLAIN).unwrap_or_else(|error| panic!("{error}"));
     plan.complete(&mut scenario);
-    let served = Served::start(&scenario, seed, &plan, record).unwrap_or_else(|error| panic!("{error}"));
+    let served = Served::launch(&scenario.into(), seed, &plan, record).unwrap_or_else(|error| panic!("{error}"));
     let result = test(&served);
     let failures = served.finish().failures();
     let replay = record.map(|folder| format!("replay    trial replay {}\n", quoted(folder.display())));
@@ -88,20 +88,7 @@ impl Served {
     ///
     /// # Errors
     /// If there are no free ports or threads, or the recording cannot be written.
-    pub fn start(scenario: &Scenario, seed: u64, plan: &Plan, record: Option<&Path>) -> Result<Served, ServeError> {
-        Served::start_extended(&scenario.clone().into(), seed, plan, record)
-    }
-
-    /// The same for everything that a scenario file can say.
-    ///
-    /// # Errors
-    /// As [`Served::start`].
-    pub fn start_extended(
-        scenario: &ExtendedScenario,
-        seed: u64,
-        plan: &Plan,
-        record: Option<&Path>,
-    ) -> Result<Served, ServeError> {
+    pub fn launch(scenario: &Spec, seed: u64, plan: &Plan, record: Option<&Path>) -> Result<Served, ServeError> {
         let plan = Plan { has_simulated_time: false, ..plan.clone() };
         Ok(Served::open(scenario, seed, &plan, Site { record, ..Site::default() }, |_| Ok::<_, ServeError>(None))?.0)
     }
@@ -109,7 +96,7 @@ impl Served {
     /// If the plan has simulated time, it returns at once, and the caller has to run the frontend. `real_cluster` gets
     /// the addresses that its brokers must advertise, and returns none for a simulated one.
     pub(crate) fn open<E: From<ServeError>>(
-        scenario: &ExtendedScenario,
+        scenario: &Spec,
         seed: u64,
         plan: &Plan,
         site: Site<'_>,

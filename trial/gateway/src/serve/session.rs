@@ -1,4 +1,4 @@
-//! One session of `trial serve` or `trial test`: the steps of a run, with a gateway for external clients and a loop for commands.
+//! A session of `trial serve` or `trial test`: a run's steps, with a gateway for external clients and a command loop.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use audit::{Audit, Checks, Logs, Tap, Traffic};
 use invariants::Outcome;
 use parking_lot::Mutex;
-use scenarios::{ExtendedScenario, Range, Scenario, Span, When};
+use scenarios::{Range, Span, Spec, When};
 use tokio::sync::mpsc;
 
 use super::director::{Director, Remarks};
@@ -43,24 +43,14 @@ pub struct Judged {
 }
 
 /// Runs a scenario for the external clients that connect through `gate`, until it receives [`Command::Stop`].
-pub fn run(scenario: &Scenario, seed: u64, options: &Options, gate: Gate) -> Finished {
-    run_with(scenario, seed, options, gate, &Plan::default()).finished
-}
-
-/// The same with a plan, and with the verdict on the application.
-pub fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
-    run_extended(&scenario.clone().into(), seed, options, gate, plan)
-}
-
-/// As [`run_with`], for everything that a scenario file can say.
-pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
+pub fn run_session(scenario: &Spec, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
     run_on(None, scenario, seed, options, gate, plan)
 }
 
 /// The same, with real servers if there is a `real` cluster.
 pub(super) fn run_on(
     real: Option<RealCluster>,
-    scenario: &ExtendedScenario,
+    scenario: &Spec,
     seed: u64,
     options: &Options,
     gate: Gate,
@@ -90,7 +80,7 @@ pub(super) fn run_on(
 }
 
 /// Repeated faults still end with the scenario's own duration.
-fn until_stopped(mut scenario: ExtendedScenario) -> ExtendedScenario {
+fn until_stopped(mut scenario: Spec) -> Spec {
     let duration = scenario.cluster.duration.replace(Span(SESSION_MAX));
     let mut faults = scenario.all_faults();
     for fault in faults.iter_mut().filter(|fault| fault.during.is_none()) {

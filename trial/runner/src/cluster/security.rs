@@ -1,5 +1,5 @@
-//! The configuration of a secured cluster. Nodes and guests share a SASL listener. All other clients have a listener without
-//! authentication, where they are super users.
+//! The configuration of a secured cluster. Nodes and guests share a SASL listener. All other clients have a listener
+//! without authentication, where they are super users.
 
 use std::time::Duration;
 

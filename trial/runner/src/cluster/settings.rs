@@ -74,6 +74,11 @@ pub(crate) fn configuration(scenario: &Scenario) -> BTreeMap<String, String> {
         let known = all.entry(key).or_insert(value);
         *known = if LOWER_IS_LENIENT.contains(&key) { value.min(*known) } else { value.max(*known) };
     }
+    // Only now, or a node with a shorter timeout would stand for those that have the default.
+    let usual = timeouts(&Config::default()).map(|(key, timeout)| (key, timeout.as_millis()));
+    all.retain(|key, value| !usual.contains(&(*key, *value)));
+    let lags = || configs.iter().map(|config| config.replica_lag_time_max.as_millis());
+    all.extend(lags().min().filter(|_| lags().min() != lags().max()).map(|lag| ("replica.lag.time.shortest.ms", lag)));
     let unclean =
         default_values(&configs, UNCLEAN_ELECTION).take("true").map(|value| (UNCLEAN_ELECTION.to_owned(), value));
     all.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).chain(unclean).collect()
@@ -103,8 +108,7 @@ fn of_node(config: &Config, longer_session: Duration) -> Vec<(&'static str, u128
     if config.cleaner_bytes_per_second_max != usual.cleaner_bytes_per_second_max {
         known.push(("log.cleaner.io.max.bytes.per.second", config.cleaner_bytes_per_second_max.into()));
     }
-    let changed = timeouts(config).into_iter().filter(|timeout| !timeouts(&usual).contains(timeout));
-    known.extend(changed.map(|(key, timeout)| (key, timeout.as_millis())));
+    known.extend(timeouts(config).map(|(key, timeout)| (key, timeout.as_millis())));
     if config.auto_leader_rebalance {
         known
             .push(("leader.imbalance.check.interval.seconds", config.leader_imbalance_check_interval.as_secs().into()));

@@ -1,7 +1,7 @@
 //! Goes on to further seeds when a run misses only a goal.
 //!
-//! Any change of the broker's timing gives a seed another run, which may no longer reach what the scenario was written for.
-//! That says nothing about the broker, so it must not fail a scenario file that used to pass.
+//! Any change of the broker's timing gives a seed another run, which may no longer reach what the scenario was written
+//! for. That says nothing about the broker, so it must not fail a scenario file that used to pass.
 
 use invariants::Outcome;
 

@@ -1,6 +1,6 @@
 //! Checks the real heap use of each server against what its memory budget allows, whatever the server accounts for.
 
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use sim::Heaps;
 
 use crate::cluster::{self, Plan};
@@ -13,7 +13,7 @@ const BUDGETS: usize = 3;
 const ITEM_BYTES: usize = 32 << 10;
 
 /// A sentence about the first server that took too much.
-pub(super) fn exceeded(scenario: &ExtendedScenario, heaps: &Heaps) -> Option<String> {
+pub(super) fn exceeded(scenario: &Spec, heaps: &Heaps) -> Option<String> {
     let partitions = scenario.topics.iter().map(|topic| topic.partitions);
     let items = partitions.chain(scenario.workloads().map(|workload| workload.count)).sum::<u32>() as usize;
     cluster::plans_of(scenario).into_iter().find_map(|Plan { name, config, .. }| {

@@ -9,7 +9,7 @@ use invariants::internal::totals;
 use invariants::{Clue, Outcome, Verdict, Watch};
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
-use scenarios::{ExtendedScenario, Reach, Scenario};
+use scenarios::{Reach, Scenario, Spec};
 
 use super::monitor::Observations;
 use super::{Clients, Options, Progress};
@@ -20,7 +20,7 @@ use crate::workload::tasks;
 
 /// `wall` is the real time that the run took.
 pub(super) fn judge(
-    scenario: &ExtendedScenario,
+    scenario: &Spec,
     options: &Options,
     clients: Clients,
     outcome: sim::Outcome<(Progress, Observations)>,
@@ -43,6 +43,7 @@ pub(super) fn judge(
     } = progress;
     let Observations { mut invariants, mut reached, violation, unexpected_stops, first_stop, restores } = observations;
     missed.extend(unexpected_stops);
+    missed.extend(invariants.unreadable_event());
     missed.extend(super::heap::exceeded(scenario, &heaps));
 
     let topic_names = invariants.names_of_topics();

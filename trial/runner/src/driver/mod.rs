@@ -29,7 +29,7 @@ use futures_util::future::OptionFuture;
 use invariants::Clue;
 use model::{Bug, Planted, Time, Timestamp};
 use reports::Run;
-use scenarios::{ExtendedScenario, Scenario, Setting};
+use scenarios::{Setting, Spec};
 use sim::{WORLD_EPOCH, World};
 
 use self::drive::Workload;
@@ -39,6 +39,7 @@ use self::monitor::{Monitor, Observations};
 use crate::faults::triggers::Triggers;
 use crate::fork::Branch;
 use crate::real::{self, RealCluster};
+pub use crate::released::driver::*;
 use crate::results::branch::BranchResults;
 use crate::results::reach::Reached;
 use crate::results::{Finished, bounds, final_read};
@@ -68,41 +69,51 @@ pub struct Options {
     pub to_the_end: bool,
 }
 
-/// Runs a scenario with one seed, on a thread of its own.
-pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
-    run_branch(scenario, seed, options, &Branch::default())
+/// Runs a scenario. Users reach it through `campaigns::Simulation`.
+#[must_use]
+pub struct Runner<'a> {
+    scenario: &'a Spec,
+    options: Options,
+    branch: Branch,
+    code: UserCode,
+    real: Option<RealCluster>,
 }
 
-/// The same with forks. Check [`BranchResults::errors`] for those that could not take effect.
-pub fn run_branch(scenario: &Scenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
-    run_extended_branch(&scenario.clone().into(), seed, options, branch)
-}
+impl<'a> Runner<'a> {
+    pub fn new(scenario: &'a Spec) -> Self {
+        Runner {
+            scenario,
+            options: Options::default(),
+            branch: Branch::default(),
+            code: UserCode::default(),
+            real: None,
+        }
+    }
 
-/// As [`run()`], for everything that a scenario file can say.
-pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options) -> Finished {
-    run_extended_branch(scenario, seed, options, &Branch::default())
-}
+    pub fn options(self, options: &Options) -> Self {
+        Runner { options: options.clone(), ..self }
+    }
 
-/// As [`run_branch`], for everything that a scenario file can say.
-pub fn run_extended_branch(scenario: &ExtendedScenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
-    run_with_code(scenario, seed, options, branch, &UserCode::default())
-}
+    /// Check [`BranchResults::errors`] for forks that could not take effect.
+    pub fn branch(self, branch: &Branch) -> Self {
+        Runner { branch: branch.clone(), ..self }
+    }
 
-/// The same with the user's applications and invariants.
-pub fn run_with_code(
-    scenario: &ExtendedScenario,
-    seed: u64,
-    options: &Options,
-    branch: &Branch,
-    code: &UserCode,
-) -> Finished {
-    simulate(scenario, seed, options, Clients::Simulated(branch, code), all_steps)
-}
+    /// The user's applications and invariants.
+    pub fn code(self, code: &UserCode) -> Self {
+        Runner { code: code.clone(), ..self }
+    }
 
-/// Runs a scenario on real processes, in real time. [`real::check`] must have accepted it.
-pub fn run_on(cluster: RealCluster, scenario: &ExtendedScenario, seed: u64, options: &Options) -> Finished {
-    let clients = Clients::Simulated(&Branch::default(), &UserCode::default());
-    simulate_on(Some(cluster), scenario, seed, options, clients, all_steps)
+    /// On real processes, in real time. [`real::check`] must have accepted the scenario.
+    pub fn on(self, cluster: RealCluster) -> Self {
+        Runner { real: Some(cluster), ..self }
+    }
+
+    /// The run has a thread of its own.
+    pub fn run(self, seed: u64) -> Finished {
+        let clients = Clients::Simulated(&self.branch, &self.code);
+        simulate_on(self.real, self.scenario, seed, &self.options, clients, all_steps)
+    }
 }
 
 async fn all_steps(simulation: &mut Simulation) -> Result<(), String> {
@@ -126,7 +137,7 @@ pub enum Clients<'a> {
 /// A run in progress.
 pub struct Simulation {
     pub world: World,
-    pub scenario: ExtendedScenario,
+    pub scenario: Spec,
     pub recorder: Recorder,
     monitor: Monitor,
     forks: Forks,
@@ -159,20 +170,10 @@ struct Progress {
 }
 
 /// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
-pub fn simulate(
-    scenario: &ExtendedScenario,
-    seed: u64,
-    options: &Options,
-    clients: Clients,
-    steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static,
-) -> Finished {
-    simulate_on(None, scenario, seed, options, clients, steps)
-}
-
-/// The same, with real servers if there is a `real` cluster.
+/// The servers are real processes if there is a `real` cluster.
 pub fn simulate_on(
     real: Option<RealCluster>,
-    original: &ExtendedScenario,
+    original: &Spec,
     seed: u64,
     options: &Options,
     clients: Clients,
@@ -279,7 +280,7 @@ impl Simulation {
     }
 }
 
-fn time_limit(scenario: &ExtendedScenario, real: Option<&RealCluster>) -> Duration {
+fn time_limit(scenario: &Spec, real: Option<&RealCluster>) -> Duration {
     let starts = real.map_or(Duration::ZERO, |real| 2 * real.profile.start_time);
     starts
         + setup::STARTUP_MAX
@@ -289,7 +290,7 @@ fn time_limit(scenario: &ExtendedScenario, real: Option<&RealCluster>) -> Durati
         + SLACK
 }
 
-fn sim_options(scenario: &ExtendedScenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
+fn sim_options(scenario: &Spec, seed: u64, options: &Options, clients: Clients) -> sim::Options {
     let (more_bugs, epoch) = match clients {
         Clients::Simulated(branch, _) => (&branch.plant[..], WORLD_EPOCH),
         Clients::External { epoch } => (&[][..], epoch),
@@ -324,13 +325,23 @@ mod tests {
     use super::*;
 
     fn simulate_steps(steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static) -> Finished {
-        simulate(
-            &catalogue()[0].extended().unwrap(),
+        simulate_on(
+            None,
+            &catalogue()[0].spec().unwrap(),
             1,
             &Options::default(),
             Clients::Simulated(&Branch::default(), &UserCode::default()),
             steps,
         )
+    }
+
+    #[test]
+    fn an_annotation_that_cannot_be_decoded_fails_the_run() {
+        let finished = simulate_steps(async |simulation| {
+            simulation.world.note(evidence::What::Note { text: r#"@{"fault":7}"#.into() });
+            Ok(())
+        });
+        assert!(finished.run.missed.iter().any(|missed| missed.starts_with("the invariants cannot read event")));
     }
 
     #[test]

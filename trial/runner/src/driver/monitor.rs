@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use evidence::{Entry, NodeName, OperatorStep, What};
 use invariants::{Violation, Watch};
+use model::remote::RemoteEvent;
 use model::{Time, TopicId};
-use scenarios::{ChangeKind, ExtendedScenario};
+use scenarios::{ChangeKind, Spec};
 use sim::Confined;
 
 use super::{Clients, Options};
@@ -32,6 +33,7 @@ struct State {
     /// No violation ends the run.
     to_the_end: bool,
     last_backup: Time,
+    last_upload: Time,
     /// A fault or an administrative change may make an application fail.
     is_disturbed: bool,
     /// None once the run has ended.
@@ -53,12 +55,7 @@ pub(super) struct Observations {
 }
 
 impl Monitor {
-    pub(super) fn new(
-        scenario: &ExtendedScenario,
-        options: &Options,
-        clients: Clients,
-        real: Option<&RealCluster>,
-    ) -> Monitor {
+    pub(super) fn new(scenario: &Spec, options: &Options, clients: Clients, real: Option<&RealCluster>) -> Monitor {
         let mut expectations =
             if real.is_some() { claims::expectations(scenario) } else { claims::traced_expectations(scenario) };
         if let Clients::Simulated(..) = clients {
@@ -97,6 +94,7 @@ impl Monitor {
             tolerated: scenario.expect.tolerated().cloned().collect(),
             to_the_end: options.to_the_end,
             last_backup: Time::ZERO,
+            last_upload: Time::ZERO,
             is_disturbed: scenario.cluster.buggify || !scenario.changes.is_empty(),
             observations: Some(observations),
         })))
@@ -104,7 +102,7 @@ impl Monitor {
 
     /// Takes the next trace event. Breaks if it ends the run.
     pub(super) fn observe(&self, entry: &Entry) -> ControlFlow<()> {
-        let State { view, surges, tolerated, to_the_end, last_backup, is_disturbed, observations } =
+        let State { view, surges, tolerated, to_the_end, last_backup, last_upload, is_disturbed, observations } =
             &mut *self.0.lock();
         let transitions = view.observe(entry);
         surges.observe(entry, &transitions);
@@ -112,6 +110,9 @@ impl Monitor {
         observations.reached.observe(entry, &transitions);
         match &entry.what {
             What::Note { text } if text == WORKLOAD_BEGINS => observations.reached.begin(),
+            What::Note { .. } if matches!(entry.what.remote_event(), Some(RemoteEvent::Stored { .. })) => {
+                *last_upload = entry.time
+            }
             What::Operator(OperatorStep::BackupTaken) => *last_backup = entry.time,
             What::Operator(OperatorStep::BackupRestored) => observations.restores.push((*last_backup, entry.time)),
             What::FaultBegan { .. } => *is_disturbed = true,
@@ -153,6 +154,11 @@ impl Monitor {
     /// A copy of the cluster view, since acting on it produces trace events that update the original.
     pub(super) fn view(&self) -> ClusterView {
         self.0.lock().view.clone()
+    }
+
+    /// When the object store has last got an object.
+    pub(super) fn last_upload(&self) -> Time {
+        self.0.lock().last_upload
     }
 
     pub(super) fn surges(&self) -> Surges {

@@ -13,9 +13,7 @@ use invariants::Clue;
 use model::QuotaKey;
 use model::remote::RemoteEvent;
 use parking_lot::Mutex;
-use scenarios::{
-    Change, ChangeKind, ExtendedFault, ExtendedKind, ExtendedScenario, Scenario, SecurityAction, StoreFault,
-};
+use scenarios::{Change, ChangeKind, FaultAction, FaultSpec, Scenario, SecurityAction, Spec, StoreFault};
 
 use super::Simulation;
 use super::degraded::{self, Conditions};
@@ -41,13 +39,16 @@ const AUDIT: Duration = Duration::from_millis(50);
 
 const SETTLING_MAX: Duration = Duration::from_secs(600);
 
+/// A leader that has uploaded nothing for this long has no backlog.
+const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(1);
+
 /// The share of a run's time limit that is set aside for this step.
-pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
+pub(super) fn duration_max(scenario: &Spec) -> Duration {
     let readings = 1 + scenario.workers.len() as u32;
     let drain = crate::workload::application::drain_time(scenario);
     let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 2 * convergence_max(scenario) };
     operator::FINISHING_MAX
-        + settling_time(scenario).unwrap_or_default()
+        + settling_time(scenario).map_or(Duration::ZERO, |wait| wait + SETTLING_MAX)
         + drain
         + slowest_client(scenario)
         + unprobed
@@ -58,7 +59,7 @@ pub(super) fn duration_max(scenario: &ExtendedScenario) -> Duration {
 }
 
 /// The final read shares the quota of the scenario's consumers.
-fn final_read_max(scenario: &ExtendedScenario) -> Duration {
+fn final_read_max(scenario: &Spec) -> Duration {
     let changes = scenario.security.iter().flat_map(|security| &security.changes);
     let is_throttled = changes
         .filter_map(|change| change.action().ok())
@@ -96,12 +97,17 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     audit_coordinators(simulation).await;
     if let Some(wait) = settling_time(&simulation.scenario) {
-        simulation.world.sleep(wait).await;
-        simulation.world.note(Annotation::Remote(RemoteEvent::Settled).into());
+        let (world, deadline) = (&simulation.world, simulation.world.now() + SETTLING_MAX);
+        world.sleep(wait).await;
+        // A leader uploads one segment at a time, and may still be working through thousands.
+        while world.now() < deadline.min(simulation.monitor.last_upload() + UPLOAD_PAUSE_MAX) {
+            world.sleep(wait).await;
+        }
+        world.note(Annotation::Remote(RemoteEvent::Settled).into());
     }
     if simulation.scenario.operator_faults().next().is_some() {
         workload.operator.inspect(&workload.nodes);
-    } else if simulation.scenario.all_faults().iter().any(|fault| matches!(fault.kind, ExtendedKind::DamagedFile(_))) {
+    } else if simulation.scenario.all_faults().iter().any(|fault| matches!(fault.kind, FaultAction::DamagedFile(_))) {
         simulation.world.note(intact_records::inspect(&workload.nodes, &simulation.monitor.view()));
     }
     let topics = simulation.monitor.topics();
@@ -110,7 +116,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
 
 /// How long the last transaction of a dead pipeline blocks consumers, or a member works on its last records, if
 /// that is longer than the final reads wait.
-fn slowest_client(scenario: &ExtendedScenario) -> Duration {
+fn slowest_client(scenario: &Spec) -> Duration {
     let mortal = scenario.pipelines.iter().filter(|plan| plan.lasts.is_some() || plan.during.is_some());
     mortal
         .filter_map(|plan| Some(plan.timeout?.0))
@@ -141,11 +147,11 @@ async fn audit_coordinators(simulation: &Simulation) {
     simulation.world.sleep(AUDIT).await;
 }
 
-/// How long tiered storage may need to upload the last segments and to find every orphan. None if that is too long to wait for.
-fn settling_time(scenario: &ExtendedScenario) -> Option<Duration> {
+/// How long tiered storage may need to upload the last segments and find every orphan. None if it is too long to wait.
+fn settling_time(scenario: &Spec) -> Option<Duration> {
     const LISTING_INTERVALS_MAX: u32 = 64;
-    let late = |fault: &ExtendedFault| match fault.kind {
-        ExtendedKind::ObjectStore(StoreFault::LateWrites(by) | StoreFault::Slow(by)) => by.0,
+    let late = |fault: &FaultSpec| match fault.kind {
+        FaultAction::ObjectStore(StoreFault::LateWrites(by) | StoreFault::Slow(by)) => by.0,
         _ => Duration::ZERO,
     };
     let (config, late) = (scenario.cluster.node_config(), scenario.all_faults().iter().map(late).sum::<Duration>());
@@ -182,8 +188,8 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
 /// Waits until all servers but `broken` agree, and each available partition has accepted and served a record. A server
 /// that stops with an error meanwhile is restarted.
 ///
-/// An invariant reports a simulated cluster that does not converge. This reports a real one, and a record that cannot be
-/// read back.
+/// An invariant reports a simulated cluster that does not converge. This reports a real one, and a record that cannot
+/// be read back.
 async fn wait_for_convergence(
     simulation: &Simulation,
     workload: &Workload,

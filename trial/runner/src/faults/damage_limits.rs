@@ -55,8 +55,8 @@ pub(super) fn may_start(member: usize, nodes: &Nodes, view: &ClusterView) -> Dec
     decision(member, |log| is_hurt(member, log, nodes, view), nodes, view).counted(member, nodes)
 }
 
-/// Is anything wrong with a member's log? Its bytes, or what the node told of it: a log that was shortened for the sake of bytes that
-/// have since been mended is not what it was.
+/// Is anything wrong with a member's log? Its bytes, or what the node told of it: a log that was shortened for the sake
+/// of bytes that have since been mended is not what it was.
 pub(super) fn is_hurt(member: usize, log: &PartitionName, nodes: &Nodes, view: &ClusterView) -> bool {
     let node = nodes.node(member);
     node.disk().is_hurt(&nodes.log_directory(member, log)) || view.has_found_damaged(node.name(), log)
@@ -78,10 +78,10 @@ fn decision(member: usize, is_hurt: impl Fn(&PartitionName) -> bool, nodes: &Nod
     decisions.max().unwrap_or(Decision::MayStart)
 }
 
-/// May it start if the disk with these logs is replaced by an empty one, and others are not? Metadata knows what lay there (KIP-858), so
-/// that nobody takes it for in sync by its name alone. It may therefore be in sync once all of those are given up who were, as long as
-/// another of them has the records. Not before: a broker that is back is taken out where another one seems to be there, so that the one
-/// with the empty disk could be the last one in sync.
+/// May it start if the disk with these logs is replaced by an empty one, and others are not? Metadata knows what lay
+/// there (KIP-858), so that nobody takes it for in sync by its name alone. It may therefore be in sync once all of
+/// those are given up who were, as long as another of them has the records. Not before: a broker that is back is taken
+/// out where another one seems to be there, so that the one with the empty disk could be the last one in sync.
 pub(super) fn may_lose_a_disk(
     member: usize,
     is_lost: impl Fn(&str) -> bool,
@@ -105,7 +105,7 @@ pub(super) fn may_lose_a_disk(
     (decision.counted(member, nodes), reset_logs)
 }
 
-/// The same for the operator, of a whole disk: none while it must wait. If it may, the member's logs count as no copies any more.
+/// The same for a whole disk: none while the operator must wait. If it may, the member's logs stop counting as copies.
 pub(crate) fn may_replace_disk(member: usize, nodes: &Nodes, view: &ClusterView) -> Option<bool> {
     let (decision, reset_logs) = may_lose_a_disk(member, |_| true, nodes, view);
     if decision == Decision::MayStart {
@@ -129,8 +129,8 @@ fn has_good_copy_beside(member: usize, name: &PartitionName, state: &PartitionSt
     others_in_sync(member, name, state, nodes).any(|other| nodes.is_up(other))
 }
 
-/// Other replicas that are in sync and unhurt. The metadata can list a wiped replica as in sync before it has caught up:
-/// if it was eligible, or about to join.
+/// Other replicas that are in sync and unhurt. The metadata can list a wiped replica as in sync before it has caught
+/// up: if it was eligible, or about to join.
 fn others_in_sync<'a>(
     member: usize,
     name: &'a PartitionName,

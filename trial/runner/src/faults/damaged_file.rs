@@ -26,13 +26,12 @@ pub(super) fn begin(fault: &DamagedFile, mut context: FaultContext<'_>) -> Injec
     let (nodes, recorder) = (&*context.nodes, context.recorder);
     members.retain(|&member| nodes.is_up(member) && !nodes.roles()[member].is_client());
     for &member in &members {
+        // Another fault may cut the power while the node is down.
+        nodes.node(member).disk().commit_names();
         match fault.stop {
             StopKind::Clean => nodes.stop(member, recorder),
             StopKind::Crash => nodes.crash(member, recorder),
-            StopKind::PowerLoss => {
-                nodes.node(member).disk().commit_names();
-                nodes.power_loss(member, recorder);
-            }
+            StopKind::PowerLoss => nodes.power_loss(member, recorder),
             other => unreachable!("the simulator has no stop {other:?}"),
         }
     }
@@ -72,7 +71,9 @@ fn damage(fault: &DamagedFile, member: usize, nodes: &mut Nodes, view: &ClusterV
             }
         }
     }
-    let Some((number, index, path)) = stream.pick(&candidates) else { return };
+    let Some((number, index, path)) = stream.pick(&candidates) else {
+        return node.note(What::Note { text: format!("has no file {:?} that may be damaged, so none is", fault.file) });
+    };
     let (copy, root) = &mut copies[*number];
     if path.ends_with(".frames") && matches!(fault.damage, FileDamage::Flip | FileDamage::Zero | FileDamage::Shorten) {
         avoid(Excuse::JournalEndSpared, member, nodes);

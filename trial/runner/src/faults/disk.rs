@@ -222,7 +222,7 @@ pub(crate) fn restart_if_failed(member: usize, nodes: &Nodes, view: &ClusterView
     true
 }
 
-/// The disk is in its place again, and the broker is started with it. False if that must wait: another of its logs may be hurt.
+/// Puts the disk back and restarts the broker. False if that must wait: another of its logs may be damaged.
 pub(crate) fn restart_after_disk_error(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
     if !view.has_lost_directory(nodes.node(member).name()) {
         return restart_if_failed(member, nodes, view);

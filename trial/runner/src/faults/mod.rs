@@ -28,7 +28,7 @@ pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
 use evidence::{Effect, Recorder, What};
 use model::Time;
 pub(crate) use node::start_if_allowed;
-use scenarios::{Condition, ExtendedFault, ExtendedKind, Fault, FaultKind, NodeFault, Selector, Sleep, When};
+use scenarios::{Condition, Fault, FaultAction, FaultKind, FaultSpec, NodeFault, Selector, Sleep, When};
 use sim::{ProcessId, Stream, Streams};
 
 use crate::faults::moments::AwaitingWrites;
@@ -77,7 +77,7 @@ struct Sleeper {
 }
 
 struct PlannedFault {
-    fault: ExtendedFault,
+    fault: FaultSpec,
     /// It has a trigger that must fire for the run to pass, and has not fired yet.
     must_trigger: bool,
     stream: Stream,
@@ -139,7 +139,7 @@ struct FaultContext<'a> {
     recorder: &'a Recorder,
     /// The targets, if they were selected before the fault waited for their writes.
     chosen: Option<Vec<usize>>,
-    /// See [`ExtendedFault::spare_quorum`].
+    /// See [`FaultSpec::spare_quorum`].
     spare_quorum: bool,
 }
 
@@ -173,7 +173,7 @@ impl FaultContext<'_> {
 impl Faults {
     /// The faults of a scenario whose workload takes place in `windows`.
     pub(crate) fn new(
-        faults: &[ExtendedFault],
+        faults: &[FaultSpec],
         windows: &Windows,
         nodes: &Nodes,
         recorder: Recorder,
@@ -434,7 +434,7 @@ impl Faults {
     }
 
     /// The scenario's faults that were injected and never had a target.
-    pub fn without_effect(&self) -> impl Iterator<Item = &ExtendedKind> {
+    pub fn without_effect(&self) -> impl Iterator<Item = &FaultAction> {
         self.faults.iter().filter(|planned| planned.has_hit == Some(false)).map(|planned| &planned.fault.kind)
     }
 
@@ -502,20 +502,20 @@ impl Faults {
         let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen, spare_quorum };
         let mut job = None;
         let Injected { targets, undo } = match &kind {
-            ExtendedKind::Base(FaultKind::Node(fault)) => node::begin(fault, context),
-            ExtendedKind::Base(FaultKind::Network(fault)) => network::begin(fault, context),
-            ExtendedKind::Base(FaultKind::Disk(fault)) => disk::begin(fault, context),
-            ExtendedKind::Base(FaultKind::Clock(fault)) => clock::begin(fault, context),
-            ExtendedKind::Base(FaultKind::Operator(fault)) if self.operator.is_busy_with(fault) => return,
-            ExtendedKind::Base(FaultKind::Operator(fault)) => {
+            FaultAction::Base(FaultKind::Node(fault)) => node::begin(fault, context),
+            FaultAction::Base(FaultKind::Network(fault)) => network::begin(fault, context),
+            FaultAction::Base(FaultKind::Disk(fault)) => disk::begin(fault, context),
+            FaultAction::Base(FaultKind::Clock(fault)) => clock::begin(fault, context),
+            FaultAction::Base(FaultKind::Operator(fault)) if self.operator.is_busy_with(fault) => return,
+            FaultAction::Base(FaultKind::Operator(fault)) => {
                 let members = context.choose(fault.of());
                 let (targets, stream) = (context.names(&members), context.own_stream(0));
                 job = Some(Job { id: self.next_id, fault: fault.clone(), members, lasts, stream });
                 Injected { targets, undo: Undo::Nothing }
             }
-            ExtendedKind::DamagedFile(fault) => damaged_file::begin(fault, context),
-            ExtendedKind::LateRequests(fault) => network::delay_requests(fault, context),
-            ExtendedKind::ObjectStore(fault) => object_store::begin(*fault, &context.nodes.world),
+            FaultAction::DamagedFile(fault) => damaged_file::begin(fault, context),
+            FaultAction::LateRequests(fault) => network::delay_requests(fault, context),
+            FaultAction::ObjectStore(fault) => object_store::begin(*fault, &context.nodes.world),
             other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;
@@ -524,9 +524,9 @@ impl Faults {
         let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
         match &kind {
-            ExtendedKind::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
+            FaultAction::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
             // It excuses no server: writes and local reads must go on.
-            ExtendedKind::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),
+            FaultAction::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),
             other => effects::announce(id, other.base().map_or(Effect::Unknown, effects::of), &targets, nodes),
         }
         if let Some(job) = job {
@@ -587,7 +587,7 @@ impl Faults {
 
 /// The label of a fault's random stream. It depends on the fault's kind and not on its position, so that it survives
 /// shrinking. Rewording a kind's description would change the run of every seed, so a test of `scenarios` pins them.
-fn label(faults: &[ExtendedFault], index: usize) -> String {
+fn label(faults: &[FaultSpec], index: usize) -> String {
     let kind = faults[index].kind.to_string();
     let twins = faults[..index].iter().filter(|other| other.kind.to_string() == kind).count();
     format!("faults/{kind}/{twins}")

@@ -20,10 +20,10 @@ const START_MAX: Duration = Duration::from_secs(5);
 
 /// How often a fault that waits for a start looks for a node that is down.
 const START_POLL: Duration = Duration::from_millis(50);
-/// It strikes up to one of these times after the node's first write: while the journal is replayed or removed, or the logs are opened.
+/// Maximum delays after the node's first write, to strike while the journal is replayed or removed, or logs are opened.
 const START_LOOKS: [Duration; 3] = [Duration::from_micros(500), Duration::from_millis(3), Duration::from_millis(300)];
 
-/// How long after a write it strikes: before its sync begins, or while that runs. If it was over by then, the next write is awaited.
+/// The delay after a write, to strike before or during its sync. If the sync has ended, the next write is awaited.
 const WRITES_LOOK: std::ops::Range<Duration> = Duration::ZERO..Duration::from_micros(500);
 
 /// How often it looks for a new leader. Drawn, so that one is met before its first record or a few records later.

@@ -10,8 +10,8 @@ use crate::nodes::Role;
 use crate::view::ClusterView;
 use crate::workload::pipeline::transactional_id;
 
-/// Draws from `roles` (a node's place in the list is its index here) whom `selector` means: sorted, and empty if there is nobody.
-/// `is_up` tells who runs: chance prefers them, since breaking what is broken shows nothing.
+/// Draws from `roles` (a node's place in the list is its index here) whom `selector` means: sorted, and empty if there
+/// is nobody. `is_up` tells who runs: chance prefers them, since breaking what is broken shows nothing.
 pub(crate) fn select(
     selector: &Selector,
     roles: &[Role],
@@ -131,12 +131,12 @@ mod tests {
     }
 
     #[test]
-    fn chance_prefers_who_runs() {
+    fn random_selection_prefers_running_brokers() {
         assert!(draws("random broker").iter().all(|drawn| drawn.len() == 1 && drawn[0] < 4));
     }
 
     #[test]
-    fn all_means_all() {
+    fn selectors_resolve_to_the_nodes_that_they_name() {
         assert_eq!(draws("all nodes")[0], [0, 1, 2, 3, 4, 5]);
         assert_eq!(draws("all brokers")[0], [0, 1, 2, 3, 4]);
         assert_eq!(draws("all clients")[0], [6, 7]);
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_that_nobody_leads_selects_nobody() {
+    fn a_leaderless_partition_selects_no_broker() {
         assert!(draws("leader of orders/0")[0].is_empty());
     }
 }

@@ -1,14 +1,14 @@
 //! Watches a run for the conditions that faults wait for.
 //!
-//! A condition is noticed inside the task that meets it. The fault begins when the driver is next scheduled, so that task
-//! runs on at least to its next `await`.
+//! A condition is noticed inside the task that meets it. The fault begins when the driver is next scheduled, so that
+//! task runs on at least to its next `await`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use evidence::Entry;
 use model::coverage;
-use scenarios::{Condition, ExtendedScenario, Goal, Reach};
+use scenarios::{Condition, Goal, Reach, Spec};
 use sim::{Confined, ProcessId};
 use tokio::sync::Notify;
 
@@ -34,7 +34,7 @@ struct State {
 }
 
 impl Triggers {
-    pub(crate) fn new(scenario: &ExtendedScenario) -> Triggers {
+    pub(crate) fn new(scenario: &Spec) -> Triggers {
         let is_used = scenario.all_faults().iter().any(|fault| fault.trigger.is_some());
         Triggers(Arc::new(Shared { is_used, state: Confined::new(State::default()), met: Notify::new() }))
     }

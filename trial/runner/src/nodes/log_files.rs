@@ -48,8 +48,8 @@ pub(super) fn segment_base(name: &str) -> Option<Offset> {
     name.strip_suffix(".log").filter(|digits| digits.len() == 20)?.parse().ok().map(Offset)
 }
 
-/// The directory of each log whose directory name ends with `suffix`. A partition that has two is left out, because only
-/// its broker knows which one it uses.
+/// The directory of each log whose directory name ends with `suffix`. A partition that has two is left out, because
+/// only its broker knows which one it uses.
 pub(super) fn directories(disk: &DiskState, roots: &[String], suffix: &str) -> BTreeMap<PartitionId, String> {
     let mut found: BTreeMap<PartitionId, Option<String>> = BTreeMap::new();
     for root in roots {

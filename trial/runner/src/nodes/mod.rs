@@ -252,8 +252,8 @@ impl Nodes {
     }
 
     /// Whether this node may lose its metadata log and its vote. A quorum of three or more can tolerate that for one
-    /// voter at a time. Damage may go unnoticed, so another voter has its turn only after this one was wiped and has caught
-    /// up. After the voters have changed, no voter may, nor just before three voters become two.
+    /// voter at a time. Damage may go unnoticed, so another voter has its turn only after this one was wiped and has
+    /// caught up. After the voters have changed, no voter may, nor just before three voters become two.
     pub(crate) fn may_lose_quorum_state(&mut self, member: usize, view: &ClusterView) -> bool {
         let Some(config) = &self.members[member].config else { return true };
         let config = config.lock();

@@ -111,7 +111,7 @@ fn record_contents(nodes: &Nodes, member: usize, directory: String, contents: St
         base: header.base_offset,
         end: header.end_offset(),
         epoch: header.leader_epoch,
-        crc: if header.record_count == 0 { 0 } else { header.crc },
+        crc: if header.record_count == 0 || storage::repair::is_restored_marker(header) { 0 } else { header.crc },
         codec: (0 < header.record_count && !header.is_control()).then(|| header.compression()),
     });
     let (start, end, batches) = (contents.start, contents.end, batches.collect());

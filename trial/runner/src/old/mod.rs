@@ -4,8 +4,8 @@
 //! logs       before the brokers start: partition directories, written with `storage` as a broker would have left them
 //! requests   after the topics are created: aborted transactions, as ordinary requests
 //! ```
-//! A broker adopts a partition directory that belongs to no topic yet. The replicas are not known before the topic exists, so every broker
-//! gets every directory, and those that it does not need are removed afterwards.
+//! A broker adopts a partition directory that belongs to no topic yet. The replicas are not known before the topic
+//! exists, so every broker gets every directory, and those that it does not need are removed afterwards.
 
 mod logs;
 mod requests;

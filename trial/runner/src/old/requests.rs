@@ -54,7 +54,7 @@ pub(super) async fn send(
     topics
 }
 
-/// Writes one aborter's share of the transactions. They are not in the history, so a client that reads one has read an invented record.
+/// Writes one aborter's share of the transactions. They are not in the history, so a read of one counts as invented.
 async fn abort(host: &SimHost, config: &ClientConfig, scenario: &Scenario, aborter: u32) {
     let topics = scenario.topics.iter().map(|topic| (Arc::<str>::from(topic.name.as_str()), topic.partitions));
     let partitions: Vec<_> =

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use miette::miette;
 use scenarios::{
-    Change, ChangeKind, Condition, Expect, ExtendedFault, ExtendedKind, ExtendedScenario, FaultKind, Goal, Moment,
-    NodeFault, Old, Reach, Reconfigure, Scenario, Span,
+    Change, ChangeKind, Condition, Expect, FaultAction, FaultKind, FaultSpec, Goal, Moment, NodeFault, Old, Reach,
+    Reconfigure, Scenario, Span, Spec,
 };
 
 use super::Profile;
@@ -27,7 +27,7 @@ const KEYS_OF_RANDOM: &[&str] = &[
 
 /// # Errors
 /// Names everything in the scenario that is impossible on real processes.
-pub fn check(scenario: &ExtendedScenario, source: &str) -> miette::Result<()> {
+pub fn check(scenario: &Spec, source: &str) -> miette::Result<()> {
     let Scenario { cluster, old, security, changes, .. } = &scenario.base;
     let is_compacted = cluster.config.contains_key("log.cleanup.policy") || changes.iter().any(Change::compacts_topic);
     let parts = [
@@ -57,16 +57,15 @@ pub fn check(scenario: &ExtendedScenario, source: &str) -> miette::Result<()> {
 }
 
 /// What the fault needs that a real cluster lacks.
-pub(crate) fn impossible_fault(fault: &ExtendedFault) -> Option<String> {
+pub(crate) fn impossible_fault(fault: &FaultSpec) -> Option<String> {
     match &fault.kind {
-        ExtendedKind::Base(FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. })))
+        FaultAction::Base(FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. })))
             if with.contains_key(RELEASE) =>
         {
             return Some("an earlier release".into());
         }
-        ExtendedKind::Base(FaultKind::Node(_) | FaultKind::Network(_)) | ExtendedKind::LateRequests(_) => {}
-        kind @ ExtendedKind::Base(FaultKind::Clock(_)) if kind.selectors().iter().all(|(_, of)| of.means_clients()) => {
-        }
+        FaultAction::Base(FaultKind::Node(_) | FaultKind::Network(_)) | FaultAction::LateRequests(_) => {}
+        kind @ FaultAction::Base(FaultKind::Clock(_)) if kind.selectors().iter().all(|(_, of)| of.means_clients()) => {}
         kind => return Some(format!("the fault {}", kind.key())),
     }
     match &fault.trigger.as_ref()?.after {
@@ -108,9 +107,9 @@ fn is_observable(goal: &Goal) -> bool {
 }
 
 /// A random scenario without what is impossible, and without the bounds, which depend on the rest.
-pub fn possible_part(mut scenario: ExtendedScenario) -> ExtendedScenario {
+pub fn possible_part(mut scenario: Spec) -> Spec {
     let is_configuration =
-        |fault: &ExtendedFault| matches!(fault.kind.base(), Some(FaultKind::Node(NodeFault::Reconfigure(_))));
+        |fault: &FaultSpec| matches!(fault.kind.base(), Some(FaultKind::Node(NodeFault::Reconfigure(_))));
     let faults = scenario.all_faults().into_iter();
     scenario.set_faults(faults.filter(|fault| impossible_fault(fault).is_none() && !is_configuration(fault)));
     scenario.make_triggers_optional();
@@ -129,7 +128,7 @@ pub fn possible_part(mut scenario: ExtendedScenario) -> ExtendedScenario {
 }
 
 /// The scenario with time limits for this broker, and what had to be left out of it.
-pub(crate) fn adapt(scenario: &ExtendedScenario, profile: &Profile) -> (ExtendedScenario, Vec<String>) {
+pub(crate) fn adapt(scenario: &Spec, profile: &Profile) -> (Spec, Vec<String>) {
     let (mut scenario, mut left_out) = (scenario.clone(), Vec::new());
     let mut faults = scenario.all_faults();
     let needs_disk = |moment: &mut Moment| *moment != Moment::LeaderIsNew;
@@ -162,13 +161,13 @@ pub(crate) fn adapt(scenario: &ExtendedScenario, profile: &Profile) -> (Extended
 mod tests {
     use super::*;
 
-    fn scenario(rest: &str) -> ExtendedScenario {
+    fn scenario(rest: &str) -> Spec {
         let head = "title = 'T'\nteaches = 'T'\ntopics = [{ name = 'orders' }]\nproducers = [{ topic = 'orders' }]";
-        ExtendedScenario::parse("test", &format!("{head}\n{rest}")).unwrap()
+        Spec::parse("test", &format!("{head}\n{rest}")).unwrap()
     }
 
     #[test]
-    fn everything_that_is_impossible_is_named() {
+    fn every_unsupported_feature_is_reported() {
         let faults = "faults = [{ at = '1s', full_disk = 'broker 1' }, { at = '2s', crash = 'broker 1' }, \
                       { after = 'log truncated', pause = 'broker 2' }]\nchanges = [{ at = '1s', remove_voter = 1 }]";
         assert_eq!(
@@ -180,11 +179,11 @@ mod tests {
     }
 
     #[test]
-    fn the_possible_part_of_a_random_scenario_is_a_valid_scenario_that_can_run() {
+    fn the_supported_part_of_a_random_scenario_is_valid_and_can_run() {
         for seed in 0..500 {
-            let part = possible_part(ExtendedScenario::random(seed, scenarios::Profile::Standard));
+            let part = possible_part(Spec::random(seed, scenarios::Profile::Standard));
             assert!(part.config_warnings("", "").is_empty(), "seed {seed}");
-            check(&ExtendedScenario::parse(&format!("seed {seed}"), &part.to_toml()).unwrap(), "random").unwrap();
+            check(&Spec::parse(&format!("seed {seed}"), &part.to_toml()).unwrap(), "random").unwrap();
         }
     }
 }

@@ -17,8 +17,7 @@ use parking_lot::Mutex;
 use protocol::NO_ERROR;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::{
-    DescribeQuorumRequest, DescribeQuorumResponse, MetadataRequest, MetadataResponse, RequestMessage, topic_id,
-    topic_name,
+    AnyRequest, DescribeQuorumRequest, DescribeQuorumResponse, MetadataRequest, MetadataResponse, topic_id, topic_name,
 };
 use server::Config;
 use sim::SimHost;
@@ -158,7 +157,7 @@ impl State {
 }
 
 /// Repeats a request forever.
-async fn poll<R: RequestMessage + Sync>(
+async fn poll<R: AnyRequest + Sync>(
     host: &SimHost,
     endpoint: &Endpoint,
     (version, request): (i16, R),

@@ -1,7 +1,7 @@
 //! Bounds: what a scenario expects in numbers, measured from the trace.
 //!
-//! A partition is without a living leader from when the node that leads it dies, goes dark, stands still or stops, or the
-//! metadata name no leader, until another is elected or the same one is back. Who is only cut off is alive.
+//! A partition is without a living leader from when the node that leads it dies, goes dark, stands still or stops, or
+//! the metadata name no leader, until another is elected or the same one is back. Who is only cut off is alive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

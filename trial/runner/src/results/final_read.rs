@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_missing_if_it_is_cut_off_or_replaced_and_also_in_a_gap_unless_it_may_be_deleted() {
+    fn a_record_is_missing_if_truncated_replaced_or_in_a_gap_that_no_deletion_explains() {
         let count =
             |rest, (history, reader): (History, u64)| missing(&scenario(rest), &history, reader).values().sum::<u64>();
         assert_eq!(count("", history((0, 4), &[(0, 10), (1, 11), (2, 12), (3, 13)])), 0);

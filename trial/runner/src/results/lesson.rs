@@ -1,4 +1,4 @@
-//! What a lesson's runs must show: the surprise as the scenario is, and nothing to complain of once its line is changed.
+//! What a lesson's runs must show: the surprise as the scenario is, and no finding once its line is changed.
 
 use invariants::Outcome;
 use reports::Run;

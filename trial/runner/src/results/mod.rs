@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use evidence::History;
 use invariants::Violation;
 use reports::Run;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use sim::{Recording, Tally};
 
 use self::branch::BranchResults;
@@ -26,7 +26,7 @@ pub(crate) const WORKLOAD_BEGINS: &str = "the workload begins";
 #[derive(Debug)]
 pub struct Finished {
     /// The whole scenario. `run.scenario` is its base.
-    pub scenario: ExtendedScenario,
+    pub scenario: Spec,
     /// All that reports show: digest, verdicts, what was reached, the trace.
     pub run: Run,
     pub history: History,

@@ -100,8 +100,8 @@ impl Reached {
         }
     }
 
-    /// Adds what only the whole history shows. `last` is the process that read everything in the end, if it did, and `readers`
-    /// the processes of each consumer that was to read everything too.
+    /// Adds what only the whole history shows. `last` is the process that read everything in the end, if it did, and
+    /// `readers` the processes of each consumer that was to read everything too.
     pub(crate) fn judge_history(&mut self, history: &Table, last: Option<u64>, readers: &[BTreeSet<u64>]) {
         for row in history.rows() {
             let is_failure = row.told.is_some() && matches!(row.outcome, Outcome::Fail | Outcome::Info);

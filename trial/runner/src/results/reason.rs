@@ -90,8 +90,8 @@ fn event(entry: &Entry) -> String {
     words
 }
 
-/// A sentence without numbers and names: `broker 2 lost 3 of orders/0` is `broker # lost # of topic/#`. Lists of numbers are one,
-/// and what is told after the first clause is left out: it says more of the run than of the bug.
+/// A sentence without numbers and names: `broker 2 lost 3 of orders/0` is `broker # lost # of topic/#`. Lists of
+/// numbers are one, and what is told after the first clause is left out: it says more of the run than of the bug.
 fn shape<'a>(text: &str, topics: impl Iterator<Item = &'a str>) -> String {
     let mut text = text.split([';', '(', '\n']).next().unwrap_or("").trim().to_owned();
     for topic in topics {

@@ -1,6 +1,6 @@
-//! What became of a run's records, read from its history: which were acknowledged, never read, written twice, read again or out of order.
+//! The outcome of a run's records, from its history: acknowledged, unread, duplicated, reread or read out of order.
 //!
-//! Only records of the scenario's producers count, and only what its consumers read: not the look at everything when a run is over.
+//! Only records of the scenario's producers count, and only what its consumers read: not the final read of the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -41,8 +41,8 @@ impl Finished {
 }
 
 impl Records {
-    /// `consumers`: for each consumer, or group of them, the processes of the history that it was. `last_reader`: the process that read
-    /// everything in the end, if one did.
+    /// `consumers`: for each consumer, or group of them, the processes of the history that it was. `last_reader`: the
+    /// process that read everything in the end, if one did.
     pub(crate) fn of(
         history: &History,
         notes: &[Note],

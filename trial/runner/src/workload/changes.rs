@@ -269,8 +269,8 @@ impl Administrator<'_> {
     async fn run_program(&self, seed: u64) {
         let Administrator { host, config, .. } = *self;
         let mut client = ProgramClient::new(host.clone(), &config.bootstrap, &host.name().replace(' ', "-"));
-        let (options, themes) = (conform::Options::new(Versions::all()), conform::ExtendedTheme::all());
-        client.run(&conform::generate_extended(seed, &options, &themes), self.replicas).await;
+        let (options, themes) = (conform::Options::new(Versions::all()), conform::ProgramTheme::all());
+        client.run(&conform::generate_with(seed, &options, &themes), self.replicas).await;
         self.wrong_responses.lock().extend_from_slice(client.malformed_responses());
         while let Err(error) = client.clean_up().await {
             *self.last_error.lock() = Some(error);

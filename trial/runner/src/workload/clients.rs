@@ -9,7 +9,7 @@ use futures_util::future::LocalBoxFuture;
 use invariants::Clue;
 use model::Time;
 use parking_lot::Mutex;
-use scenarios::{ExtendedScenario, ReadFrom, Sleep};
+use scenarios::{ReadFrom, Sleep, Spec};
 use sim::{SimHost, Stream};
 
 use super::WorkloadContext;
@@ -85,7 +85,7 @@ pub(crate) struct SleepingConsumer {
 /// What a kind needs to start, and what it reports to the run.
 pub(crate) struct Starter<'a> {
     pub(crate) nodes: &'a mut Nodes,
-    pub(crate) scenario: &'a ExtendedScenario,
+    pub(crate) scenario: &'a Spec,
     pub(crate) context: &'a WorkloadContext,
     pub(crate) windows: &'a Windows,
     pub(crate) code: &'a UserCode,
@@ -172,7 +172,7 @@ impl Starter<'_> {
 /// What a kind needs to finish.
 pub(crate) struct Finishing<'a> {
     pub(crate) nodes: &'a Nodes,
-    pub(crate) scenario: &'a ExtendedScenario,
+    pub(crate) scenario: &'a Spec,
     pub(crate) context: &'a WorkloadContext,
     /// Known in [`Stage::Read`].
     pub(crate) ends: EndOffsets,

@@ -179,8 +179,8 @@ async fn anywhere<H: ClientHost>(host: &H, consumer: &mut client::Consumer<H>, p
     }
 }
 
-/// The earliest and the latest offset. They go to the trace and not to the history, where the response of a deposed leader
-/// would look like a stale read.
+/// The earliest and the latest offset. They go to the trace and not to the history, where the response of a deposed
+/// leader would look like a stale read.
 async fn list_offsets<H: ClientHost>(
     host: &H,
     consumer: &mut client::Consumer<H>,

@@ -1,6 +1,6 @@
 //! A client whose requests are legal but extreme: names that are empty, or as long as the protocol allows.
 //!
-//! It ignores the responses, since faults may be under way. What counts is that no node panics and no invariant is violated.
+//! It ignores the responses, since faults may be under way. No node may panic, and no invariant may be violated.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,9 +1,9 @@
-//! A job: a short-lived client that starts again and again. Each run leaves producers, transactions and groups for the brokers to clean up.
+//! A job: a short-lived, repeated client. Each run leaves producers, transactions and groups for brokers to clean up.
 //!
 //! ```text
 //!   sleep ─▶ write as a new idempotent producer ─▶ write transactions ─▶ read in a group ─▶ sleep …
 //! ```
-//! A step that fails is not repeated. Between two runs the job has no connection and no timer, so simulated days cost little.
+//! A failed step is not repeated. Between runs the job has no connection and no timer, so simulated days cost little.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -190,7 +190,7 @@ impl Job {
             }
         }
         member.commit_all().await;
-        // Otherwise it would seem to own its partitions still when the group has expired and counts its generations again.
+        // Otherwise it would still seem to own its partitions after the group expires and its generations restart.
         self.context.recorder.notice(host.world_time(), member.identity.process(), Action::Crash);
         member.consumer.close().await;
     }

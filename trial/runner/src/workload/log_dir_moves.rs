@@ -7,7 +7,7 @@ use evidence::What;
 use host::Host;
 use model::{Endpoint, Time};
 use protocol::ErrorCode;
-use scenarios::{ExtendedScenario, LogDirMove};
+use scenarios::{LogDirMove, Spec};
 use sim::{SimHost, World};
 
 use super::changes::{Changes, LastError, PAUSE};
@@ -27,7 +27,7 @@ struct Mover {
 }
 
 /// Starts an administrator for each move, which `changes` then waits for. Time zero is `zero`.
-pub(crate) fn start(world: &World, scenario: &ExtendedScenario, zero: Time, bootstrap: &[Endpoint], changes: &Changes) {
+pub(crate) fn start(world: &World, scenario: &Spec, zero: Time, bootstrap: &[Endpoint], changes: &Changes) {
     let time = |(place, planned): (usize, &LogDirMove)| {
         let mut stream = world.stream(&format!("log_dir_moves/{place}"));
         (zero + super::phases::draw(planned.at, &mut stream), place)

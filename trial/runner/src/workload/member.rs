@@ -1,4 +1,4 @@
-//! A consumer in a group: it processes what it reads and commits it, and after the run goes on until its group has committed all.
+//! A group consumer: it processes and commits what it reads, and continues after the run until all is committed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -97,6 +97,9 @@ impl ConsumerTask {
             }
             self.processes.lock().insert(member.identity.process());
         }
+        if member.consumer.assignment().next().is_some() {
+            member.record_leaving();
+        }
         member.consumer.close().await;
         Ok(())
     }
@@ -138,14 +141,19 @@ impl<H: ClientHost> Member<H> {
         member
     }
 
-    /// Closes its consumer, and goes on with another one.
-    async fn restart(mut self, join: impl Fn() -> GroupConsumer<H>) -> Member<H> {
+    /// Without this it would still own its partitions when its group expires and the generations start over.
+    fn record_leaving(&self) {
         let keys = self.consumer.assignment().map(key_of).collect();
         self.record_notice(Action::Revoked(Membership {
             group: self.group.clone(),
             generation: self.generation,
             keys,
         }));
+    }
+
+    /// Closes its consumer, and goes on with another one.
+    async fn restart(mut self, join: impl Fn() -> GroupConsumer<H>) -> Member<H> {
+        self.record_leaving();
         self.consumer.close().await;
         self.consumer = join();
         self.introduce();
@@ -193,7 +201,7 @@ impl<H: ClientHost> Member<H> {
         self.commit_offsets(self.consumer.uncommitted()).await;
     }
 
-    /// Commits every position, as the Java consumer does. An offset of a consumer group expires unless it is committed again.
+    /// Commits every position, as the Java consumer does. A consumer group's offset expires unless committed again.
     pub(super) async fn commit_all(&mut self) {
         let position = |partition: &TopicPartition| {
             Some((partition.clone(), GroupOffset::new(self.consumer.position(partition)?)))

@@ -26,7 +26,7 @@ pub(crate) struct Windows {
 }
 
 impl Windows {
-    /// Those of a scenario whose workload begins at `zero`: one phase after the other, each length drawn from its own stream.
+    /// Consecutive phases for a workload that begins at `zero`. Each length comes from its own random stream.
     pub(crate) fn new(scenario: &Scenario, zero: Time, world: &World) -> Windows {
         let mut begin = zero;
         let phases = scenario.phases.iter().map(|phase| {

@@ -3,8 +3,8 @@
 //! ```text
 //!   poll ─▶ begin ─▶ send results ─▶ send offsets ─▶ commit      or abort, and read the same again
 //! ```
-//! Each result says of which record it is. So whoever reads all results can tell whether each record has one: the history needs to know
-//! nothing else of pipelines. The offsets have a process of their own in the history, since a process asks one thing at a time.
+//! Each result names its input record, so reading all results shows whether each record has one: the history needs
+//! nothing else about pipelines. Offsets have their own process there, since a process has one request at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -181,7 +181,7 @@ impl PipelineTask {
         }
         let mut committer = Identity::new(&self.context.recorder, ClientStatus::default());
         let (mut writer, mut aborts_in_a_row) = (None, 0);
-        // Right after a transaction its offsets may still be undecided, and a question for them waits: it is asked once there is no work.
+        // Right after a transaction its offsets may be pending, which blocks a fetch of them, so fetch them when idle.
         let mut has_work = false;
         while has_work || !self.has_processed_all(&mut member).await {
             self.rest_after_work(&host, &mut member.consumer);
@@ -233,7 +233,7 @@ impl PipelineTask {
                     }
                     host.sleep(AFTER_FENCING).await;
                 }
-                // As a process that is started again: what is open is settled first, and then it asks from where to go on.
+                // Like a restarted process: it first ends the open transaction, then fetches its offsets.
                 writer = None;
                 std::mem::replace(&mut member.consumer, self.join(&host)).close().await;
                 member.introduce();

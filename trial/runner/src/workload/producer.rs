@@ -1,7 +1,7 @@
 //! A producer: numbered records at a steady rate, now and then several at once.
 //!
-//! It waits for its answers before it goes on, as long as its client tries; what was due meanwhile is left out, and counted. So a key's records
-//! have one order, which readers must see.
+//! It waits for its answers before it goes on, as long as its client tries; what was due meanwhile is left out, and
+//! counted. So a key's records have one order, which readers must see.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -33,7 +33,7 @@ const BURST_MAX: u64 = 5;
 /// Of a producer that pipelines: how long after one request the next follows.
 const PIPELINE_GAP: Duration = Duration::from_micros(50);
 
-/// One record in so many is large, unless its scenario says otherwise: it spans sectors of a disk, and segments of a network.
+/// One record in this many is large, unless its scenario says otherwise: it spans disk sectors and network segments.
 const LARGE_ODDS: u64 = 10;
 const LARGE_BYTES_MAX: u64 = 4_000;
 
@@ -169,7 +169,7 @@ impl ProducerTask {
         Ok(())
     }
 
-    /// Skips the records that have been due for a whole interval at `now`. Returns when the first was due, and their number.
+    /// Skips records overdue by a whole interval at `now`. Returns when the first was due, and their number.
     fn skip_overdue(&self, now: Time) -> (Time, u64) {
         let (mut next_due, interval_ns) = (self.next_due.lock(), self.interval_ns());
         let (due, count) = (*next_due, now.min(self.to).0.saturating_sub(next_due.0) / interval_ns);

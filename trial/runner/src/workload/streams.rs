@@ -6,7 +6,7 @@ use client::{ConsumerConfig, GroupConfig, GroupConsumer, StreamsEvent, StreamsTh
 use evidence::Annotation;
 use model::streams::{InternalTopic, Subtopology, TaskSet, Topology};
 use parking_lot::Mutex;
-use scenarios::{ExtendedScenario, StreamsGroup};
+use scenarios::{Spec, StreamsGroup};
 
 use super::ClientHost;
 
@@ -15,7 +15,7 @@ use super::ClientHost;
 pub(crate) struct StreamsGroups(Arc<[(StreamsGroup, Mutex<Vec<String>>)]>);
 
 impl StreamsGroups {
-    pub(crate) fn new(scenario: &ExtendedScenario) -> StreamsGroups {
+    pub(crate) fn new(scenario: &Spec) -> StreamsGroups {
         StreamsGroups(scenario.streams_groups.iter().map(|group| (group.clone(), Mutex::default())).collect())
     }
 

@@ -1,4 +1,4 @@
-//! `traffic.between_faults`: producers send at their full rate only in surges, around faults and changes in the cluster.
+//! `traffic.between_faults`: producers send at their full rate only in surges, around faults and cluster changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,8 +80,8 @@ impl Surges {
         }
     }
 
-    /// The time until which a producer pauses unless a surge begins, if it sent `count` records at `sent` and would send
-    /// the next one at `due`.
+    /// The time until which a producer pauses unless a surge begins, if it sent `count` records at `sent` and would
+    /// send the next one at `due`.
     pub(crate) fn pause_until(&self, sent: Time, count: u32, due: Time) -> Option<Time> {
         let shared = self.0.as_ref().filter(|shared| shared.state.lock().end < due)?;
         Some(sent + shared.interval * count).filter(|until| due < *until)

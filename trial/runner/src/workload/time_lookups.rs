@@ -43,7 +43,7 @@ impl TimeLookups {
         }
     }
 
-    /// Looks up the timestamp of a random record, or a millisecond beside it, and traces the result. False if that fails.
+    /// Looks up a random record's timestamp, or a millisecond beside it, and traces the result. False if that fails.
     pub(super) async fn look_up<H: ClientHost>(
         &self,
         host: &H,

@@ -1,4 +1,4 @@
-//! `trial bench --counts`: the work for each request. Unlike its time it is the same on every machine, so CI can limit it.
+//! `trial bench --counts`: the work per request. Unlike its time it is the same on every machine, so CI can limit it.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use miette::miette;
-use scenarios::Scenario;
+use runner::Runner;
+use scenarios::Spec;
 use sim::Tally;
 use trial::Options;
 
@@ -42,9 +43,9 @@ pub(super) struct FaultFree {
 
 impl FaultFree {
     pub(super) fn measure(with_trace: bool) -> miette::Result<FaultFree> {
-        let scenario = Scenario::parse("bench", SCENARIO)?;
+        let scenario = Spec::parse("bench", SCENARIO)?;
         let options = Options { source: "bench".into(), without_trace: !with_trace, ..Options::default() };
-        let (finished, usage) = measured(|| trial::run(&scenario, 1, &options));
+        let (finished, usage) = measured(|| Runner::new(&scenario).options(&options).run(1));
         if !finished.is_as_expected() {
             let why = finished.run.disappointments().join("; ");
             return Err(miette!("the fault-free run is not as expected: {why}"));

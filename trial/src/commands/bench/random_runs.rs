@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use scenarios::{ExtendedScenario, Profile};
+use runner::Runner;
+use scenarios::{Profile, Spec};
 use sim::Tally;
 use trial::{Finished, Options};
 
@@ -76,5 +77,5 @@ impl RandomRuns {
 /// One run of the profile.
 pub(super) fn run(seed: u64, without_trace: bool) -> Finished {
     let options = Options { source: "bench".into(), without_trace, ..Options::default() };
-    trial::run_extended(&ExtendedScenario::random(seed, PROFILE), seed, &options)
+    Runner::new(&Spec::random(seed, PROFILE)).options(&options).run(seed)
 }

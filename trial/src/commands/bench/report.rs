@@ -1,4 +1,4 @@
-//! The report of `trial bench`: every round, beside an earlier run and with the estimates of criterion if there are any.
+//! The report of `trial bench`: every round, beside an earlier run and with criterion's estimates if there are any.
 
 use std::path::PathBuf;
 
@@ -62,8 +62,8 @@ impl Report {
     pub(super) fn write(self, rounds: &[Figures]) -> miette::Result<String> {
         let Report { folder, name, criterion, earlier } = self;
         let mut method = vec![
-            "All parts of a round are measured one after the other in one process. Costs are in CPU time; the unit is a bare echo, a \
-             round trip of 64 bytes between two nodes on madsim."
+            "All parts of a round are measured one after the other in one process. Costs are in CPU time; the unit is \
+             a bare echo, a round trip of 64 bytes between two nodes on madsim."
                 .to_owned(),
         ];
         if !criterion.is_empty() {

@@ -10,7 +10,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use miette::miette;
 use model::Bug;
-use scenarios::{ExtendedScenario, Generator};
+use scenarios::{Generator, Spec};
 use trial::real::{self, Broker};
 use trial::{Finished, Options};
 
@@ -44,7 +44,8 @@ pub(crate) struct Arguments {
     /// The number of processes [default: one per CPU; with --on, one cluster at a time]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
-    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk, steady (two days) or users (risky settings)
+    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk, steady (two days) or users
+    /// (risky settings)
     #[arg(long, value_name = "P", default_value = "standard", value_parser = parse_profile)]
     profile: Generator,
     /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. An interrupted campaign resumes when it
@@ -218,7 +219,7 @@ fn run(arguments: &Arguments) -> miette::Result<Exit> {
     fuzz.finish()
 }
 
-fn run_on(broker: &Broker, scenario: &ExtendedScenario, seed: u64, file: &Path) -> miette::Result<Finished> {
+fn run_on(broker: &Broker, scenario: &Spec, seed: u64, file: &Path) -> miette::Result<Finished> {
     let options = Options { source: file.display().to_string(), ..Options::default() };
     let (finished, logs) = real::run(broker, scenario, seed, &options)?;
     if let Some(folder) = file.parent().filter(|_| !finished.is_as_expected()) {

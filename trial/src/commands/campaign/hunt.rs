@@ -23,7 +23,13 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", default_value_t = SEEDS_DEFAULT, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// The first seed, or `new` for seeds that no earlier campaign has used
-    #[arg(long, value_name = "S", default_value_t = 1, value_parser = super::parse_first_seed, conflicts_with = "known")]
+    #[arg(
+        long,
+        value_name = "S",
+        default_value_t = 1,
+        value_parser = super::parse_first_seed,
+        conflicts_with = "known"
+    )]
     from: u64,
     /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
@@ -46,7 +52,8 @@ pub(crate) struct Arguments {
     /// Run only what has found each bug before: the scenarios that --store wrote, or the seeds that --pin wrote
     #[arg(long, value_name = "DIR|FILE", conflicts_with_all = ["seeds", "pin"])]
     known: Option<PathBuf>,
-    /// With --known DIR: each bug must also show in this many variations of its scenario, with unrelated clients, claims and faults
+    /// With --known DIR: each bug must also show in this many variations of its scenario, with unrelated clients,
+    /// claims and faults
     #[arg(long, value_name = "N", default_value_t = 0, requires = "known")]
     vary: u64,
     /// The seed of the first variation, or `new`
@@ -55,7 +62,8 @@ pub(crate) struct Arguments {
     /// Write the seed that found each bug to a file, for --known with the same build
     #[arg(long, value_name = "FILE")]
     pin: Option<PathBuf>,
-    /// Write a shrunk scenario for each bug to this folder, for --known. Skips bugs that have one, unless they are named
+    /// Write a shrunk scenario for each bug to this folder, for --known. Skips bugs that have one, unless they are
+    /// named
     #[arg(long, value_name = "DIR")]
     store: Option<PathBuf>,
     /// The time limit for shrinking one scenario

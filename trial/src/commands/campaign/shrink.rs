@@ -1,4 +1,4 @@
-//! `trial shrink`: the smallest scenario that still violates the same invariant in the same way, by runs in other processes.
+//! `trial shrink`: the smallest scenario that still violates the same invariant in the same way, using other processes.
 
 use std::path::PathBuf;
 use std::time::Duration;

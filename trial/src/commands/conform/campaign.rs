@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use conform::{
-    Broker, Case, Coverage, Difference, ExtendedTheme, Finding, Intended, Options, Pace, Remote, Reply, compare,
-    confirm_once, explain, generate_extended, investigate, record,
+    Broker, Case, Coverage, Difference, Finding, Intended, Options, Pace, ProgramTheme, Remote, Reply, compare,
+    confirm_once, explain, generate_with, investigate, record,
 };
 use miette::IntoDiagnostic;
 use parking_lot::{Mutex, RwLock};
@@ -23,7 +23,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 const PROGRAMS_NAMED_MAX: usize = 10;
 
 pub(super) enum Programs {
-    Generated { options: Options, themes: Vec<ExtendedTheme>, first_seed: u64, count: u64 },
+    Generated { options: Options, themes: Vec<ProgramTheme>, first_seed: u64, count: u64 },
     Saved(Vec<Case>),
 }
 
@@ -133,7 +133,7 @@ impl<'a> Campaign<'a> {
         let case = match &self.programs {
             Programs::Generated { options, themes, first_seed, count } => {
                 let seed = first_seed.checked_add(index).filter(|_| index < *count)?;
-                Case { name: format!("seed {seed}"), program: generate_extended(seed, options, themes), expected: None }
+                Case { name: format!("seed {seed}"), program: generate_with(seed, options, themes), expected: None }
             }
             Programs::Saved(cases) => cases.get(usize::try_from(index).ok()?)?.clone(),
         };

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! DIR/index.html   lesson-1.html …   style.css   script.js
-//! DIR/runs/lesson-1/seed-1.html      the report of a run; seed-1-change-1.html shows it beside the one with the line changed
+//! DIR/runs/lesson-1/seed-1.html      the report of a run; seed-1-change-1.html shows it beside the changed run
 //! ```
 //! Without script the pages show everything; with it a reader chooses an answer first, then changes the line.
 
@@ -88,7 +88,7 @@ fn show(folder: &Path, number: usize, lesson: &Lesson, seed: u64) -> miette::Res
         write_file(&folder.join(&link), html.as_bytes()).map(|()| link)
     };
     let played = play(lesson, None, seed, &source)?;
-    let link = write("", reports::report(played.run(), &played.finished.history))?;
+    let link = write("", reports::run_page(&played.finished.scenario, played.run(), &played.finished.history))?;
     let before = Page { played, link };
     let after = (1..).zip(&lesson.changes).map(|(place, change)| {
         let played = play(lesson, Some(change), seed, &source)?;

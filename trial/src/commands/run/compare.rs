@@ -57,7 +57,7 @@ pub(crate) fn compare(arguments: &Arguments) -> miette::Result<Exit> {
             print(&format!("  {finding}\n"));
         }
     }
-    let page = reports::comparison_extended(
+    let page = reports::comparison_page(
         [&first.scenario, &second.scenario],
         (&first.run, &first.history),
         (&second.run, &second.history),

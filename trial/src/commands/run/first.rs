@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use miette::miette;
+use runner::Runner;
 use scenarios::catalogue;
 use trial::Options;
 
@@ -18,7 +19,8 @@ pub(crate) fn first() -> miette::Result<Exit> {
     let NamedScenario { scenario, .. } = read_scenario(entry.path)?;
     let seed = scenario.seed.unwrap_or(SEED_DEFAULT);
     let name = entry.name();
-    let mut finished = trial::run_extended(&scenario, seed, &Options { source: name.to_owned(), ..Options::default() });
+    let mut finished =
+        Runner::new(&scenario).options(&Options { source: name.to_owned(), ..Options::default() }).run(seed);
     let page = write_report(&report_folder(Path::new(REPORTS), name, seed), &finished)?;
     let program = program();
     // After `cargo run` there may be no `trial` on the path.

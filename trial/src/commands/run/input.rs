@@ -6,7 +6,7 @@ use campaigns::replay::Replay;
 use campaigns::saved::SavedRun;
 use miette::miette;
 use model::Bug;
-use scenarios::{ExtendedScenario, Setting};
+use scenarios::{Setting, Spec};
 use trial::{Fork, Options};
 
 use super::SEED_DEFAULT;
@@ -77,7 +77,7 @@ fn of_saved(saved: &SavedRun, flags: &Flags) -> miette::Result<Replay> {
     if saved.is_edited() || !flags.settings.is_empty() {
         let text =
             flags.settings.iter().try_fold(saved.text.clone(), |text, setting| setting.apply(&saved.source, &text))?;
-        let scenario = ExtendedScenario::parse(&saved.source, &text)?;
+        let scenario = Spec::parse(&saved.source, &text)?;
         scenario
             .config_warnings(&saved.source, &text)
             .iter()

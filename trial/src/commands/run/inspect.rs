@@ -15,7 +15,8 @@ pub(crate) struct Arguments {
     /// A folder that `trial run --report` wrote
     #[arg(value_name = "RUN")]
     run: PathBuf,
-    /// What to show, such as 'broker 2', orders/0, orders, metadata, 'group billing' or transaction [default: everything]
+    /// What to show, such as 'broker 2', orders/0, orders, metadata, 'group billing' or transaction [default:
+    /// everything]
     #[arg(value_name = "SUBJECT")]
     subjects: Vec<String>,
     /// The event after which to look [default: the first violation, or else the last event]

@@ -9,7 +9,8 @@ use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Run, View};
-use scenarios::{ExtendedScenario, Setting};
+use runner::Runner;
+use scenarios::{Setting, Spec};
 use trial::Finished;
 
 use super::input::{Flags, Input};
@@ -50,7 +51,7 @@ pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
 pub(crate) struct LoadedRun {
     pub(crate) run: Run,
     pub(crate) history: History,
-    pub(crate) scenario: ExtendedScenario,
+    pub(crate) scenario: Spec,
     pub(crate) manifest: Manifest,
     pub(crate) folder: PathBuf,
 }
@@ -78,7 +79,7 @@ pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> mi
     }
     let Changes { settings, plant, may_try_further_seeds } = changes;
     let Input { replay, saved } = Input::read(name, &Flags { seed, settings: &settings, plant, forks: &[] })?;
-    let run = |seed| trial::run_extended_branch(&replay.scenario, seed, &replay.options, &replay.branch(&[]));
+    let run = |seed| Runner::new(&replay.scenario).options(&replay.options).branch(&replay.branch(&[])).run(seed);
     let Finished { scenario, run, history, .. } = match saved {
         Some(saved) => {
             let mut repeated = saved.repeat(replay, print_stderr);
@@ -98,7 +99,7 @@ pub(super) fn read_run(path: &Path) -> miette::Result<LoadedRun> {
     #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
     let file =
         std::fs::File::open(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;
-    let (scenario, run, history) = reports::read_extended(BufReader::new(file)).map_err(|error| {
+    let (scenario, run, history) = reports::load(BufReader::new(file)).map_err(|error| {
         miette!(
             help = "`trial run … --report DIR` saves a run in DIR",
             "{} is not a saved run: {error}",

@@ -149,7 +149,7 @@ impl Generator<'_> {
         let output = stream.pick(&busy_topics(&self.judged_outputs(usage))).map(|topic| topic.to_string());
         let tenths = match kind {
             Kind::CrashLeader => 10..25,
-            // Long enough for another controller, and then another leader, to be elected. Clients still reach the old one.
+            // Long enough for a new controller and then a new leader to be elected. Clients still reach the old one.
             Kind::IsolateLeader => 45..55,
             Kind::SlowNetwork | Kind::LateProduce => 10..20,
             Kind::Pause | Kind::JumpClock => 10..40,
@@ -224,7 +224,7 @@ impl Generator<'_> {
     }
 }
 
-/// Leaves out the topics that get few records, such as one for dead letters: a fault could wait long for their next request.
+/// Skips topics with few records, such as one for dead letters: a fault could wait long for their next request.
 fn busy_topics(partitions: &[(Partition, usize)]) -> Vec<&str> {
     let mut records = BTreeMap::new();
     partitions.iter().for_each(|(partition, count)| *records.entry(&*partition.topic).or_insert(0) += count);

@@ -16,7 +16,7 @@ impl Director<'_> {
         self.wait_patiently(self.patience(), || self.with_traffic(Traffic::last_work).flatten() > Some(since)).await
     }
 
-    /// Waits for `time`, counted from the end of the timeouts that the application has to wait for. False if that passes.
+    /// Waits for `time`, counted from the end of the timeouts that the application must await. False if that passes.
     pub(super) async fn wait_patiently(&self, time: Duration, is_met: impl Fn() -> bool) -> bool {
         let nominal = self.world.now() + time;
         let mut deadline = nominal;

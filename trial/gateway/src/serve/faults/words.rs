@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use audit::{REFUSABLE, Trigger, error_by_name};
-use protocol::ExtendedKey;
+use protocol::wire::Key;
 use scenarios::{ClockOffset, PartitionName, Selector, Span};
 
 use crate::serve::Signal;
@@ -154,7 +154,7 @@ fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, Strin
             }
             let (error, is_lasting) =
                 error.strip_suffix(" until the client gives up").map_or((error, false), |error| (error, true));
-            if is_lasting && trigger.apis() != [ExtendedKey::Produce] {
+            if is_lasting && trigger.apis() != [Key::Produce] {
                 return Err("only a Produce can fail until the client gives up".into());
             }
             let unknown = || format!("unknown error {error:?}; write Kafka's name, such as NOT_ENOUGH_REPLICAS");
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_be_ignored_is_refused() {
+    fn words_that_would_be_ignored_are_refused() {
         for (words, message) in [
             ("drop the next Produce for 5s", "write, for example"),
             ("fail the next Metadata with NOT_CONTROLLER", "only these requests"),

@@ -8,10 +8,10 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use miette::{IntoDiagnostic, WrapErr, bail, miette};
-use model::{ScramMechanism, Secret};
+use model::{ClientAuth, ScramMechanism, Secret, Store, TlsSettings};
 use security::jwt::Keys;
 use security::{ANONYMOUS, Mechanism, Protocol};
-use tls::generate::Authority;
+use tls_core::generate::Authority;
 
 use crate::serve::Terminator;
 
@@ -113,18 +113,10 @@ fn read_keys(file: &Path) -> miette::Result<Keys> {
         .map_err(|why| miette!("cannot use the keys in {}: {why}", file.display()))
 }
 
-#[cfg(not(feature = "tls"))]
-fn server(_: &Authority, _: &[&str]) -> Result<tls::Server, String> {
-    Err("TLS needs the feature `cli` of the crate `trial`, which builds OpenSSL".into())
-}
-
-#[cfg(feature = "tls")]
-fn server(authority: &Authority, hosts: &[&str]) -> Result<tls::Server, String> {
-    use model::{ClientAuth, Store, TlsSettings};
-
+fn server(authority: &Authority, hosts: &[&str]) -> Result<tls_core::Server, String> {
     let store = |pem| Some(Store::Inline { key: "the generated store", pem: Secret::new(pem) });
     let (keystore, truststore) = (store(authority.keystore("localhost", hosts)?), store(authority.truststore()));
-    tls::Server::new(&TlsSettings {
+    tls_core::Server::new(&TlsSettings {
         keystore,
         truststore,
         client_auth: ClientAuth::Requested,
@@ -153,7 +145,10 @@ fn client_settings(
     if protocol.has_sasl() {
         let (name, module) = (MECHANISM.name(), MECHANISM.login_module());
         parts.push([
-            format!("sasl.mechanism={name}\nsasl.jaas.config={module} required username=\"{user}\" password=\"{password}\";\n"),
+            format!(
+                "sasl.mechanism={name}\nsasl.jaas.config={module} required username=\"{user}\" \
+                     password=\"{password}\";\n"
+            ),
             format!("sasl.mechanism={name}\nsasl.username={user}\nsasl.password={password}\n"),
         ]);
     }

@@ -10,7 +10,8 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use model::{Planted, ScramCredential, ScramMechanism, Secret, Timestamp};
 use protocol::messages::{ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, string};
-use protocol::{ErrorCode, Header, Request, Response, decode_request, frame_size};
+use protocol::wire::{Request, Response, decode_request};
+use protocol::{ErrorCode, Header, frame_size};
 use security::jwt::{self, Keys, TokenRules};
 use security::{Accounts, Exchange, LoginError, Mechanism, Step, scram};
 
@@ -19,7 +20,7 @@ use crate::serve::traffic::proxy::REQUEST_BYTES_MAX;
 
 /// What clients authenticate with.
 pub struct Terminator {
-    tls: Option<tls::Server>,
+    tls: Option<tls_core::Server>,
     has_sasl: bool,
     /// The first one is the user of a client with neither SASL nor a certificate.
     users: Vec<(String, Secret)>,
@@ -31,12 +32,12 @@ pub struct Terminator {
 impl Terminator {
     /// # Errors
     /// If the operating system gives no random numbers.
-    pub fn new(tls: Option<tls::Server>, has_sasl: bool, users: Vec<(String, Secret)>) -> io::Result<Terminator> {
+    pub fn new(tls: Option<tls_core::Server>, has_sasl: bool, users: Vec<(String, Secret)>) -> io::Result<Terminator> {
         let iterations = *ScramCredential::ITERATIONS.start();
         let mut credentials = BTreeMap::new();
         for (user, password) in &users {
             for mechanism in ScramMechanism::ALL {
-                let salt = tls::generate::random()?.to_be_bytes();
+                let salt = tls_core::generate::random()?.to_be_bytes();
                 let salted = scram::salted_password(mechanism, password.expose(), &salt, iterations);
                 credentials.insert((mechanism, user.clone()), scram::credential(mechanism, &salted, &salt, iterations));
             }
@@ -52,7 +53,7 @@ impl Terminator {
     }
 
     pub(crate) fn accept(self: &Arc<Self>) -> io::Result<Terminated> {
-        let tls = self.tls.as_ref().map(tls::Server::accept).transpose()?;
+        let tls = self.tls.as_ref().map(tls_core::Server::accept).transpose()?;
         let (requests, responses, for_client) = Default::default();
         Ok(Terminated { terminator: self.clone(), tls, requests, responses, for_client, stage: Stage::New, end: None })
     }
@@ -72,7 +73,7 @@ impl Terminator {
 /// One connection.
 pub(crate) struct Terminated {
     terminator: Arc<Terminator>,
-    tls: Option<tls::Session>,
+    tls: Option<tls_core::Session>,
     /// Incomplete frames.
     requests: BytesMut,
     responses: BytesMut,
@@ -137,7 +138,7 @@ impl Terminated {
     }
 
     fn log_in_by_certificate(&mut self) -> io::Result<[Bytes; 2]> {
-        let subject = self.tls.as_ref().and_then(tls::Session::subject);
+        let subject = self.tls.as_ref().and_then(tls_core::Session::subject);
         let first = self.terminator.users.first().map(|(user, _)| user.as_str());
         let user = subject.as_deref().and_then(|subject| subject.strip_prefix("CN=")).or(first).unwrap_or_default();
         let header = Header { api_key: ApiKey::SaslHandshake as i16, version: 1, correlation_id: -1, client_id: None };
@@ -180,7 +181,7 @@ impl Terminated {
         let Stage::Exchanging(mechanism, exchange) = std::mem::replace(&mut self.stage, Stage::Open) else {
             return Err(invalid("it sent SaslAuthenticate without SaslHandshake"));
         };
-        let (user, outcome) = match self.terminator.step(exchange, message, tls::generate::random()?, now) {
+        let (user, outcome) = match self.terminator.step(exchange, message, tls_core::generate::random()?, now) {
             Ok(Step::Continue(next, message)) => {
                 self.stage = Stage::Exchanging(mechanism, next);
                 return self
@@ -229,7 +230,7 @@ impl Terminated {
 
     fn respond(&mut self, header: &Header, response: SaslAuthenticateResponse) -> io::Result<()> {
         let parts =
-            protocol::encode_response(header, &Response::SaslAuthenticate(response)).map_err(io::Error::other)?;
+            protocol::wire::encode_response(header, &Response::SaslAuthenticate(response)).map_err(io::Error::other)?;
         self.for_client.extend(parts.concat());
         Ok(())
     }

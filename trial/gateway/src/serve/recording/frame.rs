@@ -3,8 +3,8 @@
 //! ```text
 //! kind u8, long u64, short u32, length u32, checksum of these u32, checksum of the bytes u32, bytes
 //! ```
-//! Numbers are little-endian; checksums are the low half of XXH3. The head has its own checksum, so a damaged length is not
-//! taken for the end of the file.
+//! Numbers are little-endian; checksums are the low half of XXH3. The head has its own checksum, so a damaged length is
+//! not taken for the end of the file.
 
 use std::io::{self, Write};
 

@@ -3,11 +3,11 @@
 //! ```text
 //! {"trial_recording":2,"scenario":"…","seed":7,…}\n      a line of JSON: the world
 //! kind, tick, connection, length, sums, bytes            each input, in the order in which the world heard it
-//! kind, tick, connection, length, sums, checksum         and of what the world sent, enough to see where another run parts
+//! kind, tick, connection, length, sums, checksum         each output, enough to see where another run diverges
 //! ```
-//! A record has one sum of its head and one of the rest, so a damaged length is not taken for the end of the file. Format 1 has no sums.
-//! Numbers are little-endian. The last one is the end, with the digest of the run; without it the run was cut short, and is played up to there.
-//! Earlier releases kept a cluster as such a recording (`is_kept`), with the records of each later session behind the end.
+//! A record's head and body have separate sums (none in format 1), so a damaged length is not taken for the file's end.
+//! Numbers are little-endian. The last record is the end, with the run's digest; a run without it is replayed up to the
+//! cut. Earlier releases kept a cluster as such a recording (`is_kept`), with later sessions after the end.
 
 pub(super) mod frame;
 pub(super) mod replay;
@@ -88,7 +88,8 @@ pub enum RecordingError {
     #[error("{path} is not a recording of `trial serve`")]
     Foreign { path: PathBuf },
     #[error(
-        "{path} has format {found}, but this release reads formats 1 to {VERSION}; replay it with the release that wrote it"
+        "{path} has format {found}, but this release reads formats 1 to {VERSION}; \
+         replay it with the release that wrote it"
     )]
     OtherVersion { path: PathBuf, found: u32 },
     #[error("{path} is damaged at byte {position}; restore it, or discard the rest with `truncate -s {position}`")]
@@ -339,7 +340,7 @@ impl Recorded {
         is_known
     }
 
-    /// The run did not stop after all. It was asked something at that moment, and is asked something now: the world takes the same course.
+    /// The run did not stop after all. It got a command at that moment and gets one now, so it takes the same course.
     fn forget_stop(&mut self) {
         self.digest = None;
         // Several may have asked at once.
@@ -371,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_and_what_was_cut_short_up_to_there() {
+    fn a_recording_round_trips_and_a_truncated_one_is_read_up_to_the_cut() {
         let folder = tempfile::tempdir().unwrap();
         let address: SocketAddr = "127.0.0.1:9093".parse().unwrap();
         let header = Header::new("title = \"…\"".into(), "x".into(), 7, vec![address], true, Timestamp(5));

@@ -41,7 +41,7 @@ impl Replay {
         Replay { inputs: recorded.inputs, sent: recorded.sent, is_whole, last, difference, images }
     }
 
-    /// Reads a folder of `--record`, or the last session in a folder of `--data`. Also returns the recorded header and digest.
+    /// Reads a `--record` folder, or the last session of a `--data` folder. Also gives the recorded header and digest.
     ///
     /// # Errors
     /// If there is no recording, or it or its starting disks are damaged.

@@ -1,7 +1,7 @@
-//! The file that stores a cluster's simulated disks: a log of changes. docs/internals/simulation.md describes the format.
+//! The file that stores a cluster's simulated disks: a log of changes. docs/internals/simulation.md has the format.
 //!
-//! Changes count once a commit record follows them. So a kill at any moment leaves the disks of all servers as they were at one
-//! instant, which is the same to them as a crash of all processes.
+//! Changes count once a commit record follows them. So a kill at any moment leaves the disks of all servers as they
+//! were at one instant, which is the same to them as a crash of all processes.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flipped_bit_is_refused_with_its_place() {
+    fn a_flipped_bit_is_refused_with_its_position() {
         let (file, ends) = three_commits();
         for at in 0..file.len() {
             let mut flipped = file.to_vec();

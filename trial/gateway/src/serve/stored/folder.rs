@@ -98,7 +98,8 @@ impl Folder {
         let Some((recorded, _lock)) = self.old.take() else {
             if self.stored.as_ref().is_some_and(|stored| bytes.is_some() && bytes != stored.cluster.migrated_bytes) {
                 tell(&format!(
-                    "warning   an earlier release changed {} after the migration; it is ignored. To migrate it, move it to another directory",
+                    "warning   an earlier release changed {} after the migration; it is ignored. To migrate it, move \
+                     it to another directory",
                     path.display()
                 ));
             }
@@ -168,8 +169,8 @@ impl Store {
         Ok(())
     }
 
-    /// Rewrites the file if most of it is outdated. Call it right after [`Store::save`]. True if it did: the last session's
-    /// starting disks are gone then, and so is its recording.
+    /// Rewrites the file if most of it is outdated. Call it right after [`Store::save`]. True if it did: the last
+    /// session's starting disks are gone then, and so is its recording.
     pub(crate) fn compact(&mut self, exports: &Exports) -> Result<bool, RecordingError> {
         if self.length < self.retry_at || self.length < SLACK_BYTES + 2 * disks::whole_length(exports) {
             return Ok(false);
@@ -217,7 +218,7 @@ fn read_disks(path: PathBuf, bytes: Option<u64>) -> Result<Stored, RecordingErro
     Stored::parse(content.into(), path)
 }
 
-/// Writes and syncs the next file of disks. Without the sync, a power loss after the rename could lose the whole cluster.
+/// Writes and syncs the next file of disks. Otherwise a power loss after the rename could lose the whole cluster.
 fn write_next<T>(
     folder: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<T>,

@@ -12,7 +12,7 @@ use crate::serve::recording::replay::Difference;
 use crate::serve::recording::{Header, Recorded, RecordingError};
 use crate::serve::{Command, Input, Output, Outside, Pace};
 
-/// Ticks between two saves while no response waits for one. This bounds what a kill loses of records sent with `acks=0`.
+/// Ticks between saves while no response waits for one. This bounds what a kill loses of records sent with `acks=0`.
 const SAVE_INTERVAL: u64 = 16;
 
 /// Real clients, and a folder that has everything they were told.

@@ -10,8 +10,9 @@ use bytes::Bytes;
 use client::{Admin, ClientError};
 use host::Host;
 use model::{Acl, AclFilter, AclOperation, PatternType, Permission, QuotaEntity, QuotaKey, ResourceType};
-use protocol::messages::{ApiKey, RequestMessage, SaslAuthenticateRequest};
-use protocol::{Header, Request};
+use protocol::Header;
+use protocol::messages::{AnyRequest, ApiKey, SaslAuthenticateRequest};
+use protocol::wire::Request;
 use scenarios::{Range, SecurityAction, SecurityChange};
 use server::{Config, Mechanism, Protocol};
 use sim::{SimHost, World};
@@ -156,7 +157,7 @@ pub(crate) fn api_of(frame: &[u8]) -> Option<ApiKey> {
     ApiKey::try_from(i16::from_be_bytes(*frame.get(LENGTH_BYTES..)?.first_chunk()?)).ok()
 }
 
-pub(crate) fn encode(header: &Header, request: &impl RequestMessage) -> io::Result<Bytes> {
+pub(crate) fn encode(header: &Header, request: &impl AnyRequest) -> io::Result<Bytes> {
     let client_id = header.client_id.clone().unwrap_or_default();
     protocol::encode_request(header.version, header.correlation_id, &client_id, request).map_err(io::Error::other)
 }
@@ -189,7 +190,7 @@ impl Access {
         match api_of(&frame).filter(|_| !self.users.is_empty()) {
             Some(ApiKey::SaslAuthenticate) => {
                 let Ok((header, Request::SaslAuthenticate(request))) =
-                    protocol::decode_request(frame.slice(LENGTH_BYTES..))
+                    protocol::wire::decode_request(frame.slice(LENGTH_BYTES..))
                 else {
                     return Ok(frame);
                 };

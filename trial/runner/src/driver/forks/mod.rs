@@ -1,6 +1,6 @@
 //! Applies the forks of a run, and collects what its [`Branch`] asks for.
 //!
-//! Nothing here sets a timer, wakes a task or draws a number before a fork is due. That keeps the run identical up to the fork.
+//! Nothing here sets a timer, wakes a task or draws a number before a fork is due, so the run is identical until then.
 
 mod states;
 mod steps;

@@ -1,9 +1,9 @@
 //! Faults at a step: a write, a sync or a message.
 //!
-//! Fault model. A server crashes or loses power instead of taking the step, and restarts a second later. A write or sync fails
-//! once, and a server that gives up because of it is restarted. A message of any node is lost, with its connection. A server is
-//! isolated for long enough to lose its session. The workload lasts until the cluster has had time to recover, so that a second
-//! fault can hit the recovery. The user's applications count as servers.
+//! Fault model. A server crashes or loses power instead of taking the step, and restarts a second later. A write or
+//! sync fails once, and a server that gives up because of it is restarted. A message of any node is lost, with its
+//! connection. A server is isolated for long enough to lose its session. The workload lasts until the cluster has had
+//! time to recover, so that a second fault can hit the recovery. The user's applications count as servers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -7,8 +7,8 @@
 //! mistakes     old_disk, unmounted, duplicate, misconfigure
 //! inspection   reads the disks, for "acknowledged records are never deleted without an order"
 //! ```
-//! Unlike other faults, a procedure waits for the cluster, so it is a task. Procedures run one at a time, in the order in which they
-//! were due. Those that are unfinished when the workload ends are completed after the other faults are healed.
+//! Unlike other faults, a procedure waits for the cluster, so it is a task. Procedures run one at a time, in the order
+//! they were due. Those unfinished when the workload ends are completed after the other faults are healed.
 
 mod inspection;
 mod mistakes;
@@ -169,7 +169,7 @@ async fn carry_out(session: &Session, job: Job) -> Result<(), Skipped> {
     Ok(())
 }
 
-/// Adapts the nodes to a cluster that grows: internal topics get their default replication factor, which follows its size.
+/// Adapts the nodes to a growing cluster: internal topics get their default replication factor, which follows its size.
 pub(crate) fn prepare(plans: &mut [Plan], scenario: &Scenario) {
     if scenario.late_brokers().is_empty() {
         return;

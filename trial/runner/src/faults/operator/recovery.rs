@@ -103,7 +103,7 @@ pub(super) async fn lose_voters(
     Ok(())
 }
 
-/// The survivor joins the new cluster, which has none of its partitions. Then the operator takes back all that it has set aside.
+/// The survivor joins the new cluster, which has none of its partitions. Then the operator restores what it set aside.
 async fn reset_and_undo(session: &Session, survivor: usize, pause: Duration) {
     session.stop(&[survivor]).await;
     session.note_of(survivor, OperatorStep::LeftCluster);
@@ -150,8 +150,8 @@ async fn flip_bit(session: &Session, member: usize) -> std::io::Result<()> {
     file.sync().await
 }
 
-/// Waits until one of `survivors` has the whole metadata log, and every partition has an in-sync replica that is not `lost`. From then
-/// on, any loss of committed data is the broker's fault.
+/// Waits until one of `survivors` has the whole metadata log, and every partition has an in-sync replica that is not
+/// `lost`. From then on, any loss of committed data is the broker's fault.
 async fn find_survivor(session: &Session, survivors: &[usize], lost: &[usize]) -> Result<usize, Skipped> {
     let is_kept = |id: &BrokerId| lost.iter().all(|&member| session.id(member) != *id);
     let find = |view: ClusterView| {

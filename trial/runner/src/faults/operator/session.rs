@@ -180,8 +180,8 @@ impl Session {
         self.nodes.servers().filter(|&member| voters.iter().any(|voter| voter.id == self.id(member))).collect()
     }
 
-    /// `broker quorum add`. A first attempt may be refused as a duplicate of one that a change of controller then undoes, so the
-    /// result is read back.
+    /// `broker quorum add`. A first attempt may be refused as a duplicate of one that a change of controller then
+    /// undoes, so the result is read back.
     pub(super) async fn add_voter(&self, member: usize) {
         let (node, endpoint) = (self.id(member), self.nodes.config(member).listener);
         let added = self.request("a node to be added to the voters", move |admin| {

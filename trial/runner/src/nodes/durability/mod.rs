@@ -4,7 +4,7 @@
 //! The names that lead to it must be synced too, and not removed since.
 //!
 //! A log is checked when it reports an offset. If one of its segments or markers or a journal file is then replaced,
-//! reused or removed, it is checked again just before the next sync on its node completes: only a sync could hide the harm.
+//! reused or removed, it is rechecked just before its node's next sync completes: only a sync could hide the harm.
 //!
 //! Records that even the page cache lacks are left to the invariants of recovery and of the disks' contents.
 

@@ -1,8 +1,8 @@
 //! The user's own code on simulated machines.
 //!
-//! An application starts from its beginning whenever its machine starts. If it returns an error, it is restarted after a
-//! second, as by a service manager. The run fails if that happens before any fault, or still in the second half of the
-//! drain. An application that returns `Ok` is done.
+//! An application starts from its beginning whenever its machine starts. If it returns an error, it is restarted after
+//! a second, as by a service manager. The run fails if that happens before any fault, or still in the second half of
+//! the drain. An application that returns `Ok` is done.
 
 mod context;
 mod net;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use model::Time;
 use parking_lot::Mutex;
-use scenarios::ExtendedScenario;
+use scenarios::Spec;
 use sim::{SimHost, World};
 
 pub use self::context::Context;
@@ -40,7 +40,7 @@ pub struct UserCode {
 }
 
 impl UserCode {
-    pub(crate) fn check_covers(&self, scenario: &ExtendedScenario) -> Result<(), String> {
+    pub(crate) fn check_covers(&self, scenario: &Spec) -> Result<(), String> {
         let mut names = scenario.applications.iter().map(|application| &application.name);
         let Some(name) = names.find(|name| !self.applications.contains_key(*name)) else { return Ok(()) };
         Err(format!("application {name} has no code; add it with Simulation::application({name:?}, …)"))
@@ -48,7 +48,7 @@ impl UserCode {
 }
 
 /// All applications drain for the same time, since one may need another.
-pub(crate) fn drain_time(scenario: &ExtendedScenario) -> Duration {
+pub(crate) fn drain_time(scenario: &Spec) -> Duration {
     scenario.applications.iter().map(scenarios::Application::drain_time).max().unwrap_or_default()
 }
 

@@ -16,7 +16,7 @@ use model::{Endpoint, QuotaKey, Time};
 use parking_lot::Mutex;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use protocol::messages::{FetchRequest, MetadataRequest, ProduceRequest, RequestMessage, Uuid, topic_name};
+use protocol::messages::{AnyRequest, FetchRequest, MetadataRequest, ProduceRequest, Uuid, topic_name};
 use protocol::{ErrorCode, NO_ERROR};
 use server::Mechanism;
 use sim::SimHost;
@@ -118,7 +118,7 @@ impl<'a> Visit<'a> {
         Ok(())
     }
 
-    pub(super) async fn call<R: RequestMessage>(
+    pub(super) async fn call<R: AnyRequest>(
         &mut self,
         channel: &mut Channel<SimHost>,
         version: i16,

@@ -71,7 +71,7 @@ impl ApiProbe {
                 .find(|need| format!("{:?}", need.resource).eq_ignore_ascii_case(&denied.replace('_', "")));
             return vec![seen(need.unwrap_or(first), name, false)];
         }
-        // The topic has been deleted, or this broker does not know it yet. One that is not registered gives the second error.
+        // The topic was deleted, or this broker does not know it yet. An unregistered one gives the second error.
         if self.request.contains("$id")
             && errors.any(|error| ["UNKNOWN_TOPIC_ID", "NOT_LEADER_OR_FOLLOWER"].contains(&error))
         {

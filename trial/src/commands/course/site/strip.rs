@@ -39,7 +39,8 @@ pub(super) fn strip(played: &LessonRun, lesson: &Lesson, top: usize) -> String {
         if to - from < 0.8 * length {
             let _ = write!(
                 svg,
-                "<rect class=\"fault\" x=\"{:.1}\" y=\"0\" width=\"{:.1}\" height=\"{HEIGHT}\"><title>{}</title></rect>",
+                "<rect class=\"fault\" x=\"{:.1}\" y=\"0\" width=\"{:.1}\" \
+                 height=\"{HEIGHT}\"><title>{}</title></rect>",
                 x(from),
                 x(to) - x(from),
                 escape(&moment.what)

@@ -1,12 +1,13 @@
 //! One recorded connection: matches the chunks that the gateway sent with the requests that wait.
 //!
-//! Responses come in the order of their requests. A chunk has one or more whole responses, unless it is a piece of a large
-//! one. Each response includes its correlation id, so a checksum that fits also says which requests were answered.
+//! Responses come in request order. A chunk has one or more whole responses, unless it is a piece of a large one. Each
+//! response includes its correlation id, so a checksum that fits also says which requests were answered.
 
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use protocol::{Header, NO_ERROR, Request, decode_request, next_frame};
+use protocol::wire::{Request, decode_request};
+use protocol::{Header, NO_ERROR, next_frame};
 
 use super::effects::{Model, Pending};
 use super::produce::{BatchResponse, Part, Search};

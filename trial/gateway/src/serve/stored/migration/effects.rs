@@ -4,7 +4,8 @@ use bytes::Bytes;
 use model::{BatchHeader, Timestamp, batches};
 use protocol::consumer_protocol::Subscription;
 use protocol::messages::{ProduceRequest, StrBytes};
-use protocol::{ErrorCode, Header, Request};
+use protocol::wire::Request;
+use protocol::{ErrorCode, Header};
 use scenarios::Scenario;
 
 use super::log::{Entry, Evidence};
@@ -202,8 +203,8 @@ impl Model {
             let (name, settings) = (topic.name.clone(), topic.settings.clone());
             if 0 < unconfirmed {
                 contents.warnings.push(format!(
-                    "{name}: the recording confirms no offset for {unconfirmed} records (acks=0, or no readable response); they \
-                     are kept in order of arrival"
+                    "{name}: the recording confirms no offset for {unconfirmed} records (acks=0, or no readable \
+                     response); they are kept in order of arrival"
                 ));
             }
             contents.topics.push(Topic { name, replicas: topic.replicas, settings, partitions });

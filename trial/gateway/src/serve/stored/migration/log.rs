@@ -1,7 +1,7 @@
 //! One partition of the recorded cluster: which batches it had, at which offsets.
 //!
-//! A batch whose response was guessed has a known offset. The others are placed in order of arrival: into the gaps between
-//! known offsets, or at the end.
+//! A batch whose response was guessed has a known offset. The others are placed in order of arrival: into the gaps
+//! between known offsets, or at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,8 +118,8 @@ impl Log {
         self.order.iter().map(|index| &self.entries[*index]).filter(|entry| entry.evidence != Evidence::Unlikely)
     }
 
-    /// For each entry near this one, nearest first: its request, and by how much this one's offset would change if the other
-    /// were on the other side of it.
+    /// For each entry near this one, nearest first: its request, and by how much this one's offset would change if the
+    /// other were on the other side of it.
     pub(super) fn neighbours(&self, index: usize) -> Vec<(u64, i64)> {
         let Some(place) = self.place_of(index) else { return Vec::new() };
         let at = |place: Option<usize>| Some(&self.entries[*self.order.get(place?)?]);
@@ -154,7 +154,7 @@ impl Log {
         self.end = anchor.map(|place| &self.entries[self.order[place]]).map_or(0, |entry| entry.base + entry.count);
         let mut tail = self.order.split_off(anchor.map_or(0, |place| place + 1));
         if evidence == Evidence::Confirmed {
-            // Older records at or above this offset: the recorded cluster itself had lost them, as after an unclean election.
+            // Older records at or above this offset: the recorded cluster lost them, as after an unclean election.
             tail.retain(|index| !is_older(&self.entries[*index]));
         }
         let (mut confirmed, mut others): (Vec<_>, Vec<_>) =
@@ -184,8 +184,8 @@ impl Log {
         self.order.push(index);
     }
 
-    /// Takes the entries out of `others` that best fill a gap which existed at `tick`. Entries that ended before `newest`
-    /// cannot be at the end of the log.
+    /// Takes the entries out of `others` that best fill a gap which existed at `tick`. Entries that ended before
+    /// `newest` cannot be at the end of the log.
     fn fillers(&self, others: &mut Vec<usize>, gap: i64, tick: u64, newest: u64) -> Vec<usize> {
         let Ok(gap @ 1..) = usize::try_from(gap) else { return Vec::new() };
         let mut candidates: Vec<usize> =
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answered_batch_is_not_crowded_out_by_unanswered_ones() {
+    fn a_batch_with_a_response_is_not_displaced_by_batches_without_one() {
         // With a gap of 41 or 44 the log is understood; with 100 it is not.
         for gap in [41, 44, 100] {
             let mut log = Log::default();

@@ -1,15 +1,15 @@
 //! Migrates a cluster that an earlier release kept as a recording.
 //!
-//! A recording has every request, but of the responses only lengths and checksums. Replaying it needs the exact broker that
-//! answered, so the migration works out what the requests did, and writes the result to a new cluster:
+//! A recording has every request, but of the responses only lengths and checksums. Replaying it needs the exact broker
+//! that answered, so the migration works out what the requests did, and writes the result to a new cluster:
 //!
 //! ```text
 //!  requests ──▶ effects.rs ──▶ topics.rs, log.rs, transactions.rs, offsets.rs ──▶ Contents ──▶ rebuild.rs ──▶ disks
 //!                  ▲ verdicts
 //!  checksums ─▶ connection.rs   guesses each response (produce.rs, responses.rs) and compares its checksum
 //! ```
-//! The guesses describe the responses of the releases that wrote such recordings. They must not follow later changes of the
-//! broker. Where no guess fits, a record is kept rather than dropped, and the report says so.
+//! The guesses describe the responses of the releases that wrote such recordings. They must not follow later changes of
+//! the broker. Where no guess fits, a record is kept rather than dropped, and the report says so.
 
 mod connection;
 mod effects;
@@ -128,8 +128,8 @@ pub(crate) fn migrate(recorded: &Recorded, cluster: Cluster) -> Result<(Vec<u8>,
     warnings.extend(done.warnings);
     let mut report = vec![
         format!("migrated  {topics} topics, {} records and {} committed offsets", done.records, done.offsets),
-        "note      not carried over: topic ids, leader epochs, replica placement, group members, producer ids and faults; \
-         restart clients that are still running"
+        "note      not carried over: topic ids, leader epochs, replica placement, group members, producer ids and \
+         faults; restart clients that are still running"
             .to_owned(),
     ];
     report.extend(warnings.iter().map(|warning| format!("warning   {warning}")));

@@ -1,7 +1,7 @@
 //! The committed offsets of the recorded cluster.
 //!
-//! OffsetCommit version 10 names topics by id, and no request pairs an id with a name. So each id is matched with the topic
-//! that fits best: one that its group subscribed to, that has the partitions, and whose logs ended where the client read.
+//! OffsetCommit v10 names topics by id, and no request pairs an id with a name. So each id gets the best-fitting topic:
+//! one that its group subscribed to, that has the partitions, and whose logs ended where the client read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,8 +89,8 @@ impl Offsets {
             if let Some((offset, _)) = value.as_ref().filter(|own| lowest != Some(*own)) {
                 let names: Vec<&str> = candidates.iter().map(|index| topics.all[*index].name.as_str()).collect();
                 warnings.push(format!(
-                    "group {group} committed offset {offset} for partition {partition} of a topic that it named by id, one of \
-                     {names:?}; it may read records again"
+                    "group {group} committed offset {offset} for partition {partition} of a topic that it named by id, \
+                     one of {names:?}; it may read records again"
                 ));
             }
             for topic in candidates {

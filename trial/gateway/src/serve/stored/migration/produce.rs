@@ -1,7 +1,7 @@
 //! Guesses the Produce responses behind a recorded checksum.
 //!
-//! The first guess is that every batch got the offset which its order of arrival predicts. The search then varies one thing
-//! at a time: which batches were refused, which other requests came first, one offset, one log start, the append time.
+//! The first guess is that every batch got the offset that its arrival order predicts. Then it varies one thing at a
+//! time: which batches were refused, which other requests came first, one offset, one log start, the append time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -355,9 +355,10 @@ impl<'a> Search<'a> {
 
 #[cfg(test)]
 mod tests {
+    use protocol::Header;
     use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
     use protocol::messages::{ProduceResponse, string, topic_name};
-    use protocol::{Header, Response, encode_response};
+    use protocol::wire::{Response, encode_response};
 
     use super::*;
 

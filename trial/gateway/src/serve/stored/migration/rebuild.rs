@@ -1,8 +1,8 @@
 //! Writes migrated contents to a new simulated cluster, as a client would, and exports its disks.
 //!
-//! Records keep their offsets. Committed transactions become plain batches, aborted ones are written in a transaction that is
-//! aborted again, and each offset that a marker took is taken by an abort marker. A longer gap is closed, and committed
-//! offsets move with their records.
+//! Records keep their offsets. Committed transactions become plain batches, aborted ones are written in a transaction
+//! that is aborted again, and each offset that a marker took is taken by an abort marker. A longer gap is closed, and
+//! committed offsets move with their records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -119,7 +119,7 @@ struct Caller {
 
 impl Caller {
     /// Returns a response whose `code` is no reason to try again.
-    async fn call<R: RequestMessage + Sync>(
+    async fn call<R: AnyRequest + Sync>(
         &mut self,
         version: i16,
         request: &R,
@@ -150,7 +150,7 @@ impl Caller {
     }
 
     /// The same for a request that must succeed.
-    async fn demand<R: RequestMessage + Sync>(
+    async fn demand<R: AnyRequest + Sync>(
         &mut self,
         version: i16,
         request: &R,

@@ -1,14 +1,15 @@
 //! Guesses the responses to requests that change something, other than Produce.
 
 use protocol::messages::*;
-use protocol::{ErrorCode, Header, NO_ERROR, Request, Response, encode_response};
+use protocol::wire::{Request, Response, encode_response};
+use protocol::{ErrorCode, Header, NO_ERROR};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::serve::recording::Sent;
 
 /// Above the highest error code of the releases that kept recordings.
 const CODES_END: i16 = 135;
-/// Since version 5, CreateTopics lists the settings of a new topic. That is longer than this; error messages are shorter.
+/// Since version 5, CreateTopics lists a new topic's settings. That is longer than this; error messages are shorter.
 const SETTINGS_BYTES_MIN: usize = 700;
 
 /// What became of a request.
@@ -23,8 +24,8 @@ pub(super) enum Verdict {
     Unanswered,
 }
 
-/// The response if every part of the request has the error `code`; none if the request changes nothing. Ids that the broker
-/// chose are unknown, so with those only the length is right.
+/// The response if every part of the request has the error `code`; none if the request changes nothing. Ids that the
+/// broker chose are unknown, so with those only the length is right.
 pub(super) fn encode(header: &Header, request: &Request, code: i16) -> Option<Vec<u8>> {
     Some(encode_response(header, &response(header.version, request, code)?).ok()?.concat())
 }

@@ -55,7 +55,7 @@ impl Transactions {
         self.open(id).filter(|index| self.all[*index].producer == producer)
     }
 
-    /// The transaction that a request belongs to, which may begin with it. A fenced producer gets one that never commits.
+    /// The transaction of a request, which may begin with it. A fenced producer gets one that never commits.
     pub(super) fn join(&mut self, id: &str, producer: Producer, scope: &mut Scope<'_>) -> usize {
         let deadline = scope.tick.saturating_add(self.timeouts.get(id).copied().unwrap_or(u64::MAX));
         let new = Transaction { producer, deadline, active_at: scope.tick, ..Transaction::default() };

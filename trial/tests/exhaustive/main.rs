@@ -1,0 +1,35 @@
+//! The tests of `trial` that need an optimized build. CONTRIBUTING.md has the command.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+
+mod campaign;
+mod conform;
+mod course;
+mod coverage;
+mod damage;
+mod debugging;
+mod determinism;
+mod early_output;
+mod excuses;
+mod ledger;
+mod liveness;
+mod misuse;
+mod new;
+mod one_screen;
+mod own_code;
+mod permissions;
+mod planted;
+mod quoted_output;
+mod random;
+mod real;
+#[path = "../releases/mod.rs"]
+mod releases;
+mod saved_runs;
+mod scenario_files;
+mod serve;
+#[path = "../sources/mod.rs"]
+mod sources;
+mod throttle;
+mod verdicts;
+mod write_cost;
+
+use allocator as _;

@@ -1,0 +1,66 @@
+//! `trial test --time simulated` with shell commands. The wheel's tests have it with real clients.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+use super::application::test_in;
+use super::*;
+
+fn simulated(line: &str) -> (Option<i32>, String) {
+    test_in(&[], &["--time", "simulated", "--", "sh", "-c", line])
+}
+
+#[test]
+fn the_application_uses_the_clusters_clock_and_sleeps_take_no_real_time() {
+    // In real time it fails at once, so only the first run can leave the file.
+    let folder = tempfile::tempdir().unwrap();
+    let dates = folder.path().join("dates");
+    let line = format!("[ -e {0} ] || (date +%s; sleep 100; date +%s) > {0}; exit 3", dates.display());
+    let (code, printed) = simulated(&line);
+    assert!(
+        code == Some(1) && printed.contains("runs again in real time, because the application failed"),
+        "{printed}"
+    );
+    let dates: Vec<i64> = std::fs::read_to_string(dates).unwrap().lines().map(|date| date.parse().unwrap()).collect();
+    assert!((100..=101).contains(&(dates[1] - dates[0])), "{dates:?}");
+    // Otherwise the application's records would be refused, or certificates be out of date.
+    assert!((dates[0] - trial::serve::now().0 / 1_000).abs() < 600, "{dates:?}");
+}
+
+#[test]
+fn a_timer_that_is_not_simulated_is_named_and_the_test_runs_in_real_time() {
+    let (code, printed) = simulated("exec perl -e 'alarm 5; exit 3'");
+    assert!(code == Some(1) && printed.contains("running in real time, because perl uses alarm(2)"), "{printed}");
+
+    let (code, printed) = test_in(&[], &["--time", "simulated", "--long-faults", "--", "perl", "-e", "alarm 5"]);
+    assert!(code == Some(2) && printed.contains("the faults need simulated time, but perl uses"), "{printed}");
+}
+
+#[test]
+fn options_that_need_simulated_time_are_refused_without_it() {
+    for (file, words) in [
+        ("long_faults = true", "t.toml:2:15: --long-faults needs simulated time"),
+        ("fault = 'suspend application for 1h'", "a fault of the application's clock needs simulated time"),
+        ("time = 'fast'", "expected real or simulated"),
+        ("explore = true\nfaults = 'brokers'", "places its own faults"),
+    ] {
+        let (code, printed) = test_in(&[("t.toml", format!("command = 'true'\n{file}").as_bytes())], &["t.toml"]);
+        assert!(code == Some(2) && printed.contains(words), "{file}: {printed}");
+    }
+    trial::with_cluster(&[], |cluster| {
+        assert!(cluster.fault("jump the clock of application by +1h").unwrap_err().contains("--time simulated"));
+    });
+}
+
+#[test]
+fn no_process_outlives_a_test_that_is_killed() {
+    let folder = tempfile::tempdir().unwrap();
+    // It computes, so the test lasts.
+    let line = "setsid sh -c 'echo $$ > pid.new; mv pid.new pid; while :; do :; done' & wait";
+    let mut test = Command::new(TRIAL);
+    let mut test =
+        test.current_dir(&folder).args(["test", "--time", "simulated", "--", "sh", "-c", line]).spawn().unwrap();
+    let process = || std::fs::read_to_string(folder.path().join("pid")).unwrap_or_default();
+    wait_for("\n", process);
+    test.kill().and_then(|()| test.wait()).unwrap();
+    let stat = format!("/proc/{}/stat", process().trim());
+    wait_for(") Z ", || std::fs::read_to_string(&stat).unwrap_or(") Z ".into()));
+}
