@@ -1,7 +1,7 @@
 """Runs cargo-semver-checks on two folders of rustdoc JSON. Part of .ci/semver.
 
-The tool does not follow a re-export into another crate. So each released item of `trial` is compared with the crate that
-`trial` now takes it from, where it has the same path.
+The tool does not follow a re-export into another crate. So each released item of `trial` and `tls` is compared with the crate
+that it now comes from, where it has the same path.
 """
 
 import json
@@ -13,7 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-PARTS = ("runner", "campaigns", "gateway")
+PARTS = ("runner", "campaigns", "gateway", "tls_core")
+FACADES = ("trial", "tls")
 
 
 def root(crate: Any) -> Any:
@@ -21,20 +22,20 @@ def root(crate: Any) -> Any:
 
 
 def top_level(crate: Any) -> Iterator[tuple[int, str, str]]:
-    """The id, the name and the defining crate of each item in the root of `trial`."""
+    """The id, the name and the defining crate of each item in the root of a crate."""
     for number in root(crate)["inner"]["module"]["items"]:
         item = crate["index"][str(number)]
         use = item["inner"].get("use", {"name": item["name"], "source": ""})
         source = use["source"].split("::")[0]
-        yield number, use["name"], source if source in PARTS else "trial"
+        yield number, use["name"], source if source in PARTS else root(crate)["name"]
 
 
-def split_trial(released: Path, current: Path, out: Path) -> Iterator[Path]:
+def split(released: Path, current: Path, out: Path) -> Iterator[Path]:
     """Writes the released API as one file for each crate that has a part of it now."""
     homes = {name: home for _, name, home in top_level(json.loads(current.read_bytes()))}
     crate, parts = json.loads(released.read_bytes()), defaultdict(list)
     for number, name, _ in top_level(crate):
-        parts[homes.get(name, "trial")].append(number)
+        parts[homes.get(name, released.stem)].append(number)
     for home, items in parts.items():
         root(crate)["name"], root(crate)["inner"]["module"]["items"] = home, items
         file = out / f"{home}.json"
@@ -55,8 +56,9 @@ def is_compatible(tool: Path, released: Path, current: Path) -> bool:
 def main() -> None:
     tool, released, current = map(Path, sys.argv[1:])
     with tempfile.TemporaryDirectory() as folder:
-        files = [file for file in sorted(released.glob("*.json")) if file.stem != "trial"]
-        files += split_trial(released / "trial.json", current / "trial.json", Path(folder))
+        files = [file for file in sorted(released.glob("*.json")) if file.stem not in FACADES]
+        for name in FACADES:
+            files += split(released / f"{name}.json", current / f"{name}.json", Path(folder))
         results = [is_compatible(tool, file, current / file.name) for file in files]
     sys.exit(not all(results))
 

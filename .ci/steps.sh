@@ -27,7 +27,7 @@ with_system_openssl() {
   if pkg-config --exists openssl 2>/dev/null; then OPENSSL_NO_VENDOR=1 "$@"; else "$@"; fi
 }
 
-# For a command that would compile the same OpenSSL as the test build has, which takes minutes.
+# For a command that would compile the same OpenSSL as `cargo test` has, which takes minutes.
 with_built_openssl() {
   local root
   root=$(sed -n 's/^cargo:root=//p' "${CARGO_TARGET_DIR:-target}"/debug/build/openssl-sys-*/output | tail -n 1)

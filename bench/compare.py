@@ -128,7 +128,7 @@ def versions(options: argparse.Namespace) -> dict[str, str]:
     kafka = [path.stem.rpartition("-")[2] for path in options.jars.glob("kafka_*.jar")]
     java = re.search(r'"(.+?)"', output("java", "-version"))
     return {
-        "Trial": f"{output(options.broker, '--version').removeprefix('broker ')} ({commit or 'unknown commit'})",
+        "Trial": f"{output(options.broker, '--version').removeprefix('broker ').partition(' ')[0]} ({commit or 'unknown commit'})",
         "Apache Kafka": kafka[0] if kafka else "unknown",
         "Java": java[1] if java else "unknown",
     }

@@ -43,7 +43,7 @@ jobs:
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
           cargo build --profile dist --locked -p broker -p trial
       - name: Check that the tag is the version of the workspace
-        run: diff <(echo "trial ${GITHUB_REF_NAME#v}") <(target/dist/trial --version)
+        run: diff <(echo "trial ${GITHUB_REF_NAME#v}") <(target/dist/trial --version | cut -d' ' -f1,2)
       - name: Test the wheel
         run: packaging/python/test target/dist
       - name: Package

@@ -1,7 +1,7 @@
 //! A crate with its own scenario: a warehouse whose orders go through the log, and one invariant of its own.
 //!
-//! `tests/warehouse.rs` shows the three ways to put it on trial from `cargo test`: a scenario file, a promise of one's own over the
-//! history, and random scenarios. The environment says how much:
+//! `tests/warehouse.rs` shows the three ways to put it on trial from `cargo test`: a scenario file, a promise of one's
+//! own over the history, and random scenarios. The environment says how much:
 //!
 //! ```sh
 //! cargo test -p own-tale                       # a seed or a few each

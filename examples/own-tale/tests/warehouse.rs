@@ -7,7 +7,7 @@ use scenarios::{Profile, scenarios};
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tales/warehouse.toml");
 
 #[test]
-fn the_warehouse_keeps_every_promise_of_the_log() {
+fn the_warehouse_keeps_every_invariant_of_the_log() {
     trial::assert_scenario_seeds(SCENARIO, 1..=3);
 }
 
@@ -29,18 +29,20 @@ fn an_order_that_has_expired_is_not_forgotten() {
 }
 
 #[test]
-fn whatever_goes_wrong_the_promises_hold() {
+fn the_invariants_hold_under_any_faults() {
     trial::assert_random(Profile::Nodes, 1..=2);
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2, max_shrink_iters: 20, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 2, max_shrink_iters: 20, failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     /// A property test of one's own over random scenarios, which proptest makes smaller.
     #[test]
     fn no_order_is_forgotten_in_any_network(scenario in scenarios(Profile::Network)) {
-        let finished = trial::run(&scenario, 1, &trial::Options::default());
-        prop_assert!(finished.is_as_expected(), "{:?}\n{}", finished.run.disappointments(), scenario.to_toml());
+        let run = trial::Simulation::new(scenario.clone()).run(1);
+        let finished = run.map_err(|failed| TestCaseError::fail(failed.to_string()))?;
         prop_assert!(forgotten(&finished.history).is_empty(), "{}", scenario.to_toml());
     }
 }

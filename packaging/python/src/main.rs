@@ -1,4 +1,4 @@
-//! Runs the `trial` next to it. `uvx trial-kafka` and `pipx run trial-kafka` look for a program with the package's name.
+//! Runs the `trial` next to it. `uvx trial-kafka` and `pipx run trial-kafka` look for a program named as the package.
 
 use std::env;
 use std::os::unix::process::CommandExt;
