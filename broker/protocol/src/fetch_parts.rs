@@ -121,5 +121,5 @@ fn put_length(out: &mut Vec<u8>, length: usize, version: i16) {
         out.put_u32(length as u32);
         return;
     }
-    crate::fetch_plain::put_length(out, length);
+    crate::flexible::put_length(out, length);
 }

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use proto_kafka::messages::BrokerId;
 
+use crate::flexible::put_length;
 use crate::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use crate::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use crate::messages::{FetchRequest, FetchResponse, StrBytes, Uuid};
@@ -220,11 +221,6 @@ pub(crate) fn decode_response(body: &Bytes, version: i16) -> Option<FetchRespons
         fields.no_tags().then_some(topic)
     })?;
     (fields.no_tags() && fields.is_over()).then_some(response)
-}
-
-/// Compact lengths are one more than they say, seven bits a byte (KIP-482).
-pub(crate) fn put_length(out: &mut Vec<u8>, length: usize) {
-    model::varint::put_unsigned(out, length as u64 + 1);
 }
 
 /// What is left of a message, field by field; none where it ends too soon, or is not plain.

@@ -54,3 +54,8 @@ pub mod wire {
     pub use crate::request::{Request, decode_request, decode_request_as};
     pub use crate::response::{Response, encode_response, encode_response_around};
 }
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::flexible::{Field, NO_TAGS, get, length, list, put_length, put_tags, skip_tags, tags};
+}

@@ -10,15 +10,15 @@
 
 use std::any::Any;
 
-use bytes::Buf;
 use proto_kafka::ProtoError;
 use proto_kafka::protocol::{Decodable, Encodable};
 
 use crate::apis::Key;
 use crate::bounded::Bounded;
+use crate::flexible::{get, list, skip_tags};
 use crate::messages::add_raft_voter_request::Listener;
 use crate::messages::{AddRaftVoterRequest, AnyRequest, ApiKey, DescribeShareGroupOffsetsRequest, ListOffsetsRequest};
-use crate::offsets_by_id::{self, id, list, short, skip_tags, text_or_null};
+use crate::offsets_by_id;
 use crate::request::Request;
 use crate::request_message::cast;
 use crate::response::Response;
@@ -94,12 +94,12 @@ pub(crate) fn encode_response(response: &Response, version: i16, out: &mut Vec<u
 fn add_voter(body: &mut Bounded) -> Result<AddRaftVoterRequest, String> {
     let listener = |body: &mut Bounded| Listener::decode(body, 0).map_err(|error| error.to_string());
     let request = AddRaftVoterRequest::default()
-        .with_cluster_id(text_or_null(body)?)
-        .with_timeout_ms(body.try_get_i32().map_err(short)?)
-        .with_voter_id(body.try_get_i32().map_err(short)?)
-        .with_voter_directory_id(id(body)?)
+        .with_cluster_id(get(body)?)
+        .with_timeout_ms(get::<i32>(body)?)
+        .with_voter_id(get::<i32>(body)?)
+        .with_voter_directory_id(get(body)?)
         .with_listeners(list(body, listener)?.unwrap_or_default());
-    let _ack_when_committed = body.try_get_u8().map_err(short)?;
+    let _ack_when_committed = get::<u8>(body)?;
     skip_tags(body)?;
     Ok(request)
 }

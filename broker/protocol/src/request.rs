@@ -11,7 +11,7 @@ use crate::bounded::Bounded;
 use crate::fetch_plain;
 use crate::limits::STRUCTURE_BYTES_MAX;
 use crate::messages::*;
-use crate::{newer_versions, offsets_by_id};
+use crate::{flexible, newer_versions};
 
 /// What stands before a request's body.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +88,7 @@ pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Heade
     let mut body = Bounded::new(frame, STRUCTURE_BYTES_MAX);
     header.client_id = client_id(&mut body)?;
     if 2 <= header_version(api.key, header.version) {
-        offsets_by_id::skip_tags(&mut body).map_err(malformed)?;
+        flexible::skip_tags(&mut body).map_err(malformed)?;
     }
     // Bytes that follow are nobody's, as with Kafka: librdkafka 2.16 sends three too many when it asks for all topics.
     let plain = match api.key {

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{BufMut, Bytes};
 use proto_kafka::ProtoError;
 use proto_kafka::protocol::{Decodable, Encodable};
 
 use crate::bounded::Bounded;
+use crate::flexible::{Field as _, NO_TAGS, get, list, put_length, skip_tags};
 use crate::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponseGroup as Group, DescribeShareGroupOffsetsResponsePartition as Partition,
     DescribeShareGroupOffsetsResponseTopic as Topic,
@@ -18,14 +19,12 @@ use crate::messages::{
     DescribeShareGroupOffsetsResponse, GroupId, ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest,
     TopicName,
 };
-use crate::offsets_by_id::{id, list, put_length, put_text, short, skip_tags, text, text_or_null};
 
 /// The first version of ShareFetch and ShareAcknowledge with renewals and acquire modes.
 pub const RENEWAL_SINCE: i16 = 2;
 /// Their nested structures have the layout of this version.
 const NESTED: i16 = 1;
 const LAG_SINCE: i16 = 1;
-const NO_TAGS: u8 = 0;
 
 /// The session epochs that open and close a share session.
 pub const OPENING_EPOCH: i32 = 0;
@@ -72,16 +71,16 @@ pub fn next_session_epoch(epoch: i32) -> i32 {
 
 pub(crate) fn fetch(body: &mut Bounded) -> Result<ShareFetchRequest, String> {
     let mut request = ShareFetchRequest::default()
-        .with_group_id(text_or_null(body)?.map(GroupId))
-        .with_member_id(text_or_null(body)?)
-        .with_share_session_epoch(int(body)?)
-        .with_max_wait_ms(int(body)?)
-        .with_min_bytes(int(body)?)
-        .with_max_bytes(int(body)?)
-        .with_max_records(int(body)?)
-        .with_batch_size(int(body)?);
-    ACQUIRE_MODE.set(&mut request.unknown_tagged_fields, body.try_get_i8().map_err(short)?.into());
-    IS_RENEWAL.set(&mut request.unknown_tagged_fields, flag(body)?);
+        .with_group_id(get::<Option<_>>(body)?.map(GroupId))
+        .with_member_id(get(body)?)
+        .with_share_session_epoch(get::<i32>(body)?)
+        .with_max_wait_ms(get::<i32>(body)?)
+        .with_min_bytes(get::<i32>(body)?)
+        .with_max_bytes(get::<i32>(body)?)
+        .with_max_records(get::<i32>(body)?)
+        .with_batch_size(get::<i32>(body)?);
+    ACQUIRE_MODE.set(&mut request.unknown_tagged_fields, get::<i8>(body)?.into());
+    IS_RENEWAL.set(&mut request.unknown_tagged_fields, get::<bool>(body)?.into());
     (request.topics, request.forgotten_topics_data) = (nested(body)?, nested(body)?);
     skip_tags(body).map(|()| request)
 }
@@ -89,8 +88,8 @@ pub(crate) fn fetch(body: &mut Bounded) -> Result<ShareFetchRequest, String> {
 pub(crate) fn put_fetch(request: &ShareFetchRequest, version: i16, out: &mut Vec<u8>) -> Result<(), ProtoError> {
     let &ShareFetchRequest { share_session_epoch, max_wait_ms, min_bytes, max_bytes, max_records, batch_size, .. } =
         request;
-    put_text(out, request.group_id.as_deref());
-    put_text(out, request.member_id.as_ref());
+    request.group_id.as_deref().cloned().put(out);
+    request.member_id.put(out);
     for number in [share_session_epoch, max_wait_ms, min_bytes, max_bytes, max_records, batch_size] {
         out.put_i32(number);
     }
@@ -103,10 +102,10 @@ pub(crate) fn put_fetch(request: &ShareFetchRequest, version: i16, out: &mut Vec
 
 pub(crate) fn acknowledge(body: &mut Bounded) -> Result<ShareAcknowledgeRequest, String> {
     let mut request = ShareAcknowledgeRequest::default()
-        .with_group_id(text_or_null(body)?.map(GroupId))
-        .with_member_id(text_or_null(body)?)
-        .with_share_session_epoch(int(body)?);
-    IS_RENEWAL.set(&mut request.unknown_tagged_fields, flag(body)?);
+        .with_group_id(get::<Option<_>>(body)?.map(GroupId))
+        .with_member_id(get(body)?)
+        .with_share_session_epoch(get::<i32>(body)?);
+    IS_RENEWAL.set(&mut request.unknown_tagged_fields, get::<bool>(body)?.into());
     request.topics = nested(body)?;
     skip_tags(body).map(|()| request)
 }
@@ -116,8 +115,8 @@ pub(crate) fn put_acknowledge(
     version: i16,
     out: &mut Vec<u8>,
 ) -> Result<(), ProtoError> {
-    put_text(out, request.group_id.as_deref());
-    put_text(out, request.member_id.as_ref());
+    request.group_id.as_deref().cloned().put(out);
+    request.member_id.put(out);
     out.put_i32(request.share_session_epoch);
     if RENEWAL_SINCE <= version {
         out.put_u8(IS_RENEWAL.get(&request.unknown_tagged_fields) as u8);
@@ -127,10 +126,10 @@ pub(crate) fn put_acknowledge(
 
 pub(crate) fn acknowledge_response(body: &mut Bounded) -> Result<ShareAcknowledgeResponse, String> {
     let mut response = ShareAcknowledgeResponse::default()
-        .with_throttle_time_ms(int(body)?)
-        .with_error_code(body.try_get_i16().map_err(short)?)
-        .with_error_message(text_or_null(body)?);
-    LOCK_TIMEOUT_MS.set(&mut response.unknown_tagged_fields, int(body)?.into());
+        .with_throttle_time_ms(get::<i32>(body)?)
+        .with_error_code(get::<i16>(body)?)
+        .with_error_message(get(body)?);
+    LOCK_TIMEOUT_MS.set(&mut response.unknown_tagged_fields, get::<i32>(body)?.into());
     (response.responses, response.node_endpoints) = (nested(body)?, nested(body)?);
     skip_tags(body).map(|()| response)
 }
@@ -142,7 +141,7 @@ pub(crate) fn put_acknowledge_response(
 ) -> Result<(), ProtoError> {
     out.put_i32(response.throttle_time_ms);
     out.put_i16(response.error_code);
-    put_text(out, response.error_message.as_ref());
+    response.error_message.put(out);
     if RENEWAL_SINCE <= version {
         out.put_i32(LOCK_TIMEOUT_MS.get(&response.unknown_tagged_fields) as i32);
     }
@@ -153,46 +152,46 @@ pub(crate) fn put_acknowledge_response(
 pub(crate) fn offsets_response(body: &mut Bounded) -> Result<DescribeShareGroupOffsetsResponse, String> {
     let partition = |body: &mut Bounded| {
         let mut partition = Partition::default()
-            .with_partition_index(int(body)?)
-            .with_start_offset(body.try_get_i64().map_err(short)?)
-            .with_leader_epoch(int(body)?);
-        LAG.set(&mut partition.unknown_tagged_fields, body.try_get_i64().map_err(short)?);
-        (partition.error_code, partition.error_message) = (body.try_get_i16().map_err(short)?, text_or_null(body)?);
+            .with_partition_index(get::<i32>(body)?)
+            .with_start_offset(get::<i64>(body)?)
+            .with_leader_epoch(get::<i32>(body)?);
+        LAG.set(&mut partition.unknown_tagged_fields, get::<i64>(body)?);
+        (partition.error_code, partition.error_message) = (get::<i16>(body)?, get(body)?);
         skip_tags(body).map(|()| partition)
     };
     let topic = |body: &mut Bounded| {
-        let topic = Topic::default().with_topic_name(TopicName(text(body)?)).with_topic_id(id(body)?);
+        let topic = Topic::default().with_topic_name(TopicName(get(body)?)).with_topic_id(get(body)?);
         let partitions = list(body, partition)?.unwrap_or_default();
         skip_tags(body).map(|()| topic.with_partitions(partitions))
     };
     let group = |body: &mut Bounded| {
         let group = Group::default()
-            .with_group_id(GroupId(text(body)?))
+            .with_group_id(GroupId(get(body)?))
             .with_topics(list(body, topic)?.unwrap_or_default())
-            .with_error_code(body.try_get_i16().map_err(short)?)
-            .with_error_message(text_or_null(body)?);
+            .with_error_code(get::<i16>(body)?)
+            .with_error_message(get(body)?);
         skip_tags(body).map(|()| group)
     };
-    let response = DescribeShareGroupOffsetsResponse::default().with_throttle_time_ms(int(body)?);
+    let response = DescribeShareGroupOffsetsResponse::default().with_throttle_time_ms(get::<i32>(body)?);
     let groups = list(body, group)?.unwrap_or_default();
     skip_tags(body).map(|()| response.with_groups(groups))
 }
 
 pub(crate) fn put_offsets_response(response: &DescribeShareGroupOffsetsResponse, version: i16, out: &mut Vec<u8>) {
     out.put_i32(response.throttle_time_ms);
-    put_length(out, Some(response.groups.len()));
+    put_length(out, response.groups.len());
     for group in &response.groups {
-        put_text(out, Some(&group.group_id));
-        put_length(out, Some(group.topics.len()));
+        group.group_id.put(out);
+        put_length(out, group.topics.len());
         for topic in &group.topics {
-            put_text(out, Some(&topic.topic_name));
-            out.put_slice(topic.topic_id.as_bytes());
-            put_length(out, Some(topic.partitions.len()));
+            topic.topic_name.put(out);
+            topic.topic_id.put(out);
+            put_length(out, topic.partitions.len());
             topic.partitions.iter().for_each(|partition| put_partition(partition, version, out));
             out.put_u8(NO_TAGS);
         }
         out.put_i16(group.error_code);
-        put_text(out, group.error_message.as_ref());
+        group.error_message.put(out);
         out.put_u8(NO_TAGS);
     }
     out.put_u8(NO_TAGS);
@@ -206,16 +205,8 @@ fn put_partition(partition: &Partition, version: i16, out: &mut Vec<u8>) {
         out.put_i64(LAG.get(&partition.unknown_tagged_fields));
     }
     out.put_i16(partition.error_code);
-    put_text(out, partition.error_message.as_ref());
+    partition.error_message.put(out);
     out.put_u8(NO_TAGS);
-}
-
-fn int(body: &mut Bounded) -> Result<i32, String> {
-    body.try_get_i32().map_err(short)
-}
-
-fn flag(body: &mut Bounded) -> Result<i64, String> {
-    Ok((body.try_get_u8().map_err(short)? != 0).into())
 }
 
 fn nested<T: Decodable>(body: &mut Bounded) -> Result<Vec<T>, String> {
@@ -224,6 +215,6 @@ fn nested<T: Decodable>(body: &mut Bounded) -> Result<Vec<T>, String> {
 }
 
 fn put_nested<T: Encodable>(items: &[T], out: &mut Vec<u8>) -> Result<(), ProtoError> {
-    put_length(out, Some(items.len()));
+    put_length(out, items.len());
     items.iter().try_for_each(|item| item.encode(out, NESTED))
 }

@@ -3,15 +3,14 @@
 //! The library's struct has no field for it, so it is kept among the unknown tagged fields, under a tag that is never
 //! written. The response is the same as in version 1.
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{BufMut, Bytes};
 use proto_kafka::ProtoError;
 use proto_kafka::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use proto_kafka::messages::{ProducerId, WriteTxnMarkersRequest};
 use proto_kafka::protocol::{Decodable, Encodable};
 
 use crate::bounded::Bounded;
-use crate::fetch_plain::put_length;
-use crate::offsets_by_id::{list, short, skip_tags};
+use crate::flexible::{get, list, put_length, skip_tags};
 
 /// The first version with a transaction version.
 pub const VERSION: i16 = 2;
@@ -34,12 +33,12 @@ pub(crate) fn decode(body: &mut Bounded) -> Result<WriteTxnMarkersRequest, Strin
     let topic = |body: &mut Bounded| WritableTxnMarkerTopic::decode(body, PREVIOUS).map_err(|error| error.to_string());
     let marker = |body: &mut Bounded| {
         let marker = WritableTxnMarker::default()
-            .with_producer_id(ProducerId(body.try_get_i64().map_err(short)?))
-            .with_producer_epoch(body.try_get_i16().map_err(short)?)
-            .with_transaction_result(body.try_get_u8().map_err(short)? != 0)
+            .with_producer_id(ProducerId(get::<i64>(body)?))
+            .with_producer_epoch(get::<i16>(body)?)
+            .with_transaction_result(get::<bool>(body)?)
             .with_topics(list(body, topic)?.ok_or("the topics are null")?)
-            .with_coordinator_epoch(body.try_get_i32().map_err(short)?);
-        let version = body.try_get_i8().map_err(short)?;
+            .with_coordinator_epoch(get::<i32>(body)?);
+        let version = get::<i8>(body)?;
         skip_tags(body)?;
         Ok(with_transaction_version(marker, version))
     };

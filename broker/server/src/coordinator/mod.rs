@@ -9,9 +9,9 @@
 //! To add a kind of coordinator, implement [`Role`] and name it in `register!` below.
 
 pub(crate) mod errors;
-mod flexible;
 pub(crate) mod group;
 mod limits;
+mod record_fields;
 mod role;
 mod shard;
 pub(crate) mod share;

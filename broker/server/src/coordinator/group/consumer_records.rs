@@ -1,15 +1,12 @@
 //! The values of a consumer group's records (KIP-848), in Kafka's formats.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{BufMut, Bytes};
+use protocol::internal::{Field, NO_TAGS, get, put_length, put_tags, skip_tags, tags};
 use roles::group::{ClassicProtocols, ConsumerMember, Current, GroupEpoch, Partitions, Progress};
 
-use crate::coordinator::flexible::{
-    VERSION, check_version, count, partitions, put_count, put_partitions, put_text, put_varint, skip_tags, take, text,
-    truncated, varint,
-};
+use crate::coordinator::record_fields::{VERSION, check_version, count, name, partitions, put_partitions, text};
 
 /// The tag of the metadata hash in a group epoch record.
 const TOPICS_HASH: u32 = 0;
@@ -21,108 +18,82 @@ const NOT_NULL: u8 = 1;
 pub(super) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
     out.put_i16(VERSION);
     out.put_i32(known.epoch);
-    for number in [1, TOPICS_HASH, 8] {
-        put_varint(out, number);
-    }
-    out.put_u64(known.topics_hash);
+    put_tags(out, &[(TOPICS_HASH, known.topics_hash.to_be_bytes().into())]);
 }
 
 pub(super) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
     check_version(&mut value)?;
-    let epoch = value.try_get_i32().map_err(truncated)?;
-    let mut topics_hash = 0;
-    for _ in 0..varint(&mut value)? {
-        let (tag, size) = (varint(&mut value)?, varint(&mut value)? as usize);
-        let mut field = take(&mut value, size)?;
-        if tag == TOPICS_HASH {
-            topics_hash = field.try_get_u64().map_err(truncated)?;
-        }
-    }
+    let epoch = get::<i32>(&mut value)?;
+    let topics_hash = tags(&mut value)?.get_mut(&TOPICS_HASH).map_or(Ok(0), get)?;
     Ok(GroupEpoch { epoch, topics_hash })
 }
 
 pub(super) fn put_target_epoch(out: &mut Vec<u8>, epoch: i32) {
     out.put_i16(VERSION);
     out.put_i32(epoch);
-    put_varint(out, 0);
+    out.push(NO_TAGS);
 }
 
 pub(super) fn target_epoch(mut value: Bytes) -> Result<i32, String> {
     check_version(&mut value)?;
-    value.try_get_i32().map_err(truncated)
+    get::<i32>(&mut value)
 }
 
 pub(super) fn put_member(out: &mut Vec<u8>, consumer: &ConsumerMember) {
     out.put_i16(VERSION);
-    put_text(out, consumer.instance.as_deref());
-    put_text(out, consumer.rack.as_deref());
-    put_text(out, Some(&consumer.client_id));
-    put_text(out, Some(&consumer.client_host));
-    put_count(out, consumer.topics.len());
-    consumer.topics.iter().for_each(|topic| put_text(out, Some(topic)));
-    put_text(out, consumer.pattern.as_deref());
-    out.put_i32(i32::try_from(consumer.rebalance_timeout.as_millis()).unwrap_or(i32::MAX));
-    put_text(out, consumer.assignor.as_deref());
-    let Some(classic) = &consumer.classic else { return put_varint(out, 0) };
+    consumer.instance.put(out);
+    consumer.rack.put(out);
+    consumer.client_id.put(out);
+    consumer.client_host.put(out);
+    put_length(out, consumer.topics.len());
+    consumer.topics.iter().for_each(|topic| topic.put(out));
+    consumer.pattern.put(out);
+    consumer.rebalance_timeout.put(out);
+    consumer.assignor.put(out);
+    let Some(classic) = &consumer.classic else { return out.push(NO_TAGS) };
     let mut field = vec![NOT_NULL];
-    field.put_i32(i32::try_from(classic.session_timeout.as_millis()).unwrap_or(i32::MAX));
-    put_count(&mut field, classic.protocols.len());
+    classic.session_timeout.put(&mut field);
+    put_length(&mut field, classic.protocols.len());
     for (name, metadata) in &classic.protocols {
-        put_text(&mut field, Some(name));
-        put_count(&mut field, metadata.len());
-        field.put_slice(metadata);
-        put_varint(&mut field, 0);
+        name.put(&mut field);
+        metadata.put(&mut field);
+        field.push(NO_TAGS);
     }
-    put_varint(&mut field, 0);
-    put_varint(out, 1);
-    put_varint(out, CLASSIC_PROTOCOLS);
-    put_varint(out, u32::try_from(field.len()).unwrap_or_else(|_| panic!("the metadata comes from one request")));
-    out.put_slice(&field);
+    field.push(NO_TAGS);
+    put_tags(out, &[(CLASSIC_PROTOCOLS, field)]);
 }
 
 fn classic_protocols(mut field: Bytes) -> Result<Option<ClassicProtocols>, String> {
-    if field.try_get_u8().map_err(truncated)? != NOT_NULL {
+    if get::<u8>(&mut field)? != NOT_NULL {
         return Ok(None);
     }
-    let session_timeout = u64::try_from(field.try_get_i32().map_err(truncated)?).unwrap_or(0);
+    let session_timeout = get(&mut field)?;
     let mut protocols = Vec::new();
     for _ in 0..count(&mut field)? {
-        let name = text(&mut field)?.unwrap_or_default();
-        let size = count(&mut field)? as usize;
         // Copied, so that it does not keep its batch in memory.
-        protocols.push((name, Bytes::copy_from_slice(&take(&mut field, size)?)));
+        protocols.push((name(&mut field)?, Bytes::copy_from_slice(&get::<Bytes>(&mut field)?)));
         skip_tags(&mut field)?;
     }
-    Ok(Some(ClassicProtocols { session_timeout: Duration::from_millis(session_timeout), protocols }))
+    Ok(Some(ClassicProtocols { session_timeout, protocols }))
 }
 
 pub(super) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
     check_version(&mut value)?;
     let (instance, rack) = (text(&mut value)?, text(&mut value)?);
-    let (client_id, client_host) = (text(&mut value)?.unwrap_or_default(), text(&mut value)?.unwrap_or_default());
+    let (client_id, client_host) = (name(&mut value)?, name(&mut value)?);
     let mut topics = BTreeSet::new();
     for _ in 0..count(&mut value)? {
         topics.extend(text(&mut value)?);
     }
-    let pattern = text(&mut value)?;
-    let rebalance_timeout = u64::try_from(value.try_get_i32().map_err(truncated)?).unwrap_or(0);
-    let assignor = text(&mut value)?;
-    let rebalance_timeout = Duration::from_millis(rebalance_timeout);
-    let mut classic = None;
-    for _ in 0..varint(&mut value)? {
-        let (tag, size) = (varint(&mut value)?, varint(&mut value)? as usize);
-        let field = take(&mut value, size)?;
-        if tag == CLASSIC_PROTOCOLS {
-            classic = classic_protocols(field)?;
-        }
-    }
+    let (pattern, rebalance_timeout, assignor) = (text(&mut value)?, get(&mut value)?, text(&mut value)?);
+    let classic = tags(&mut value)?.remove(&CLASSIC_PROTOCOLS).map_or(Ok(None), classic_protocols)?;
     Ok(ConsumerMember { instance, rack, client_id, client_host, topics, pattern, assignor, rebalance_timeout, classic })
 }
 
 pub(super) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
     out.put_i16(VERSION);
     put_partitions(out, partitions);
-    put_varint(out, 0);
+    out.push(NO_TAGS);
 }
 
 pub(super) fn target(mut value: Bytes) -> Result<Partitions, String> {
@@ -141,13 +112,13 @@ pub(super) fn put_current(out: &mut Vec<u8>, current: &Current) {
     });
     put_partitions(out, &current.assigned);
     put_partitions(out, &current.revoking);
-    put_varint(out, 0);
+    out.push(NO_TAGS);
 }
 
 pub(super) fn current(mut value: Bytes) -> Result<Current, String> {
     check_version(&mut value)?;
-    let (epoch, previous_epoch) = (value.try_get_i32().map_err(truncated)?, value.try_get_i32().map_err(truncated)?);
-    let progress = match value.try_get_i8().map_err(truncated)? {
+    let (epoch, previous_epoch) = (get::<i32>(&mut value)?, get::<i32>(&mut value)?);
+    let progress = match get::<i8>(&mut value)? {
         0 => Progress::Stable,
         1 => Progress::Unrevoked,
         2 => Progress::Unreleased,
@@ -159,6 +130,8 @@ pub(super) fn current(mut value: Bytes) -> Result<Current, String> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]

@@ -14,14 +14,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, BufMut, Bytes};
-use model::{Offset, PartitionId, TopicId};
+use model::{Offset, PartitionId};
+use protocol::internal::{Field, NO_TAGS, get, put_length, put_tags, skip_tags, tags};
 use roles::group::share::{ChangeKind, ShareAssignment, ShareMember, ShareRecord, ShareTopics, StateChange};
 use roles::group::{Name, Record};
 
 use super::records::{put_key, text as key_text};
-use crate::coordinator::flexible::{
-    VERSION, check_version, count, int, name, partitions, put_count, put_partitions, put_tagged, put_text, put_varint,
-    skip_tags, tagged, text, truncated,
+use crate::coordinator::record_fields::{
+    VERSION, check_version, count, name, partitions, put_partitions, text, topic_id,
 };
 
 const MEMBER: i16 = 10;
@@ -45,9 +45,11 @@ pub(super) fn encode(group: &Name, record: &ShareRecord, key: &mut Vec<u8>, out:
         ShareRecord::Member(id, member) => {
             put_key(key, MEMBER, &[group, id]);
             let ShareMember { rack, client_id, client_host, topics } = member.as_ref()?;
-            [rack.as_deref(), Some(client_id), Some(client_host)].into_iter().for_each(|text| put_text(out, text));
-            put_count(out, topics.len());
-            topics.iter().for_each(|topic| put_text(out, Some(topic)));
+            rack.put(out);
+            client_id.put(out);
+            client_host.put(out);
+            put_length(out, topics.len());
+            topics.iter().for_each(|topic| topic.put(out));
         }
         ShareRecord::Assignment(id, assignment) => {
             put_key(key, ASSIGNMENT, &[group, id]);
@@ -66,7 +68,7 @@ pub(super) fn encode(group: &Name, record: &ShareRecord, key: &mut Vec<u8>, out:
             out.put_i32(*epoch);
         }
     }
-    put_varint(out, 0);
+    out.push(NO_TAGS);
     Some(())
 }
 
@@ -81,10 +83,10 @@ pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Res
     let value = value.as_mut();
     let record = match kind {
         MEMBER => ShareRecord::Member(key_text(&mut key)?, value.map(member).transpose()?),
-        EPOCH => ShareRecord::Epoch(value.map(int).transpose()?),
+        EPOCH => ShareRecord::Epoch(value.map(get::<i32>).transpose()?),
         ASSIGNMENT => ShareRecord::Assignment(key_text(&mut key)?, value.map(assignment).transpose()?),
         TOPICS => ShareRecord::Topics(value.map(topics).transpose()?),
-        _ => ShareRecord::StateEpoch(value.map_or(Ok(0), int)?),
+        _ => ShareRecord::StateEpoch(value.map_or(Ok(0), get::<i32>)?),
     };
     Ok(Some(Record::Share { group, record }))
 }
@@ -96,50 +98,50 @@ fn member(value: &mut Bytes) -> Result<ShareMember, String> {
 }
 
 fn assignment(value: &mut Bytes) -> Result<ShareAssignment, String> {
-    let (epoch, previous_epoch, _state) = (int(value)?, int(value)?, value.try_get_i8().map_err(truncated)?);
+    let (epoch, previous_epoch, _state) = (get::<i32>(value)?, get::<i32>(value)?, get::<i8>(value)?);
     Ok(ShareAssignment { epoch, previous_epoch, partitions: partitions(value)? })
 }
 
 fn put_topics(out: &mut Vec<u8>, topics: &ShareTopics) {
-    put_count(out, 0);
-    put_count(out, topics.names.len());
+    put_length(out, 0);
+    put_length(out, topics.names.len());
     for (topic, name) in &topics.names {
         out.put_u128(topic.0);
-        put_text(out, Some(name));
+        name.put(out);
         let partitions = topics.initialized.get(topic);
-        put_count(out, partitions.map_or(0, BTreeSet::len));
+        put_length(out, partitions.map_or(0, BTreeSet::len));
         partitions.into_iter().flatten().for_each(|index| out.put_i32(*index));
-        put_varint(out, 0);
+        out.push(NO_TAGS);
     }
-    put_count(out, 0);
+    put_length(out, 0);
     let mut own = topics.metadata_end.0.to_be_bytes().to_vec();
     if let Some(StateChange { kind, state_epoch, partitions }) = &topics.pending {
         own.put_i8(*kind as i8);
         own.put_i32(*state_epoch);
-        put_count(&mut own, partitions.len());
+        put_length(&mut own, partitions.len());
         for (partition, start) in partitions {
             own.put_u128(partition.topic.0);
             own.put_i32(partition.index);
             own.put_i64(start.map_or(-1, |start| start.0));
         }
     }
-    put_tagged(out, OWN_TAG, &own);
+    put_tags(out, &[(OWN_TAG, own)]);
 }
 
 fn topics(value: &mut Bytes) -> Result<ShareTopics, String> {
     let mut topics = ShareTopics::default();
     empty_list(value)?;
     for _ in 0..count(value)? {
-        let topic = TopicId(value.try_get_u128().map_err(truncated)?);
+        let topic = topic_id(value)?;
         topics.names.insert(topic, name(value)?);
         for _ in 0..count(value)? {
-            topics.initialized.entry(topic).or_default().insert(int(value)?);
+            topics.initialized.entry(topic).or_default().insert(get::<i32>(value)?);
         }
         skip_tags(value)?;
     }
     empty_list(value)?;
-    let mut own = tagged(value, OWN_TAG)?.ok_or("the record has no metadata offset")?;
-    topics.metadata_end = Offset(own.try_get_i64().map_err(truncated)?);
+    let mut own = tags(value)?.remove(&OWN_TAG).ok_or("the record has no metadata offset")?;
+    topics.metadata_end = Offset(get::<i64>(&mut own)?);
     topics.pending = own.has_remaining().then(|| change(&mut own)).transpose()?;
     Ok(topics)
 }
@@ -149,13 +151,13 @@ fn empty_list(value: &mut Bytes) -> Result<(), String> {
 }
 
 fn change(value: &mut Bytes) -> Result<StateChange, String> {
-    let code = value.try_get_i8().map_err(truncated)?;
+    let code = get::<i8>(value)?;
     let kinds = [ChangeKind::Initialize, ChangeKind::Delete, ChangeKind::DeleteGroup];
     let kind = kinds.into_iter().find(|kind| *kind as i8 == code).ok_or_else(|| format!("unknown change {code}"))?;
-    let (state_epoch, mut partitions) = (int(value)?, BTreeMap::new());
+    let (state_epoch, mut partitions) = (get::<i32>(value)?, BTreeMap::new());
     for _ in 0..count(value)? {
-        let partition = PartitionId { topic: TopicId(value.try_get_u128().map_err(truncated)?), index: int(value)? };
-        let start = value.try_get_i64().map_err(truncated)?;
+        let partition = PartitionId { topic: topic_id(value)?, index: get::<i32>(value)? };
+        let start = get::<i64>(value)?;
         partitions.insert(partition, (0 <= start).then_some(Offset(start)));
     }
     Ok(StateChange { kind, state_epoch, partitions })
@@ -164,6 +166,7 @@ fn change(value: &mut Bytes) -> Result<StateChange, String> {
 #[cfg(test)]
 mod tests {
     use model::Timestamp;
+    use model::TopicId;
 
     use super::super::records;
     use super::*;

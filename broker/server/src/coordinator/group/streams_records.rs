@@ -11,18 +11,15 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes};
-use model::streams::{KeyValue, TaskSet, Tasks, UserEndpoint};
+use bytes::{BufMut, Bytes};
+use model::streams::{KeyValue, TaskSet, Tasks};
+use protocol::internal::{Field, NO_TAGS, get, put_length, put_tags, tags};
 use roles::group::streams::{CurrentTasks, StreamsEpoch, StreamsMember, StreamsRecord};
 use roles::group::{GroupRecord, Name, Progress};
 
 use super::records::{put_key, text as key_text};
-use crate::coordinator::flexible::{
-    VERSION, check_version, count, int, name, put_count, put_tagged, put_text, put_varint, skip_tags, tagged, text,
-    truncated,
-};
+use crate::coordinator::record_fields::{VERSION, check_version, count, name, text};
 
 const EPOCH: i16 = 17;
 const MEMBER: i16 = 19;
@@ -50,7 +47,7 @@ pub(super) fn encode(group: &Name, record: &StreamsRecord, key: &mut Vec<u8>, ou
         }
         StreamsRecord::Topology(topology) => {
             put_key(key, TOPOLOGY, &[group]);
-            return topology.as_ref().map(|topology| protocol::streams::put_topology(out, topology));
+            return topology.as_ref().map(|topology| topology.put(out));
         }
         StreamsRecord::Member(id, member) => {
             put_key(key, MEMBER, &[group, id]);
@@ -73,7 +70,7 @@ pub(super) fn encode(group: &Name, record: &StreamsRecord, key: &mut Vec<u8>, ou
             [assigned, revoking].into_iter().for_each(|tasks| put_tasks(out, tasks, Some(task_epochs)));
         }
     }
-    put_varint(out, 0);
+    out.push(NO_TAGS);
     Some(())
 }
 
@@ -86,36 +83,28 @@ pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Res
     let record = match kind {
         EPOCH => StreamsRecord::Epoch(value.map(epoch).transpose()?),
         MEMBER => StreamsRecord::Member(key_text(&mut key)?, value.map(member).transpose()?),
-        TARGET_EPOCH => StreamsRecord::TargetEpoch(value.map(int).transpose()?),
+        TARGET_EPOCH => StreamsRecord::TargetEpoch(value.map(get::<i32>).transpose()?),
         TARGET => StreamsRecord::Target(key_text(&mut key)?, value.map(target).transpose()?),
         CURRENT => StreamsRecord::Current(key_text(&mut key)?, value.map(current).transpose()?),
-        _ => StreamsRecord::Topology(
-            value.map(protocol::streams::topology).transpose().map_err(|error| error.to_string())?,
-        ),
+        _ => StreamsRecord::Topology(value.map(get).transpose()?),
     };
     Ok(GroupRecord::Streams { group, record })
 }
 
 fn put_epoch(out: &mut Vec<u8>, epoch: &StreamsEpoch) {
     let mut configs = Vec::new();
-    put_pairs(
-        &mut configs,
-        &[KeyValue { key: STANDBY_REPLICAS.into(), value: epoch.standby_replicas.to_string().into() }],
-    );
+    vec![KeyValue { key: STANDBY_REPLICAS.into(), value: epoch.standby_replicas.to_string().into() }].put(&mut configs);
     let validated = epoch.validated_topology.unwrap_or(-1).to_be_bytes();
     out.put_i32(epoch.epoch);
     out.put_u64(epoch.topics_hash);
-    put_varint(out, 2);
-    for (tag, field) in [(VALIDATED_TOPOLOGY_TAG, &validated[..]), (ASSIGNMENT_CONFIGS_TAG, &configs)] {
-        [tag, field.len() as u32].into_iter().for_each(|number| put_varint(out, number));
-        out.put_slice(field);
-    }
+    put_tags(out, &[(VALIDATED_TOPOLOGY_TAG, validated.into()), (ASSIGNMENT_CONFIGS_TAG, configs)]);
 }
 
 fn epoch(value: &mut Bytes) -> Result<StreamsEpoch, String> {
-    let (epoch, topics_hash) = (int(value)?, value.try_get_u64().map_err(truncated)?);
-    let validated = tagged(&mut value.clone(), VALIDATED_TOPOLOGY_TAG)?.as_mut().map(int).transpose()?;
-    let configs = tagged(value, ASSIGNMENT_CONFIGS_TAG)?.as_mut().map(pairs).transpose()?;
+    let (epoch, topics_hash) = (get::<i32>(value)?, get::<u64>(value)?);
+    let mut tags = tags(value)?;
+    let validated = tags.get_mut(&VALIDATED_TOPOLOGY_TAG).map(get).transpose()?;
+    let configs: Option<Vec<KeyValue>> = tags.get_mut(&ASSIGNMENT_CONFIGS_TAG).map(get).transpose()?;
     let replicas = configs.iter().flatten().find(|config| *config.key == *STANDBY_REPLICAS);
     let standby_replicas = replicas.and_then(|config| config.value.parse().ok()).unwrap_or(0);
     Ok(StreamsEpoch { epoch, topics_hash, validated_topology: validated.filter(|epoch| 0 <= *epoch), standby_replicas })
@@ -125,33 +114,24 @@ fn put_member(out: &mut Vec<u8>, member: &StreamsMember) {
     let StreamsMember { rack, client_id, client_host, rebalance_timeout, topology_epoch, process, endpoint, tags } =
         member;
     // The first is the instance id.
-    [None, rack.as_deref(), Some(client_id), Some(client_host)].into_iter().for_each(|text| put_text(out, text));
-    out.put_i32(i32::try_from(rebalance_timeout.as_millis()).unwrap_or(i32::MAX));
+    [&None, rack].into_iter().for_each(|text| text.put(out));
+    [client_id, client_host].into_iter().for_each(|text| text.put(out));
+    rebalance_timeout.put(out);
     out.put_i32(*topology_epoch);
-    put_text(out, Some(process));
-    out.put_i8(if endpoint.is_some() { 1 } else { -1 });
-    if let Some(UserEndpoint { host, port }) = endpoint {
-        put_text(out, Some(host));
-        out.put_u16(*port);
-        put_varint(out, 0);
-    }
-    put_pairs(out, tags);
+    process.put(out);
+    endpoint.put(out);
+    tags.put(out);
 }
 
 fn member(value: &mut Bytes) -> Result<StreamsMember, String> {
     let (_instance, rack, client_id, client_host) = (text(value)?, text(value)?, name(value)?, name(value)?);
-    let rebalance_timeout = Duration::from_millis(u64::try_from(int(value)?).unwrap_or(0));
-    let (topology_epoch, process, mut endpoint) = (int(value)?, name(value)?, None);
-    if 0 <= value.try_get_i8().map_err(truncated)? {
-        endpoint = Some(UserEndpoint { host: name(value)?, port: value.try_get_u16().map_err(truncated)? });
-        skip_tags(value)?;
-    }
-    let tags = pairs(value)?;
+    let (rebalance_timeout, topology_epoch, process) = (get(value)?, get(value)?, name(value)?);
+    let (endpoint, tags) = (get(value)?, get(value)?);
     Ok(StreamsMember { rack, client_id, client_host, rebalance_timeout, topology_epoch, process, endpoint, tags })
 }
 
 fn current(value: &mut Bytes) -> Result<CurrentTasks, String> {
-    let (epoch, previous_epoch, state) = (int(value)?, int(value)?, value.try_get_i8().map_err(truncated)?);
+    let (epoch, previous_epoch, state) = (get::<i32>(value)?, get::<i32>(value)?, get::<i8>(value)?);
     let known = STATES.into_iter().find(|(_, code)| *code == state);
     let (progress, _) = known.ok_or_else(|| format!("unknown member state {state}"))?;
     let mut task_epochs = TaskEpochs::new();
@@ -162,28 +142,28 @@ fn current(value: &mut Bytes) -> Result<CurrentTasks, String> {
 /// The lists of active, standby and warm-up tasks. The last is always empty.
 fn put_tasks(out: &mut Vec<u8>, tasks: &Tasks, epochs: Option<&TaskEpochs>) {
     for (TaskSet(tasks), epochs) in [(&tasks.active, epochs), (&tasks.standby, None)] {
-        put_count(out, tasks.len());
+        put_length(out, tasks.len());
         for (id, partitions) in tasks {
-            put_text(out, Some(id));
+            id.put(out);
             put_ints(out, partitions.iter().copied());
             let Some(epochs) = epochs else {
-                put_varint(out, 0);
+                out.push(NO_TAGS);
                 continue;
             };
             let mut field = Vec::new();
             put_ints(&mut field, partitions.iter().map(|&at| epochs.get(&(id.clone(), at)).copied().unwrap_or(0)));
-            put_tagged(out, TASK_EPOCHS_TAG, &field);
+            put_tags(out, &[(TASK_EPOCHS_TAG, field)]);
         }
     }
-    put_count(out, 0);
+    put_length(out, 0);
 }
 
 fn tasks(value: &mut Bytes, epochs: &mut TaskEpochs) -> Result<Tasks, String> {
     let mut list = || {
         let mut tasks = TaskSet::default();
         for _ in 0..count(value)? {
-            let (id, partitions) = (name(value)?, ints(value)?);
-            let own = tagged(value, TASK_EPOCHS_TAG)?.as_mut().map(ints).transpose()?;
+            let (id, partitions) = (name(value)?, get::<Vec<i32>>(value)?);
+            let own: Option<Vec<i32>> = tags(value)?.get_mut(&TASK_EPOCHS_TAG).map(get).transpose()?;
             epochs.extend(partitions.iter().map(|&partition| (id.clone(), partition)).zip(own.into_iter().flatten()));
             tasks.0.insert(id, partitions.into_iter().collect());
         }
@@ -194,33 +174,14 @@ fn tasks(value: &mut Bytes, epochs: &mut TaskEpochs) -> Result<Tasks, String> {
 }
 
 fn put_ints(out: &mut Vec<u8>, numbers: impl ExactSizeIterator<Item = i32>) {
-    put_count(out, numbers.len());
+    put_length(out, numbers.len());
     numbers.for_each(|number| out.put_i32(number));
-}
-
-fn ints(value: &mut Bytes) -> Result<Vec<i32>, String> {
-    (0..count(value)?).map(|_| int(value)).collect()
-}
-
-fn put_pairs(out: &mut Vec<u8>, pairs: &[KeyValue]) {
-    put_count(out, pairs.len());
-    for KeyValue { key, value } in pairs {
-        [key, value].into_iter().for_each(|text| put_text(out, Some(text)));
-        put_varint(out, 0);
-    }
-}
-
-fn pairs(from: &mut Bytes) -> Result<Vec<KeyValue>, String> {
-    let pair = |from: &mut Bytes| {
-        let pair = KeyValue { key: name(from)?, value: name(from)? };
-        skip_tags(from).map(|()| pair)
-    };
-    (0..count(from)?).map(|_| pair(from)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use model::Timestamp;
+    use model::streams::UserEndpoint;
     use model::streams::{InternalTopic, Subtopology, Topology};
 
     use super::super::records;

@@ -9,15 +9,13 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes, TryGetError};
+use bytes::{Buf, BufMut, Bytes};
 use model::{ProducerId, Timestamp};
+use protocol::internal::{Field, NO_TAGS, get, length, put_length, put_tags, tags};
 use protocol::records::Record;
 use roles::group::Name;
 use roles::transaction::{self, State, Status};
-
-use crate::coordinator::flexible::{put_count, put_varint, varint};
 
 const KEY: i16 = 0;
 const VALUE: i16 = 1;
@@ -46,17 +44,15 @@ fn put_state(state: &State) -> Vec<u8> {
     out.put_i16(VALUE);
     out.put_i64(state.producer.0);
     out.put_i16(state.epoch);
-    out.put_i32(i32::try_from(state.timeout.as_millis()).unwrap_or(i32::MAX));
+    state.timeout.put(&mut out);
     out.put_i8(state.status as i8);
     let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
     state.partitions.iter().for_each(|(topic, partition)| topics.entry(topic).or_default().push(*partition));
-    put_count(&mut out, topics.len());
+    put_length(&mut out, topics.len());
     for (topic, partitions) in topics {
-        put_count(&mut out, topic.len());
-        out.put_slice(topic.as_bytes());
-        put_count(&mut out, partitions.len());
-        partitions.into_iter().for_each(|partition| out.put_i32(partition));
-        put_varint(&mut out, 0);
+        topic.put(&mut out);
+        partitions.put(&mut out);
+        out.push(NO_TAGS);
     }
     out.put_i64(state.updated.0);
     out.put_i64(state.began.map_or(-1, |began| began.0));
@@ -67,52 +63,45 @@ fn put_state(state: &State) -> Vec<u8> {
         tags.push((TRANSACTION_VERSION, BUMPS_EPOCH.to_be_bytes().to_vec()));
     }
     tags.extend(state.last_epoch.map(|epoch| (LAST_EPOCH, epoch.to_be_bytes().to_vec())));
-    put_varint(&mut out, tags.len() as u32);
-    for (tag, value) in tags {
-        put_varint(&mut out, tag);
-        put_varint(&mut out, value.len() as u32);
-        out.put_slice(&value);
-    }
+    put_tags(&mut out, &tags);
     out
 }
 
 /// Returns `None` for a record type that this broker does not use.
 pub(super) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
-    let read = |error: TryGetError| error.to_string();
     let mut key = record.key.clone().unwrap_or_default();
-    if key.try_get_i16().map_err(read)? != KEY {
+    if get::<i16>(&mut key)? != KEY {
         return Ok(None);
     }
-    let length = key.try_get_i16().map_err(read)?;
+    let length = get::<i16>(&mut key)?;
     let id = text(&mut key, usize::try_from(length).unwrap_or(0))?;
     let state = record.value.clone().map(state).transpose()?;
     Ok(Some(transaction::Record { id, state }))
 }
 
 fn state(mut value: Bytes) -> Result<State, String> {
-    let read = |error: TryGetError| error.to_string();
-    let version = value.try_get_i16().map_err(read)?;
+    let version = get::<i16>(&mut value)?;
     if !(0..=VALUE).contains(&version) {
         return Err(format!("unsupported transaction record version {version}"));
     }
     let is_flexible = version == VALUE;
-    let (producer, epoch) = (ProducerId(value.try_get_i64().map_err(read)?), value.try_get_i16().map_err(read)?);
-    let timeout = Duration::from_millis(u64::try_from(value.try_get_i32().map_err(read)?).unwrap_or(0));
-    let status = value.try_get_i8().map_err(read)?;
+    let (producer, epoch) = (ProducerId(get::<i64>(&mut value)?), get::<i16>(&mut value)?);
+    let timeout = get(&mut value)?;
+    let status = get::<i8>(&mut value)?;
     let status = Status::ALL.into_iter().find(|known| *known as i8 == status).ok_or("unknown transaction status")?;
     let mut partitions = BTreeSet::new();
     for _ in 0..count(&mut value, is_flexible, 4)? {
         let length = count(&mut value, is_flexible, 2)?;
         let topic = text(&mut value, length)?;
         for _ in 0..count(&mut value, is_flexible, 4)? {
-            partitions.insert((topic.clone(), value.try_get_i32().map_err(read)?));
+            partitions.insert((topic.clone(), get::<i32>(&mut value)?));
         }
         if is_flexible {
             tags(&mut value)?;
         }
     }
-    let updated = Timestamp(value.try_get_i64().map_err(read)?);
-    let began = Some(value.try_get_i64().map_err(read)?).filter(|began| 0 <= *began).map(Timestamp);
+    let updated = Timestamp(get::<i64>(&mut value)?);
+    let began = Some(get::<i64>(&mut value)?).filter(|began| 0 <= *began).map(Timestamp);
     let tags = if is_flexible { tags(&mut value)? } else { BTreeMap::new() };
     let id = |tag| Some(ProducerId(tags.get(&tag)?.clone().try_get_i64().ok()?)).filter(|id| 0 <= id.0);
     let short = |tag| tags.get(&tag)?.clone().try_get_i16().ok();
@@ -132,25 +121,12 @@ fn state(mut value: Bytes) -> Result<State, String> {
     })
 }
 
-fn tags(from: &mut Bytes) -> Result<BTreeMap<u32, Bytes>, String> {
-    let mut tags = BTreeMap::new();
-    for _ in 0..varint(from)? {
-        let (tag, length) = (varint(from)?, varint(from)? as usize);
-        if from.len() < length {
-            return Err("a tagged field extends past the end of the record".into());
-        }
-        tags.insert(tag, from.split_to(length));
-    }
-    Ok(tags)
-}
-
 /// Decodes a length. Null counts as zero.
 fn count(from: &mut Bytes, is_flexible: bool, width: usize) -> Result<usize, String> {
-    let read = |error: TryGetError| error.to_string();
     let count = match (is_flexible, width) {
-        (true, _) => i64::from(varint(from)?) - 1,
-        (false, 2) => i64::from(from.try_get_i16().map_err(read)?),
-        (false, _) => i64::from(from.try_get_i32().map_err(read)?),
+        (true, _) => return length(from).map(Option::unwrap_or_default),
+        (false, 2) => i64::from(get::<i16>(from)?),
+        (false, _) => i64::from(get::<i32>(from)?),
     };
     Ok(usize::try_from(count).unwrap_or(0))
 }
@@ -165,6 +141,8 @@ fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     fn state() -> State {
