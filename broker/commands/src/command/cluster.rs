@@ -350,7 +350,7 @@ async fn relay(output: Option<impl AsyncRead + Unpin>, mut on_line: impl FnMut(&
     }
 }
 
-fn for_a_shell(word: &str) -> String {
+pub(super) fn for_a_shell(word: &str) -> String {
     // Only a NUL cannot be quoted, and no argument has one.
     shlex::try_quote(word).unwrap_or_default().into_owned()
 }

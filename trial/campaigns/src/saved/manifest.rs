@@ -53,10 +53,13 @@ impl Manifest {
 
     /// Every release has saved the options of a run in its replay command. None unless that is a simulated `trial run`.
     fn read_command(&mut self, run: &Run) -> Option<()> {
-        // The source is not quoted, so it is not split into words.
+        let arguments = run.replay.strip_prefix("trial run ")?;
         // Earlier releases did not quote the path.
-        let after = |path: &str| run.replay.strip_prefix(&format!("trial run {path} "));
-        let mut words = shlex::split(after(&run.source).or_else(|| after(&runner::quoted(&run.source)))?)?.into_iter();
+        let mut words = match arguments.strip_prefix(&format!("{} ", run.source)) {
+            Some(options) => shlex::split(options)?,
+            None => shlex::split(arguments)?.strip_prefix(std::slice::from_ref(&run.source))?.to_vec(),
+        }
+        .into_iter();
         while let Some(option) = words.next() {
             match option.as_str() {
                 "--seed" => _ = words.next(),

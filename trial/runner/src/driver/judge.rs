@@ -221,6 +221,7 @@ fn replay_command(options: &Options, clients: Clients, seed: u64) -> String {
 /// Quotes a word for a shell, if it needs quotes.
 pub fn quoted(word: impl std::fmt::Display) -> String {
     let text = word.to_string();
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-=/:+%".contains(c);
-    if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+    // `shlex` would also quote `=` and `%`, which only a command's first word needs.
+    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-=/:+%".contains(c));
+    if is_plain { text } else { shlex::Quoter::new().allow_nul(true).quote(&text).unwrap_or_default().into_owned() }
 }

@@ -154,11 +154,6 @@ impl Cluster {
 
 /// This command, as a shell takes it.
 fn command() -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:,=@%+".contains(letter);
-    let quoted = |word: String| match word.chars().all(is_plain) && !word.is_empty() {
-        true => word,
-        false => format!("'{}'", word.replace('\'', "'\\''")),
-    };
-    let words = std::env::args_os().skip(1).map(|word| quoted(word.to_string_lossy().into_owned()));
+    let words = std::env::args_os().skip(1).map(|word| crate::command::cluster::for_a_shell(&word.to_string_lossy()));
     std::iter::once("broker".to_owned()).chain(words).collect::<Vec<_>>().join(" ")
 }
