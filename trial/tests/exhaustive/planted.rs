@@ -1,11 +1,9 @@
 //! Plants each bug in a scenario, which must then violate a named invariant.
 
 mod scenarios_by_bug;
-mod without_luck;
 
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use model::Bug;
@@ -18,295 +16,19 @@ use crate::sources;
 /// How many seeds a bug gets beyond three times the number that its test names.
 const FURTHER_SEEDS: u64 = 100;
 
-/// A topic on three brokers, a producer and a reader; faults and the rest come behind.
-const GROUND: &str = r#"
-title = "A bug is planted"
-teaches = "Every check prevents a disaster that has a name."
-
-[[topics]]
-name = "orders"
-partitions = PARTITIONS
-replicas = 3
-min_insync_replicas = IN_SYNC_MIN
-
-[[consumers]]
-topics = ["orders"]
-"#;
-
-const STEADY: &str = r#"
-[[producers]]
-topic = "orders"
-rate = "100/s"
-for = "20s"
-"#;
-
-const LEADER_CRASHES: &str = r#"
-[[faults]]
-every = "3s..6s"
-between = "2s..16s"
-crash = "leader of orders/0"
-for = "1s..4s"
-"#;
-
-/// The followers hear late, so what the leader alone has is lost with it.
-const SLOW_FOLLOWERS: &str = r#"
-[[faults]]
-at = "3s"
-slow = { of = "leader of orders/0", to = "followers of orders/0", latency = "300ms..500ms" }
-for = "4s"
-
-[[faults]]
-at = "5s..6s"
-crash = "leader of orders/0"
-for = "6s"
-"#;
-
-const HALL_GOES_DARK: &str = r#"
-[[faults]]
-every = "4s..6s"
-between = "2s..16s"
-power_loss = "all nodes"
-for = "500ms..2s"
-"#;
-
-const FOLLOWER_LEFT_BEHIND: &str = r#"
-[cluster.config]
-"replica.lag.time.max.ms" = 1500
-
-[[faults]]
-at = "2s..3s"
-partition = { split = "broker 3", clients = "stay with the others" }
-for = "8s"
-
-[[faults]]
-at = "9s"
-crash = "broker 1"
-for = "5s"
-
-[[faults]]
-at = "9s"
-crash = "broker 2"
-for = "5s"
-"#;
-
-/// Much is under way whenever the power goes, and who comes back may lead soon.
-const LIGHTS_FLICKER: &str = r#"
-[[faults]]
-every = "200ms..400ms"
-between = "1s..18s"
-power_loss = "followers of orders/0"
-for = "20ms..50ms"
-
-[[faults]]
-every = "2s..3s"
-between = "3s..18s"
-power_loss = "leader of orders/0"
-for = "20ms..50ms"
-"#;
-
-/// Elections take long, and voters die in the middle of them.
-const VOTERS_FALL: &str = r#"
-[cluster.config]
-"controller.quorum.election.timeout.ms" = 500
-"controller.quorum.fetch.timeout.ms" = 700
-
-[[faults]]
-at = "1s"
-slow = { of = "all brokers", latency = "50ms..150ms" }
-for = "18s"
-
-[[faults]]
-every = "100ms..300ms"
-between = "1s..18s"
-crash = "random broker"
-for = "10ms..50ms"
-"#;
-
-/// Voters return with logs that are behind, and the last leader stays down.
-const VOTERS_RETURN: &str = r#"
-[[faults]]
-every = "1s..2s"
-between = "1s..18s"
-restart = "random broker"
-for = "500ms..2s"
-
-[[faults]]
-every = "1s..2s"
-between = "1s..18s"
-crash = "controller"
-for = "100ms..1s"
-"#;
-
-const BUSY: &str = r#"
-[[producers]]
-topic = "orders"
-rate = "500/s"
-count = 8
-for = "20s"
-"#;
-
-const PIPELINED: &str = r#"
-[[producers]]
-topic = "orders"
-rate = "300/s"
-retries = 0
-for = "20s"
-"#;
-
-/// Requests wait at the leader's door, and are read at once.
-const LEADER_BLINKS: &str = r#"
-[[faults]]
-every = "100ms..300ms"
-between = "1s..18s"
-pause = "leader of orders/0"
-for = "20ms..100ms"
-"#;
-
-/// Leaders ask for in-sync sets, and whom they ask dies.
-const CONTROLLERS_FALL: &str = r#"
-[cluster.config]
-"broker.heartbeat.interval.ms" = 100
-"broker.session.timeout.ms" = 1000
-"replica.lag.time.max.ms" = 500
-"controller.quorum.election.timeout.ms" = 300
-"controller.quorum.fetch.timeout.ms" = 700
-
-[[faults]]
-every = "2s..3s"
-between = "1s..18s"
-slow = { of = "leader of orders/0", latency = "100ms..600ms", direction = "out" }
-for = "1s..2s"
-
-[[faults]]
-every = "1s..2s"
-between = "1s..18s"
-crash = "controller"
-for = "100ms..300ms"
-
-[[faults]]
-every = "500ms..1s"
-between = "1s..18s"
-crash = "follower of orders/0"
-for = "100ms..300ms"
-"#;
-
-/// What a leader has not synced goes, and it is back before anybody has given it up.
-const LEADER_LOSES_POWER: &str = r#"
-[[faults]]
-every = "1s..2s"
-between = "1s..18s"
-power_loss = "leader of orders/0"
-for = "50ms..200ms"
-"#;
-
-/// A controller that hears nobody, and is heard.
-const CONTROLLER_IS_DEAF: &str = r#"
-[cluster.config]
-"controller.quorum.election.timeout.ms" = 300
-"controller.quorum.fetch.timeout.ms" = 700
-
-[[faults]]
-every = "4s..6s"
-between = "1s..18s"
-partition = { split = "controller" }
-for = "4s..6s"
-"#;
-
-/// Followers lag and come back, while leaders change.
-const FOLLOWERS_LAG: &str = r#"
-[cluster.config]
-"broker.heartbeat.interval.ms" = 100
-"broker.session.timeout.ms" = 1000
-"replica.lag.time.max.ms" = 500
-
-[[faults]]
-every = "2s..3s"
-between = "1s..18s"
-slow = { of = "leader of orders/0", latency = "100ms..600ms", direction = "out" }
-for = "1s..2s"
-
-[[faults]]
-every = "500ms..1s"
-between = "1s..18s"
-crash = "follower of orders/0"
-for = "100ms..300ms"
-"#;
-
-/// Segments end, leaders change, and who starts again looks whether it knows its log.
-const STARTS_ARE_LOOKED_AT: &str = r#"
-[cluster]
-buggify = true
-
-[cluster.config]
-"log.segment.bytes" = 4096
-
-[[faults]]
-every = "1s..2s"
-between = "3s..18s"
-crash = "leader of orders/0"
-for = "300ms..1s"
-"#;
-
-/// Logs are cut at their start all the time, while followers lag and the power goes.
-const RETENTION_IS_TIGHT: &str = r#"
-[cluster.config]
-"log.segment.bytes" = 1024
-"log.retention.bytes" = 1024
-"log.retention.check.interval.ms" = 50
-
-[[faults]]
-every = "2s..4s"
-between = "2s..16s"
-slow = { of = "leader of orders/0", to = "followers of orders/0", latency = "300ms..500ms" }
-for = "1s..2s"
-
-[[faults]]
-every = "3s..5s"
-between = "2s..16s"
-power_loss = "leader of orders/0"
-for = "500ms..2s"
-"#;
-
-const CALM: &str = "";
-
-struct Hunt {
-    bug: Bug,
-    partitions: u32,
-    in_sync_min: &'static str,
-    producers: &'static str,
-    faults: &'static str,
-    seeds: u64,
-    promises: &'static [&'static str],
+fn file(name: &str) -> &'static scenarios::ScenarioFile {
+    let file = scenarios::catalogue().iter().find(|file| file.name() == name);
+    file.unwrap_or_else(|| panic!("the catalogue has no scenario {name}"))
 }
 
-const fn hunt(bug: Bug, faults: &'static str, seeds: u64, promises: &'static [&'static str]) -> Hunt {
-    Hunt { bug, partitions: 1, in_sync_min: "2", producers: STEADY, faults, seeds, promises }
-}
-
-impl Hunt {
-    fn scenario(&self) -> Spec {
-        let ground =
-            GROUND.replace("IN_SYNC_MIN", self.in_sync_min).replace("PARTITIONS", &self.partitions.to_string());
-        let text = format!("{ground}{}{}", self.producers, self.faults);
-        Spec::parse("planted", &text).unwrap_or_else(|error| panic!("{error}: {:?}", error.remedy()))
-    }
-
-    fn find(&self) {
-        find(self.bug, &self.scenario(), self.seeds, self.promises);
-    }
-
-    fn is_sound_without(&self) {
-        is_sound(&self.scenario(), 1..=1);
-    }
-}
-
-/// Plants the bug until a promise breaks, or something is missed; it must be one of those that are named.
+/// Runs the scenario with the bug until one of these invariants or expectations fails.
 ///
 /// `seeds` were enough when the test was written. A change of timing gives each seed another run, so further ones are
 /// tried.
-fn find(bug: Bug, scenario: &Spec, seeds: u64, promises: &[&str]) {
+fn find(bug: &str, scenario: &str, seeds: u64, promises: &[&str]) {
+    let bug = Bug::named(&bug.replace('_', "-")).unwrap();
     let options = Options { source: "planted".into(), plant: Some(bug), ..Options::default() };
-    let scenario = &with_unrelated_trouble(scenario);
+    let scenario = &with_unrelated_trouble(file(scenario).spec().unwrap());
     let mut attempts = Vec::new();
     for seed in 1..=seeds * 3 + FURTHER_SEEDS {
         let finished = Runner::new(scenario).options(&options).run(seed);
@@ -332,8 +54,7 @@ fn find(bug: Bug, scenario: &Spec, seeds: u64, promises: &[&str]) {
 }
 
 /// At the end of the workload an unused topic is deleted, and a disk is full for a moment. Neither may excuse a bug.
-fn with_unrelated_trouble(scenario: &Spec) -> Spec {
-    let mut scenario = scenario.clone();
+fn with_unrelated_trouble(mut scenario: Spec) -> Spec {
     let moment = Duration::from_millis(1);
     let (at, lasts) = (Range::exactly(scenario.length() - 2 * moment), Some(Range::exactly(moment)));
     let base = &mut scenario.base;
@@ -347,140 +68,19 @@ fn with_unrelated_trouble(scenario: &Spec) -> Spec {
     scenario
 }
 
-/// The same scenario without the bug keeps every promise.
-fn is_sound(scenario: &Spec, seeds: RangeInclusive<u64>) {
-    for seed in seeds {
-        let finished =
-            Runner::new(scenario).options(&Options { source: "sound".into(), ..Options::default() }).run(seed);
-        assert!(
-            finished.is_as_expected(),
-            "seed {seed}: {:?}\n{}",
-            finished.run.disappointments(),
-            reports::verdicts(&finished.run)
-        );
-    }
-}
-
-macro_rules! hunts {
-    ($($name:ident: $hunt:expr,)*) => {
-        $(
-            #[test]
-            fn $name() {
-                $hunt.find();
-            }
-        )*
-
-        const HUNTED: &[Hunt] = &[$($hunt,)*];
-    };
-}
-
-const SURVIVE: &str = "acknowledged records survive";
-const PREFIX: &str = "the committed prefix never changes";
-const HONEST: &str = "acks are honest";
-const COMPLETE: &str = "an elected leader has every committed record";
-const WATERMARK: &str = "the high watermark waits for every in-sync replica";
-const ONE_LEADER: &str = "one leader an epoch";
-const AGREE: &str = "replicas agree below the high watermark";
-const SPARES: &str = "a truncation spares what is committed";
-const RECOVERY: &str = "recovery keeps all that was synced";
-const OFFSETS: &str = "acknowledged offsets are true";
-const ORDER: &str = "order within a partition";
-const INVENTED: &str = "no invented or altered record";
-const DUPLICATE: &str = "no duplicate when nothing was retried";
-const EPOCHS: &str = "epochs never fall";
-const IN_SYNC: &str = "the in-sync set holds whom it should";
-const NOWHERE: &str = "nothing comes from nowhere";
-const MAJORITY: &str = "the quorum commits by majority";
-const DEPOSED: &str = "a deposed controller steps down";
-const READ: &str = "clients read only what is committed";
-const METADATA: &str = "metadata agrees";
-const DISKS: &str = "disks hold what logs say";
-const READABLE: &str = "not everything could be read";
-const RETENTION: &str = "retention takes only what it may";
-const OFFSET_ORDER: &str = "offsets keep their order";
-const INDEXES: &str = "indexes equal a scan";
-const CONVERGES: &str = "the cluster converges after healing";
-
-hunts! {
-    ack_before_replication: hunt(Bug::AckBeforeReplication, SLOW_FOLLOWERS, 5, &[SURVIVE, HONEST]),
-    ack_before_sync: hunt(Bug::AckBeforeSync, HALL_GOES_DARK, 10, &[SURVIVE, HONEST, COMPLETE, WATERMARK]),
-    truncate_to_high_watermark:
-        hunt(Bug::TruncateToHighWatermark, LEADER_CRASHES, 20, &[SURVIVE, SPARES, PREFIX, COMPLETE]),
-    unsynced_vote: hunt(Bug::UnsyncedVote, CALM, 1, &[EPOCHS]),
-    vote_twice: hunt(Bug::VoteTwice, VOTERS_FALL, 30, &[ONE_LEADER, EPOCHS]),
-    commit_earlier_epoch: hunt(Bug::CommitEarlierEpoch, VOTERS_FALL, 2, &[MAJORITY]),
-    commit_unsorted: hunt(Bug::CommitUnsorted, CONTROLLERS_FALL, 5, &[MAJORITY]),
-    forgotten_proposal: Hunt {
-        partitions: 3,
-        ..hunt(Bug::ForgottenProposal, CONTROLLERS_FALL, 10, &[IN_SYNC])
-    },
-    no_check_quorum: hunt(Bug::NoCheckQuorum, CONTROLLER_IS_DEAF, 3, &[DEPOSED]),
-    elect_fenced: hunt(Bug::ElectFenced, HALL_GOES_DARK, 5, &[IN_SYNC, AGREE]),
-    restart_keeps_leadership: hunt(Bug::RestartKeepsLeadership, LEADER_LOSES_POWER, 2, &[IN_SYNC, AGREE]),
-    high_watermark_from_fastest: hunt(Bug::HighWatermarkFromFastest, SLOW_FOLLOWERS, 2, &[WATERMARK, HONEST]),
-    commit_below_minimum: hunt(Bug::CommitBelowMinimum, FOLLOWER_LEFT_BEHIND, 3, &[WATERMARK, HONEST]),
-    optimistic_shrink: hunt(Bug::OptimisticShrink, FOLLOWERS_LAG, 3, &[IN_SYNC]),
-    serve_uncommitted: hunt(Bug::ServeUncommitted, SLOW_FOLLOWERS, 2, &[READ, ORDER]),
-    vote_without_log_check: hunt(Bug::VoteWithoutLogCheck, VOTERS_RETURN, 10, &[COMPLETE, METADATA, SPARES, PREFIX]),
-    elect_out_of_sync: hunt(Bug::ElectOutOfSync, FOLLOWER_LEFT_BEHIND, 10, &[WATERMARK, COMPLETE, PREFIX, SPARES]),
-    leader_without_new_epoch: hunt(Bug::LeaderWithoutNewEpoch, LEADER_CRASHES, 5, &[ONE_LEADER, EPOCHS]),
-    recovery_trusts_torn_tail: Hunt {
-        producers: BUSY,
-        in_sync_min: "1",
-        ..hunt(Bug::RecoveryTrustsTornTail, LIGHTS_FLICKER, 25,
-            &[RECOVERY, SURVIVE, AGREE, INVENTED, PREFIX, READABLE, DISKS])
-    },
-    append_twice: Hunt { producers: PIPELINED, ..hunt(Bug::AppendTwice, CALM, 2, &[DUPLICATE]) },
-    ack_wrong_offset: hunt(Bug::AckWrongOffset, CALM, 2, &[OFFSETS, HONEST, ORDER]),
-    alter_record: hunt(Bug::AlterRecord, CALM, 2, &[NOWHERE, INVENTED]),
-    reorder_appends: Hunt { producers: PIPELINED, ..hunt(Bug::ReorderAppends, LEADER_BLINKS, 5, &[ORDER]) },
-    time_index_of_last_batch:
-        Hunt { producers: BUSY, ..hunt(Bug::TimeIndexOfLastBatch, STARTS_ARE_LOOKED_AT, 10, &[INDEXES]) },
-    stale_epoch_checkpoint: Hunt {
-        producers: BUSY,
-        ..hunt(Bug::StaleEpochCheckpoint, STARTS_ARE_LOOKED_AT, 10, &[INDEXES, SURVIVE, SPARES, READABLE])
-    },
-    retention_past_high_watermark: Hunt {
-        producers: BUSY,
-        ..hunt(Bug::RetentionPastHighWatermark, RETENTION_IS_TIGHT, 3, &[RETENTION])
-    },
-    log_start_unsynced:
-        hunt(Bug::LogStartUnsynced, RETENTION_IS_TIGHT, 5, &[RETENTION, OFFSET_ORDER, RECOVERY, READABLE]),
-    never_elect: hunt(Bug::NeverElect, NEVER_ELECTED, 3, &[CONVERGES]),
-    full_disk_keeps_leading: hunt(Bug::FullDiskKeepsLeading, LEADER_STAYS_BROKEN, 20, &[CONVERGES]),
-}
-
-/// It may be that only its disk is full.
-const LEADER_STAYS_BROKEN: &str = r#"
-[quiet]
-leave = ["leader of orders/0"]
-"#;
-
-const NEVER_ELECTED: &str = r#"
-[[faults]]
-at = "3s"
-crash = "controller"
-for = "4s"
-
-[expect]
-unavailable_at_most = "10s"
-"#;
-
 #[test]
-fn every_hunting_ground_is_sound_without_its_bug() {
-    HUNTED.iter().for_each(Hunt::is_sound_without);
+fn too_few_brokers_for_the_offsets_topic_explain_refusals() {
+    let text = file("classic-group-without-faults").text.replace(r#""billing""#, r#""billing", for = "18s""#)
+        + r#"cluster.config = { "offsets.topic.replication.factor" = 3 }"#;
+    let mut scenario = Spec::parse("too-few", &text).unwrap();
+    scenario.base.expect.reach.clear();
+    trial::Simulation::new(scenario).run(1).unwrap();
 }
 
 #[test]
-fn every_bug_has_a_hunt_or_a_scenario() {
-    let planted: BTreeSet<Bug> = HUNTED
-        .iter()
-        .map(|hunt| hunt.bug)
-        .chain(scenarios_by_bug::all().iter().map(|case| case.bug))
-        .chain(without_luck::bugs())
-        .collect();
-    let forgotten: Vec<&str> =
-        Bug::catalogue().iter().filter(|bug| !planted.contains(bug)).map(|bug| bug.name()).collect();
+fn every_bug_has_a_scenario() {
+    let names = Bug::catalogue().iter().map(|bug| bug.name().replace('-', "_"));
+    let forgotten: Vec<_> = names.filter(|name| !scenarios_by_bug::BUGS.contains(&name.as_str())).collect();
     assert!(forgotten.is_empty(), "nobody plants {forgotten:?}");
 }
 
