@@ -78,7 +78,7 @@ excuses! {
                      in sync again after the faults";
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
         RolledBackDisk = "rolled-back-disk",
-            covers: "one replica, until it has led or caught up after the restore; \
+            covers: "one replica, until it has caught up, or a record was committed after its first election; \
                      offsets and fatal errors of its clients";
         /// A node stops to protect its data from a mistake of the operator.
         OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
@@ -173,8 +173,8 @@ excuses! {
         /// A quota on fetched bytes or request time holds the consumers back.
         Quota = "quota", covers: "the delay of reads while the quota is set";
         /// A producer retried a record for longer than `producer.id.expiration.ms`, and a replica forgot a producer
-        /// meanwhile.
-/// Or it retried its first batch after that was deleted, at a replica that had reset its log since.
+        /// meanwhile. Or it retried its first batch after that was deleted, at a replica that had reset its log
+        /// since.
         ExpiredProducer = "expired-producer", covers: "one more copy of that record for each retry";
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use evidence::{Annotation, Effect, Harm, NodeName, Order, What};
+use evidence::{Annotation, Effect, Harm, NodeName, OperatorStep, Order, What};
 use invariants::Outcome;
 use model::{BrokerId, Event, LeaderEpoch, MetadataVersion, Offset, PartitionEpoch};
 
@@ -80,4 +80,23 @@ fn a_verdict_names_an_excuse_only_if_a_check_needed_it() {
         (cut.outcome, &*cut.detail),
         (Outcome::Allowed, "excused by damaged-log (broker-2, orders/0, 0.0 s to 0.0 s)")
     );
+}
+
+#[test]
+fn a_rolled_back_replica_may_be_elected_again_until_a_record_is_committed() {
+    let elect = |trace: TraceBuilder, broker, epoch, end| {
+        trace.state(broker, epoch - 1, broker, epoch, &[1, 2]).leads(broker, epoch, end)
+    };
+    let elected_once = || {
+        let mut trace = TraceBuilder::replicated().what(2, What::Operator(OperatorStep::DiskSaved));
+        trace.watch.name_topic("orders", P.topic);
+        let committed = trace.appends(1, 1, 4, 12).syncs(1, 6).appends(2, 1, 4, 12).syncs(2, 6).commits(1, 1, 6);
+        let put_back = What::Operator(OperatorStep::DiskPutBack { directories: vec!["data/orders-0".into()] });
+        elect(committed.what(2, What::NodeCrashed).what(2, put_back).what(2, What::NodeStarted).recovers(2, 4), 2, 2, 4)
+    };
+    elect(elected_once(), 2, 3, 4).keeps();
+
+    let alone = elected_once().state(1, 2, 1, 3, &[1]).leads(1, 3, 6).goes_by_in(1, 2, 3, &[1], &[1]);
+    let committed = alone.appends(1, 3, 6, 13).syncs(1, 8).commits(1, 3, 8);
+    committed.leads(2, 4, 4).breaks("an elected leader has every committed record");
 }

@@ -6,7 +6,8 @@
 //! if an unclean election passes over a live replica that the controller can know to be complete.
 //!
 //! A disk restored from a snapshot of the broker's last run looks like one after a crash, so that broker may be elected
-//! once per partition. It must hand over before anything committed is lost, which other invariants judge.
+//! once per partition, and again if nothing has been committed since. It must hand over before anything committed is
+//! lost, which other invariants judge.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,8 +27,9 @@ pub(crate) struct ElectedLeaderIsComplete {
     lost: i64,
     /// Nodes that have not started since their disks were saved.
     saved_in_this_run: BTreeSet<NodeId>,
-    /// Nodes that got such a snapshot back, and the partitions that they have led or caught up with since.
-    put_back: BTreeMap<NodeId, BTreeSet<PartitionId>>,
+    /// Nodes that got such a snapshot back, and the partitions that they have caught up with (`None`) or led since,
+    /// with the offset that was committed at the first election.
+    put_back: BTreeMap<NodeId, BTreeMap<PartitionId, Option<Offset>>>,
 }
 
 impl ElectedLeaderIsComplete {
@@ -157,19 +159,21 @@ impl Invariant for ElectedLeaderIsComplete {
                 }
             }
             What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_this_run.contains(&node) => {
-                self.put_back.insert(node, BTreeSet::new());
+                self.put_back.insert(node, BTreeMap::new());
                 Ok(())
             }
             What::Witnessed(Event::FollowerCounted { partition, follower, .. }) if !self.put_back.is_empty() => {
                 if let Some(restored) = before.node_of(follower).and_then(|node| self.put_back.get_mut(&node))
                     && before.has_appended_all(partition, follower)
                 {
-                    restored.insert(partition);
+                    restored.insert(partition, None);
                 }
                 Ok(())
             }
             What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
-                let is_unnoticed = self.put_back.get_mut(&node).is_some_and(|assigned| assigned.insert(partition));
+                let committed = before.partition(partition).map(|state| state.committed_before(epoch));
+                let restored = self.put_back.get_mut(&node);
+                let is_unnoticed = restored.is_some_and(|led| *led.entry(partition).or_insert(committed) == committed);
                 self.elected(partition, epoch, log_end, node, before)
                     .unless(|| is_unnoticed && before.excuses(Excuse::RolledBackDisk, node, partition))
             }
