@@ -20,6 +20,7 @@ const FILES: &[&str] = &[
     include_str!("../../storage/only-copy-of-a-marker-is-damaged.toml"),
     include_str!("../../quorum/old-voter-returns-with-a-stale-one.toml"),
     include_str!("../../replication/unsynced-replica-returns-first.toml"),
+    include_str!("../../planted/coordinator-abandons-a-handover.toml"),
 ];
 
 pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
