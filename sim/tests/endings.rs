@@ -3,40 +3,32 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use crate::common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
+use crate::common::{
+    LATENCY, Notes, at, bytes, connect, ended, in_a_world, notes_of, seconds, start, start_deaf, start_echo,
+    start_noting,
+};
 use bytes::{Bytes, BytesMut};
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 use sim::{LinkSettings, Links, Node, World};
 
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
 /// A client that waits for bytes from `server` and notes how the wait ends.
 fn start_waiter(world: &World, notes: &Notes) -> Node {
     let client = world.node("client");
-    let notes = notes.clone();
-    start(&client, move |host| {
-        let notes = notes.clone();
-        async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, _writer) = host.connect(&at("server")).await.unwrap().split();
-            let text = match reader.read(&mut BytesMut::new()).await {
-                Ok(0) => "end".to_owned(),
-                Ok(length) => format!("{length} bytes"),
-                Err(error) => error.kind().to_string(),
-            };
-            notes.add(&host, text);
-        }
+    start_noting(&client, notes, move |host, notes| async move {
+        let (mut reader, _writer) = connect(&host).await;
+        let text = match reader.read(&mut BytesMut::new()).await {
+            Ok(0) => "end".to_owned(),
+            Ok(length) => format!("{length} bytes"),
+            Err(error) => error.kind().to_string(),
+        };
+        notes.add(&host, text);
     });
     client
 }
 
 #[test]
 fn a_crash_closes_the_sockets_and_the_peer_reads_eof() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_deaf(&server);
         let client = start_waiter(&world, &notes);
@@ -50,9 +42,7 @@ fn a_crash_closes_the_sockets_and_the_peer_reads_eof() {
 
 #[test]
 fn a_crash_behind_a_partition_is_not_seen_through_it() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_deaf(&server);
         let client = start_waiter(&world, &notes);
@@ -75,8 +65,7 @@ fn a_crash_with_unread_bytes_resets_the_peer() {
         start_deaf(&server);
         let client = world.node("client");
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, mut writer) = connect(&host).await;
             writer.write(&bytes("never read")).await.unwrap();
             let error = reader.read(&mut BytesMut::new()).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::ConnectionReset);
@@ -95,8 +84,7 @@ fn a_power_loss_does_not_notify_the_peer() {
         start_deaf(&server);
         let client = world.node("client");
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, mut writer) = connect(&host).await;
             host.sleep(seconds(2)).await;
             writer.write(&bytes("anybody there?")).await.unwrap();
             assert!(timeout(&host, seconds(600), reader.read(&mut BytesMut::new())).await.is_err());
@@ -110,26 +98,19 @@ fn a_power_loss_does_not_notify_the_peer() {
 
 #[test]
 fn a_rebooted_machine_resets_old_connections_when_data_arrives() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_deaf(&server);
         let client = world.node("client");
-        let notes = notes.clone();
-        start(&client, move |host| {
-            let notes = notes.clone();
-            async move {
-                host.sleep(LATENCY).await;
-                let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
-                host.sleep(seconds(5)).await;
-                // The machine is back for a second, but has no reason to say anything.
-                assert!(timeout(&host, seconds(5), reader.read(&mut BytesMut::new())).await.is_err(), "half open");
-                writer.write(&bytes("x")).await.unwrap();
-                notes.add(&host, "wrote");
-                let error = reader.read(&mut BytesMut::new()).await.unwrap_err();
-                notes.add(&host, error.kind().to_string());
-            }
+        start_noting(&client, &notes, move |host, notes| async move {
+            let (mut reader, mut writer) = connect(&host).await;
+            host.sleep(seconds(5)).await;
+            // The machine is back for a second, but has no reason to say anything.
+            assert!(timeout(&host, seconds(5), reader.read(&mut BytesMut::new())).await.is_err(), "half open");
+            writer.write(&bytes("x")).await.unwrap();
+            notes.add(&host, "wrote");
+            let error = reader.read(&mut BytesMut::new()).await.unwrap_err();
+            notes.add(&host, error.kind().to_string());
         });
         world.sleep(seconds(1)).await;
         server.power_loss();
@@ -143,23 +124,16 @@ fn a_rebooted_machine_resets_old_connections_when_data_arrives() {
 
 #[test]
 fn bytes_sent_to_a_powered_off_machine_cause_a_reset_after_it_boots() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_deaf(&server);
         let client = world.node("client");
-        let notes = notes.clone();
-        start(&client, move |host| {
-            let notes = notes.clone();
-            async move {
-                host.sleep(LATENCY).await;
-                let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
-                host.sleep(seconds(2)).await;
-                writer.write(&bytes("x")).await.unwrap();
-                let error = reader.read(&mut BytesMut::new()).await.unwrap_err();
-                notes.add(&host, error.kind().to_string());
-            }
+        start_noting(&client, &notes, move |host, notes| async move {
+            let (mut reader, mut writer) = connect(&host).await;
+            host.sleep(seconds(2)).await;
+            writer.write(&bytes("x")).await.unwrap();
+            let error = reader.read(&mut BytesMut::new()).await.unwrap_err();
+            notes.add(&host, error.kind().to_string());
         });
         world.sleep(seconds(1)).await;
         server.power_loss();
@@ -182,8 +156,7 @@ fn written_bytes_are_delivered_even_if_the_writer_exits_at_once() {
         });
         let client = world.node("client");
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, _writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, _writer) = connect(&host).await;
             let mut received = BytesMut::new();
             while reader.read(&mut received).await.unwrap() > 0 {}
             assert_eq!(received.len(), 300_000);
@@ -206,8 +179,7 @@ fn a_shutdown_arrives_after_earlier_writes() {
         });
         let client = world.node("client");
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, mut writer) = connect(&host).await;
             writer.write(&bytes("question")).await.unwrap();
             writer.shutdown().await.unwrap();
             let mut answer = BytesMut::new();
@@ -220,9 +192,7 @@ fn a_shutdown_arrives_after_earlier_writes() {
 
 #[test]
 fn unsent_bytes_are_lost_in_a_power_loss() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start(&server, |host| async move {
             let listener = host.listen(&at("server")).await.unwrap();
@@ -252,8 +222,7 @@ fn a_restart_frees_ports_and_serves_again() {
             server.restart();
             let client = world.node("client");
             start(&client, |host| async move {
-                host.sleep(LATENCY).await;
-                let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+                let (mut reader, mut writer) = connect(&host).await;
                 writer.write(&bytes("x")).await.unwrap();
                 assert_eq!(reader.read(&mut BytesMut::new()).await.unwrap(), 1);
             });
@@ -265,24 +234,17 @@ fn a_restart_frees_ports_and_serves_again() {
 
 #[test]
 fn a_paused_process_keeps_its_connections_and_responds_late() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         world.network().set_default(LinkSettings::constant(LATENCY));
         let server = world.node("server");
         start_echo(&server);
         let client = world.node("client");
-        let notes = notes.clone();
-        start(&client, move |host| {
-            let notes = notes.clone();
-            async move {
-                host.sleep(LATENCY).await;
-                let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
-                host.sleep(seconds(2)).await;
-                writer.write(&bytes("x")).await.unwrap();
-                assert_eq!(reader.read(&mut BytesMut::new()).await.unwrap(), 1);
-                notes.add(&host, "answered");
-            }
+        start_noting(&client, &notes, move |host, notes| async move {
+            let (mut reader, mut writer) = connect(&host).await;
+            host.sleep(seconds(2)).await;
+            writer.write(&bytes("x")).await.unwrap();
+            assert_eq!(reader.read(&mut BytesMut::new()).await.unwrap(), 1);
+            notes.add(&host, "answered");
         });
         world.sleep(seconds(1)).await;
         server.pause();

@@ -3,31 +3,26 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use crate::common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
+use crate::common::{
+    LATENCY, Notes, at, bytes, connect, ended, in_a_world, notes_of, seconds, start, start_deaf, start_echo,
+    start_noting,
+};
 use bytes::{Bytes, BytesMut};
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 use sim::{LinkSettings, Links, World};
 
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
 /// A client that sends one byte a second to `server` and notes when each comes back.
 fn start_pinger(world: &World, notes: &Notes) -> sim::Node {
     let client = world.node("client");
-    let notes = notes.clone();
-    start(&client, move |host| {
-        let notes = notes.clone();
-        async move {
-            host.sleep(Duration::from_millis(1)).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
-            let mut buffer = BytesMut::new();
-            for number in 0.. {
-                writer.write(&bytes("x")).await.unwrap();
-                assert_eq!(reader.read(&mut buffer).await.unwrap(), 1);
-                notes.add(&host, format!("echo {number}"));
-                host.sleep(seconds(1)).await;
-            }
+    start_noting(&client, notes, move |host, notes| async move {
+        host.sleep(Duration::from_millis(1)).await;
+        let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+        let mut buffer = BytesMut::new();
+        for number in 0.. {
+            writer.write(&bytes("x")).await.unwrap();
+            assert_eq!(reader.read(&mut buffer).await.unwrap(), 1);
+            notes.add(&host, format!("echo {number}"));
+            host.sleep(seconds(1)).await;
         }
     });
     client
@@ -35,9 +30,7 @@ fn start_pinger(world: &World, notes: &Notes) -> sim::Node {
 
 #[test]
 fn a_round_trip_takes_two_latencies_and_no_more() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         start_echo(&world.node("server"));
         start_pinger(&world, &notes);
         world.sleep(seconds(1)).await;
@@ -119,9 +112,7 @@ fn a_blocked_return_path_prevents_connecting() {
 
 #[test]
 fn blocked_bytes_arrive_soon_after_a_partition_heals() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_echo(&server);
         let client = start_pinger(&world, &notes);
@@ -139,9 +130,7 @@ fn blocked_bytes_arrive_soon_after_a_partition_heals() {
 
 #[test]
 fn a_new_partition_blocks_bytes_in_flight() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_echo(&server);
         world.network().set_default(LinkSettings::constant(seconds(1)));
@@ -169,8 +158,7 @@ fn a_one_way_partition_lets_the_other_way_through() {
             assert!(timeout(&host, seconds(5), reader.read(&mut BytesMut::new())).await.is_err());
         });
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, mut writer) = connect(&host).await;
             host.sleep(Duration::from_millis(500)).await;
             writer.write(&bytes("not heard")).await.unwrap();
             assert_eq!(timeout(&host, seconds(1), reader.read(&mut BytesMut::new())).await.unwrap().unwrap(), 5);
@@ -184,9 +172,7 @@ fn a_one_way_partition_lets_the_other_way_through() {
 
 #[test]
 fn two_partitions_over_one_link_both_have_to_heal() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let server = world.node("server");
         start_echo(&server);
         let client = start_pinger(&world, &notes);
@@ -215,8 +201,7 @@ fn held_bytes_arrive_in_one_burst() {
             assert!(host.world_time().0.abs_diff(10_001_000_000) < 10_000, "as soon as it may");
         });
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (_reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (_reader, mut writer) = connect(&host).await;
             host.sleep(seconds(1)).await;
             for _ in 0..10 {
                 writer.write(&bytes("xy")).await.unwrap();
@@ -238,8 +223,7 @@ fn sixty_four_mebibytes_to_a_peer_that_never_reads_stop_at_the_window() {
         start_deaf(&world.node("server"));
         let client = world.node("client");
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (_reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (_reader, mut writer) = connect(&host).await;
             let chunk = [Bytes::from(vec![0; 64 * 1024])];
             let mut written = 0;
             while timeout(&host, seconds(60), writer.write(&chunk)).await.is_ok() {
@@ -259,8 +243,7 @@ fn packet_loss_causes_a_delay_and_never_a_gap() {
         world.network().set_default(LinkSettings { loss: 0.2, ..LinkSettings::constant(LATENCY) });
         let client = world.node("client");
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, mut writer) = connect(&host).await;
             let mut received = BytesMut::new();
             let sent: Vec<u8> = (0..200).collect();
             for &byte in &sent {
@@ -286,8 +269,7 @@ fn bandwidth_limits_throughput() {
         let settings = LinkSettings { bandwidth: Some(1 << 20), ..LinkSettings::constant(LATENCY) };
         world.network().set_links(&links, settings);
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (mut reader, mut writer) = connect(&host).await;
             host.spawn_detached(async move {
                 let part = Bytes::from(vec![0; 1 << 18]);
                 let _sent = writer.write(&vec![part; 16]).await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use crate::common::{Notes, at, ended, in_a_world, start, start_echo};
+use crate::common::{at, ended, in_a_world, notes_of, start, start_echo, start_noting};
 use evidence::What;
 use host::{Disk, File, Host};
 use model::{BrokerId, Event, LeaderEpoch, Time};
@@ -50,20 +50,14 @@ fn cancelled_sleeps_wake_no_task_and_are_removed() {
 
 #[test]
 fn each_node_has_its_own_clocks() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         let [one, other] = ["one", "other"].map(|name| world.node(name));
         one.set_clock_offset(-250);
         for node in [&one, &other] {
-            let notes = notes.clone();
-            start(node, move |host| {
-                let notes = notes.clone();
-                async move {
-                    host.sleep(Duration::from_secs(1)).await;
-                    notes.add(&host, format!("{} {}", host.name(), host.wall_clock().0 - WORLD_EPOCH.0));
-                    notes.add(&host, format!("monotonic {}", host.now().0));
-                }
+            start_noting(node, &notes, move |host, notes| async move {
+                host.sleep(Duration::from_secs(1)).await;
+                notes.add(&host, format!("{} {}", host.name(), host.wall_clock().0 - WORLD_EPOCH.0));
+                notes.add(&host, format!("monotonic {}", host.now().0));
             });
         }
         ended(&world, &other).await;
@@ -77,9 +71,7 @@ fn each_node_has_its_own_clocks() {
 
 #[test]
 fn each_process_has_its_own_random_stream() {
-    let notes = Notes::default();
-    let seen = notes.clone();
-    in_a_world(|world| async move {
+    let seen = notes_of(|world, notes| async move {
         for name in ["one", "other"] {
             let node = world.node(name);
             for _ in 0..2 {

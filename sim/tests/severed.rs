@@ -3,14 +3,12 @@
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use crate::common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
+use crate::common::{
+    LATENCY, Notes, at, bytes, connect, ended, in_a_world, seconds, start, start_deaf, start_echo, start_noting,
+};
 use bytes::{Bytes, BytesMut};
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 use sim::{GIVEN_UP_AFTER, Links, Node, World};
-
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
 
 fn outcome<T>(result: &io::Result<T>) -> String {
     result.as_ref().map_or_else(|error| format!("{:?}", error.kind()), |_| "fine".to_owned())
@@ -20,28 +18,23 @@ fn outcome<T>(result: &io::Result<T>) -> String {
 /// `says_more`, if given, it writes again and notes how that goes.
 fn start_client(world: &World, notes: &Notes, says_more: Option<Duration>) -> Node {
     let client = world.node("client");
-    let notes = notes.clone();
-    start(&client, move |host| {
-        let notes = notes.clone();
-        async move {
-            host.sleep(LATENCY).await;
-            let (mut reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
-            let mut buffer = BytesMut::new();
-            writer.write(&bytes("x")).await.unwrap();
-            reader.read(&mut buffer).await.unwrap();
-            let reading = async {
-                let result = reader.read(&mut buffer).await;
-                notes.add(&host, format!("read {}", outcome(&result)));
-            };
-            let writing = async {
-                if let Some(when) = says_more {
-                    host.sleep(when).await;
-                    let result = writer.write(&bytes("more")).await;
-                    notes.add(&host, format!("wrote {}", outcome(&result)));
-                }
-            };
-            futures_util::future::join(reading, writing).await;
-        }
+    start_noting(&client, notes, move |host, notes| async move {
+        let (mut reader, mut writer) = connect(&host).await;
+        let mut buffer = BytesMut::new();
+        writer.write(&bytes("x")).await.unwrap();
+        reader.read(&mut buffer).await.unwrap();
+        let reading = async {
+            let result = reader.read(&mut buffer).await;
+            notes.add(&host, format!("read {}", outcome(&result)));
+        };
+        let writing = async {
+            if let Some(when) = says_more {
+                host.sleep(when).await;
+                let result = writer.write(&bytes("more")).await;
+                notes.add(&host, format!("wrote {}", outcome(&result)));
+            }
+        };
+        futures_util::future::join(reading, writing).await;
     });
     client
 }
@@ -108,8 +101,7 @@ fn queued_bytes_are_sent_at_once_when_a_slow_network_card_recovers() {
             assert!(buffer.chunks(1000).enumerate().all(|(index, part)| part.iter().all(|&byte| byte == index as u8)));
         });
         start(&client, |host| async move {
-            host.sleep(LATENCY).await;
-            let (_reader, mut writer) = host.connect(&at("server")).await.unwrap().split();
+            let (_reader, mut writer) = connect(&host).await;
             for index in 0..400u32 {
                 writer.write(&[Bytes::from(vec![index as u8; 1000])]).await.unwrap();
             }
@@ -306,8 +298,7 @@ fn an_idle_connection_survives_any_partition() {
         start(&client, move |host| {
             let notes = seen.clone();
             async move {
-                host.sleep(LATENCY).await;
-                let (mut reader, _writer) = host.connect(&at("server")).await.unwrap().split();
+                let (mut reader, _writer) = connect(&host).await;
                 notes.add(&host, format!("read {}", outcome(&reader.read(&mut BytesMut::new()).await)));
             }
         });

@@ -15,6 +15,10 @@ pub(crate) const LATENCY: Duration = Duration::from_millis(1);
 
 pub(crate) const PORT: u16 = 9092;
 
+pub(crate) const fn seconds(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
 pub(crate) fn at(node: &str) -> Endpoint {
     Endpoint::new(node, PORT)
 }
@@ -35,6 +39,22 @@ where
         scenario(world)
     });
     outcome.unwrap()
+}
+
+/// Runs `scenario` like [`in_a_world`], and returns its notes.
+pub(crate) fn notes_of<W: Future<Output = ()> + 'static>(
+    scenario: impl FnOnce(World, Notes) -> W + Send + 'static,
+) -> Notes {
+    let notes = Notes::default();
+    let shared = notes.clone();
+    in_a_world(|world| scenario(world, shared));
+    notes
+}
+
+/// Gives the node `server` time to listen, and connects to it.
+pub(crate) async fn connect(host: &SimHost) -> (impl Reader + use<>, impl Writer + use<>) {
+    host.sleep(LATENCY).await;
+    host.connect(&at("server")).await.unwrap().split()
 }
 
 /// What a node has noted, in order, for the scenario to read.
@@ -102,6 +122,16 @@ where
             Ok(())
         }
     });
+}
+
+/// Like [`start`], for a program that takes notes.
+pub(crate) fn start_noting<P: Future<Output = ()> + Send + 'static>(
+    node: &Node,
+    notes: &Notes,
+    program: impl Fn(SimHost, Notes) -> P + Send + Sync + 'static,
+) {
+    let notes = notes.clone();
+    start(node, move |host| program(host, notes.clone()));
 }
 
 /// Waits until the process of `node` has ended.
