@@ -101,6 +101,7 @@ fn a_difference_exits_with_1_and_leaves_a_file_that_replays() {
     let (code, printed) = conform(folder.path(), &saved("ILLEGAL_GENERATION"), &[]);
     assert_eq!(code, Some(1), "{printed}");
     assert!(printed.contains("* error_code  ILLEGAL_GENERATION  UNKNOWN_MEMBER_ID"), "{printed}");
+    crate::quoted_output::assert_quoted("conform.md", 0, &printed);
     let file = printed.split_whitespace().find(|word| word.ends_with(".jsonl")).unwrap();
     let replay = Command::new(env!("CARGO_BIN_EXE_trial")).current_dir(&folder).args(["conform", file]).output();
     assert_eq!(replay.unwrap().status.code(), Some(1));

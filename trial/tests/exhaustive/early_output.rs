@@ -48,6 +48,8 @@ fn a_failing_test_logs_its_replay_command_at_once() {
     let line = first_line_of("early_output::fails_its_own_check");
     let replay = "replay: TRIAL_SEED=17 cargo test early_output::fails_its_own_check";
     assert!(line.contains("an order was forgotten") && line.contains(replay), "{line}");
+    let renamed = line.replace("early_output::fails_its_own_check", "no_order_is_forgotten");
+    crate::quoted_output::assert_quoted("own-repository.md", 0, &renamed);
 }
 
 #[test]

@@ -15,18 +15,18 @@ fn words(line: &str) -> String {
     line.split_whitespace().filter(is_word).collect::<Vec<_>>().join(" ")
 }
 
-fn assert_quoted(page: &str, block: usize, (output, _): (String, String)) {
+pub(crate) fn assert_quoted(page: &str, block: usize, output: &str) {
     for quoted in blocks(page, "text")[block].lines() {
-        assert!(words(&output).contains(&words(quoted)), "docs/{page} quotes {quoted:?}, but the output is:\n{output}");
+        assert!(words(output).contains(&words(quoted)), "docs/{page} quotes {quoted:?}, but the output is:\n{output}");
     }
 }
 
 #[test]
 fn explore_and_why() {
     let home = tempfile::tempdir().unwrap();
-    assert_quoted("debugging.md", 0, trial(home.path(), "explore one-produce --depth 1", 0));
+    assert_quoted("debugging.md", 0, &trial(home.path(), "explore one-produce --depth 1", 0).0);
     trial(home.path(), "run one-election --plant leader-without-new-epoch --report runs", 1);
-    assert_quoted("debugging.md", 1, trial(home.path(), "why runs/one-election-1", 0));
+    assert_quoted("debugging.md", 1, &trial(home.path(), "why runs/one-election-1", 0).0);
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn the_first_scenario_and_the_first_history() {
     let home = tempfile::tempdir().unwrap();
     let scenario = blocks("first-scenario.md", "toml").concat().replace(r#"acks = "all""#, r#"acks = "1""#);
     std::fs::write(home.path().join("first.toml"), scenario).unwrap();
-    assert_quoted("first-scenario.md", 0, trial(home.path(), "run first.toml --seeds 20", 0));
+    assert_quoted("first-scenario.md", 0, &trial(home.path(), "run first.toml --seeds 20", 0).0);
     std::fs::write(home.path().join("history.jsonl"), &blocks("histories.md", "json")[0]).unwrap();
-    assert_quoted("histories.md", 0, trial(home.path(), "check history.jsonl", 1));
+    assert_quoted("histories.md", 0, &trial(home.path(), "check history.jsonl", 1).0);
 }
