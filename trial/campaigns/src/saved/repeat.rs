@@ -31,7 +31,7 @@ impl SavedRun {
         let other = if manifest.build == build { String::new() } else { format!("; this is {build}") };
         report(&format!("saved by  {}{other}", manifest.build));
         manifest.overrides.iter().for_each(|setting| report(&format!("          with --set {setting}")));
-        let result = if is_same_run { "the same digest" } else { "a different run with this build" };
+        let result = if is_same_run { "the same digest" } else { "a different run" };
         report(&format!("          seed {} gives {result}", replay.seed));
         let Some(failure) = &manifest.failure else {
             if replay.forks.is_empty() && first.finished.misses_only_goals() {
