@@ -380,7 +380,10 @@ impl Analysis<'_> {
 
     /// The longest wait of all partitions.
     fn wait(&self, impact: &Impact) -> Option<Finding> {
-        let (key, (from, to)) = impact.unwritable.iter().max_by_key(|(_, (from, to))| *to - *from)?;
+        let longest = impact.unwritable.values().map(|(from, to)| *to - *from).max()?;
+        // One send to several partitions gives them all the same wait. It waited for the last to acknowledge.
+        let tied = impact.unwritable.iter().filter(|(_, (from, to))| *to - *from == longest);
+        let (key, (from, to)) = tied.max_by_key(|(key, (from, to))| self.next_ack(key, *from, *to).unwrap_or(*to))?;
         let amount = u64::try_from((*to - *from).as_millis()).unwrap_or(u64::MAX);
         let cause = self.partition(key).and_then(|partition| self.outage_cause(partition, *from));
         let (event, cause) =
@@ -391,6 +394,15 @@ impl Analysis<'_> {
             amount,
             allowed_by: None,
             event,
+        })
+    }
+
+    fn next_ack(&self, key: &Key, from: Time, to: Time) -> Option<Time> {
+        let (id, entries) = (self.partition(key)?, &self.run.entries);
+        let later = &entries[entries.partition_point(|entry| entry.time < from)..];
+        later.iter().take_while(|entry| entry.time <= to).find_map(|entry| match entry.what {
+            What::Witnessed(Event::Acked { partition, .. }) if partition == id => Some(entry.time),
+            _ => None,
         })
     }
 

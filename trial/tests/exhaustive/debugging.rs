@@ -197,3 +197,25 @@ fn output_shows_the_title_of_an_invariant_and_its_key_can_be_found() {
     let (_, error) = trial(folder.path(), &format!("{run} --set 'expect.broken=[{title:?}]'"), 2);
     assert!(error.contains(&format!("its key, {key:?}")), "{error}");
 }
+
+#[test]
+fn an_outage_names_the_partition_that_a_send_waited_for() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = r#"
+        title = "One of three partitions is down"
+        teaches = "A send to several waits for that one."
+        cluster = { controllers = 1 }
+        topics = [{ name = "orders", partitions = 3, replicas = 1, min_insync_replicas = 1 }]
+        producers = [{ topic = "orders", rate = "200/s", for = "4s" }]
+        faults = [
+          { at = "1s", pause = "leader of orders/1", for = "300ms" },
+          { at = "1100ms", pause = "leader of orders/0", for = "2s" },
+        ]
+    "#;
+    runner::files::write_file(&folder.path().join("one.toml"), scenario.as_bytes()).unwrap();
+    for seed in 1..=8 {
+        let out = trial(folder.path(), &format!("run one.toml --seed {seed}"), 0).0;
+        // A healthy partition would be named without a cause.
+        assert!(out.contains("took no writes") && out.contains(" s after broker"), "{out}");
+    }
+}
