@@ -47,6 +47,15 @@ pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBu
     write_run(folder, &finished.scenario, &finished.run, &finished.history)
 }
 
+/// Whether the folder has a `scenario.toml` without the other files of a saved run or an exploration.
+pub(crate) fn has_foreign_scenario(folder: &Path) -> bool {
+    let is_ours = |name: &str| {
+        [RUN_FILE, GENERATED_FILE].contains(&name) || name.starts_with("explore-") && name.ends_with(".jsonl")
+    };
+    folder.join(SCENARIO_FILE).exists()
+        && !folder.read_dir().into_iter().flatten().flatten().any(|file| is_ours(&file.file_name().to_string_lossy()))
+}
+
 /// The same from the parts that a saved run has.
 pub fn write_run(folder: &Path, scenario: &Spec, run: &Run, history: &History) -> miette::Result<PathBuf> {
     write_saved(folder, scenario, (run, history), &Manifest::of(run, Build::current()))
@@ -64,6 +73,10 @@ pub fn write_saved(
     summary["saved"] = saved.clone();
     let page = folder.join("report.html");
     write_file(&page, reports::run_page(scenario, run, history).as_bytes())?;
+    // A refusal would lose the run, which is over.
+    if has_foreign_scenario(folder) {
+        write_file(&folder.join("scenario.toml.orig"), &runner::files::read_file(&folder.join(SCENARIO_FILE))?)?;
+    }
     write_file(&folder.join(SCENARIO_FILE), manifest.scenario_file(scenario).as_bytes())?;
     write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
     write_file(&folder.join("run.json"), format!("{summary:#}\n").as_bytes())?;

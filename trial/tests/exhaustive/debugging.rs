@@ -219,3 +219,13 @@ fn an_outage_names_the_partition_that_a_send_waited_for() {
         assert!(out.contains("took no writes") && out.contains(" s after broker"), "{out}");
     }
 }
+
+#[test]
+fn a_scenario_of_the_user_is_not_lost_to_the_output() {
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().join("one-produce-1");
+    runner::files::write_file(&out.join("scenario.toml"), b"# mine").unwrap();
+    trial(&out, "explore one-produce --for 1ms --out .", 2);
+    trial(folder.path(), "run one-produce --seed 1 --report .", 0);
+    assert_eq!(std::fs::read(out.join("scenario.toml.orig")).unwrap(), b"# mine");
+}

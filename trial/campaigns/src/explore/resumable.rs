@@ -14,7 +14,7 @@ use scenarios::Spec;
 use super::state::{Outcome, State};
 use super::{Coverage, Failure, Runs, explore};
 use crate::exit::Exit;
-use crate::files::{SCENARIO_FILE, write_report};
+use crate::files::{SCENARIO_FILE, has_foreign_scenario, write_report};
 use crate::replay::{Replay, without_expectations};
 use crate::saved::Manifest;
 use crate::workers::Pool;
@@ -49,6 +49,13 @@ pub fn explore_in_workers(scenario: Spec, settings: &Settings, coverage: &mut Co
     let (scenario, file) = (without_expectations(scenario), out.join(SCENARIO_FILE));
     let options = Options { source: file.display().to_string(), plant, ..Options::default() };
     let replay = Replay::new(scenario, seed, options);
+    if has_foreign_scenario(out) {
+        return Err(miette::miette!(
+            help = "choose another folder for --out",
+            "{} would be overwritten",
+            file.display()
+        ));
+    }
     let state = State::open(out, &replay, coverage.shard, settings.warn)?;
     write_file(&file, replay.scenario.to_toml().as_bytes())?;
     let pool = Pool::new(&replay, settings.jobs);
