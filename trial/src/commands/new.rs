@@ -72,6 +72,9 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
             folder.display()
         ));
     };
+    if ["trial", "serde", "tokio", "std", "core", "test"].contains(&name) {
+        return Err(miette!(help = format!("try my-{name}"), "the new crate depends on one that is named {name}"));
+    }
     if folder.exists() {
         return Err(miette!(help = "choose a new folder", "{} already exists", folder.display()));
     }
@@ -100,7 +103,7 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
     print(&format!(
         "Created {0}. tests/outbox.rs simulates a service of its own, and tests/first.rs runs a scenario file.\n\n\
          Try next:\n  cd {0} && cargo test\n",
-        folder.display()
+        trial::quoted(folder.display())
     ));
     Ok(Exit::AsExpected)
 }
