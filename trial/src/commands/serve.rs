@@ -316,6 +316,13 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     if recording.is_err() && !trial::serve::Recorded::is_in(folder) && SavedRun::find(folder)?.is_some() {
         return super::run::run(&super::run::Arguments::of_replay(arguments));
     }
+    if recording.is_err() && folder.extension().is_some_and(|ending| ending == "toml") {
+        return Err(miette!(
+            help = "`trial run` runs a scenario file",
+            "there is no saved run at {}",
+            folder.display()
+        ));
+    }
     let (outside, header, then) = recording.map_err(|error| miette!("{error}"))?;
     let Header { scenario, source, seed, brokers, is_checked, epoch, plan, .. } = header;
     if plan.has_real_cluster {

@@ -225,7 +225,8 @@ fn a_scenario_of_the_user_is_not_lost_to_the_output() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("one-produce-1");
     runner::files::write_file(&out.join("scenario.toml"), b"# mine").unwrap();
+    assert!(trial(&out, "replay scenario.toml", 2).1.contains("no saved run"));
     trial(&out, "explore one-produce --for 1ms --out .", 2);
     trial(folder.path(), "run one-produce --seed 1 --report .", 0);
-    assert_eq!(std::fs::read(out.join("scenario.toml.orig")).unwrap(), b"# mine");
+    assert_eq!(runner::files::read_file(&out.join("scenario.toml.orig")).unwrap(), b"# mine");
 }
