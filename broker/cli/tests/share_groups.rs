@@ -71,7 +71,7 @@ fn an_empty_group_can_be_reset_and_deleted() {
     for command in ["reset workers --to 0 --execute", "delete-offsets workers --topic jobs", "delete workers"] {
         assert!(refused(node.run(&format!("group {command}")), 1).contains("has members"), "{command}");
     }
-    worker.stop();
+    worker.stop_with("TERM");
     printed(node.run("group reset workers --to 4 --execute"));
     assert_eq!(node.consume("--count 2"), "ef");
     printed(node.run("group delete-offsets workers --topic jobs"));

@@ -99,8 +99,13 @@ impl Running {
 
     /// Stops it in order, and says how it ended.
     #[track_caller]
-    pub(crate) fn stop(mut self) {
-        signal("INT", self.id());
+    pub(crate) fn stop(self) {
+        self.stop_with("INT");
+    }
+
+    #[track_caller]
+    pub(crate) fn stop_with(mut self, name: &str) {
+        signal(name, self.id());
         let status = self.child.wait().unwrap();
         assert!(status.success(), "an orderly stop is no failure: {status}");
     }

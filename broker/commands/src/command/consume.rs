@@ -16,6 +16,7 @@ use client::{
 use host::Host;
 use host::real::RealHost;
 use model::{Offset, Timestamp};
+use tokio::signal::unix::{SignalKind, signal};
 use toml::value::Datetime;
 
 use super::cluster_access::{ClusterAccess, find_served_topic};
@@ -199,7 +200,7 @@ async fn in_group(
     let config = ConsumerConfig { out_of_range, ..config };
     let mut consumer = GroupConsumer::new(host, config, GroupConfig::new(group), &[topic]);
     let (mut left, mut read) = (count.unwrap_or(u64::MAX), 0_u64);
-    let mut interrupted = pin!(tokio::signal::ctrl_c());
+    let mut interrupted = pin!(stop_requested()?);
     while 0 < left {
         let polled = tokio::select! {
             biased;
@@ -366,6 +367,18 @@ pub(super) fn failed(error: ConsumeError) -> Failure {
 
 pub(super) fn no_answer() -> Failure {
     Failure::failed(format!("no partition leader responded for {} s: are the brokers running?", PATIENCE.as_secs()))
+}
+
+/// Resolves at ctrl-c or SIGTERM, so that a member can leave its group.
+fn stop_requested() -> Result<impl Future<Output = ()>, Failure> {
+    let mut terminate = signal(SignalKind::terminate()).map_err(Failure::failed)?;
+    Ok(async move {
+        tokio::select! {
+            biased;
+            _ = tokio::signal::ctrl_c() => {}
+            _ = terminate.recv() => {}
+        }
+    })
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ pub(super) async fn consume(
     config.takes_whole_batches = count.is_none();
     let (records_max, count, mut read) = (config.records_max, count.unwrap_or(u64::MAX), 0);
     let mut consumer = ShareConsumer::new(host, config, &[topic]);
-    let interrupted = tokio::signal::ctrl_c();
+    let interrupted = super::stop_requested()?;
     let work = async {
         while read < count {
             consumer.set_records_max(i32::try_from(count - read).unwrap_or(i32::MAX).min(records_max));
