@@ -1,5 +1,6 @@
 //! Lists the scenario files, for the catalogue and for their tests.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::fmt::Write;
 use std::path::Path;
@@ -9,10 +10,13 @@ const FIRST: &str = "replication/leader-crashes-before-answering.toml";
 
 #[allow(clippy::disallowed_methods, reason = "a build script writes its output")]
 fn main() -> Result<(), Box<dyn Error>> {
-    println!("cargo::rerun-if-changed=.");
     let mut paths = glob::glob("[a-z]*/[a-z]*.toml")?.collect::<Result<Vec<_>, _>>()?;
     paths.sort_by_key(|path| path != FIRST);
     let mut list = String::new();
+    // Not `.`, or each edit of a test would rebuild the simulator. A test notices a new folder.
+    for folder in paths.iter().filter_map(|path| path.parent()).collect::<BTreeSet<_>>() {
+        println!("cargo::rerun-if-changed={}", folder.display());
+    }
     for path in paths {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().replace(|c: char| !c.is_alphanumeric(), "_");
         writeln!(list, "{name}: {path:?},")?;

@@ -194,7 +194,7 @@ fn every_scenario_of_the_catalogue_parses_and_round_trips() {
         let scenario = file.spec().unwrap_or_else(|error| panic!("{error}"));
         let text = scenario.to_toml();
         assert_eq!(Spec::parse(file.path, &text).unwrap(), scenario, "{text}");
-        assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", file.path);
+        assert!(!scenario.expect.reach.is_empty(), "{} needs a goal in `expect.reach`", file.path);
     }
 }
 
@@ -213,7 +213,7 @@ fn every_file_is_in_the_catalogue() {
     let mut listed: Vec<String> = catalogue().iter().map(|file| file.path.to_string()).collect();
     files.sort();
     listed.sort();
-    assert_eq!(files, listed);
+    assert!(files == listed, "after adding a folder, run: touch scenarios/build.rs");
 }
 
 #[test]
