@@ -215,7 +215,7 @@ impl TryFrom<FaultFile> for Fault {
         let newer_key = fault.trigger.as_ref().map(|_| "after").or(fault.spare_quorum.then_some("spare_quorum"));
         fault.base().filter(|_| newer_key.is_none()).ok_or_else(|| {
             let key = newer_key.unwrap_or(fault.kind.key());
-            let help = "use it in a scenario file; in Rust, read that file as an `Spec`";
+            let help = "use it in a scenario file; in Rust, read that file as a `Spec`";
             WordError::new(format!("`{key}` is not supported here"), help).pack()
         })
     }
