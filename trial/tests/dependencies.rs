@@ -260,10 +260,7 @@ fn a_crate_with_debug_assertions_is_tested_with_them() {
         let are_on = profile.and_then(|profile| profile.get("debug-assertions")?.as_bool()) == Some(true);
         let sources = Some(format!("{folder}/src")).filter(|sources| root().join(sources).is_dir());
         for (path, code) in crate::sources::below(sources.as_deref().unwrap_or(folder)) {
-            assert!(
-                are_on || !code.contains("debug_assert"),
-                "{path}: use `assert!`, or turn them on in Cargo.toml and .ci/checked.toml"
-            );
+            assert!(are_on || !code.contains("debug_assert"), "{path}: use `assert!`, or turn them on in Cargo.toml");
         }
     }
 }
