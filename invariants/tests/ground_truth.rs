@@ -100,3 +100,20 @@ fn a_rolled_back_replica_may_be_elected_again_until_a_record_is_committed() {
     let committed = alone.appends(1, 3, 6, 13).syncs(1, 8).commits(1, 3, 8);
     committed.leads(2, 4, 4).breaks("an elected leader has every committed record");
 }
+
+#[test]
+fn a_log_may_start_lower_only_after_the_reported_loss_of_its_start_checkpoint() {
+    let loses = |name: &str| {
+        let asked = TraceBuilder::replicated().says(1, Event::DeletionAsked { partition: P, below: Offset(2) });
+        let mut trace = asked.advances(1, 2, model::LogStartReason::Asked);
+        trace.watch.name_topic("orders", P.topic);
+        trace
+            .what(1, What::DiskHurt { harm: Harm::Lost, file: format!("data/orders-0/{name}"), position: 0, length: 1 })
+            .crashes(1)
+    };
+    let reports = |trace: TraceBuilder| trace.says(1, Event::LogDamaged { partition: P });
+    reports(loses("log-start-offset-checkpoint")).recovers(1, 4).keeps();
+    for trace in [loses("log-start-offset-checkpoint"), reports(loses("recovery-point-checkpoint"))] {
+        trace.recovers(1, 4).breaks("retention takes only what it may");
+    }
+}

@@ -7,13 +7,14 @@
 //! metadata. A restart must not lower the start offset, unless the replica was removed meanwhile.
 //! (a) is not checked once an unclean election has lost committed records: a log may then start past the new leader's
 //! end. (b) allows a reset that the node has announced: of a damaged log, to its old start; or while following an epoch
-//! at or after such a loss, to a present or past start of the leader's log.
+//! at or after such a loss, to a present or past start of the leader's log. It also allows a lower start after
+//! a fault has destroyed the checkpoint of the start offset, if the broker has reported the damage.
 
 use std::collections::BTreeMap;
 
-use evidence::{Entry, Harm, What};
+use evidence::{Entry, Excuse, Harm, What};
 use model::remote::RemoteEvent;
-use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId};
+use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
@@ -30,6 +31,8 @@ pub(crate) struct RetentionTakesWhatItMay {
     starts: BTreeMap<(PartitionId, NodeId), Offset>,
     /// The new start offsets of logs that are being reset, or have had no append since.
     given_up: BTreeMap<(PartitionId, NodeId), Offset>,
+    /// The logs whose start checkpoint a fault has damaged, and when their broker reported damage.
+    damaged_starts: BTreeMap<(PartitionId, NodeId), Option<Time>>,
     judged: u64,
 }
 
@@ -191,7 +194,10 @@ impl Invariant for RetentionTakesWhatItMay {
                 if self.given_up.get(&(*partition, node)) != Some(log_start) {
                     self.given_up.remove(&(*partition, node));
                 }
-                if *log_start < last {
+                let reported = self.damaged_starts.remove(&(*partition, node)).flatten();
+                if *log_start < last
+                    && !before.excuses_since(Excuse::DamagedLog, Some(node), Some(*partition), reported)
+                {
                     return Err(format!(
                         "{partition}: the log of {} starts at {log_start} after a restart, but its records below \
                          {last} were deleted",
@@ -221,6 +227,14 @@ impl Invariant for RetentionTakesWhatItMay {
             What::DiskHurt { harm: Harm::Wiped | Harm::MovedAway, file, .. } => {
                 let only = before.partition_of(file);
                 self.starts.retain(|(id, owner), _| *owner != node || only.is_some_and(|only| only != *id));
+                Ok(())
+            }
+            What::DiskHurt { file, .. } if file.ends_with("/log-start-offset-checkpoint") => {
+                self.damaged_starts.extend(before.partition_of(file).map(|partition| ((partition, node), None)));
+                Ok(())
+            }
+            What::Witnessed(Event::LogDamaged { partition }) => {
+                self.damaged_starts.entry((*partition, node)).and_modify(|reported| *reported = Some(entry.time));
                 Ok(())
             }
             _ => Ok(()),
