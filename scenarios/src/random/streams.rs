@@ -100,6 +100,8 @@ fn with_lost_response(scenario: &Spec) -> Option<Spec> {
 }
 
 fn with_group(mut scenario: Spec, group: StreamsGroup) -> Spec {
+    let loses_any_disk = scenario.all_faults().iter().any(|fault| fault.spare_quorum);
+    let near_end = loses_any_disk.then(|| Range::exactly(scenario.length() * 9 / 10));
     let (name, base) = (&group.name, &mut scenario.base);
     for consumer in base.consumers.iter_mut().filter(|one| one.group.as_ref() == Some(name)) {
         consumer.protocol = None;
@@ -108,9 +110,11 @@ fn with_group(mut scenario: Spec, group: StreamsGroup) -> Spec {
     for settings in base.groups.iter_mut().filter(|one| one.name == *name) {
         (settings.protocol, settings.static_members) = Default::default();
     }
-    // The lost disk may also have had the only replica of an internal topic.
+    // A lost disk may have had the only replica of an internal topic, which stays offline until the loss is accepted.
     let accepts_loss = ChangeKind::ElectUnclean(STATE_TOPIC.into());
-    if let Some(at) = base.changes.iter().find(|change| change.kind == accepts_loss).map(|change| change.at) {
+    if let Some(at) =
+        base.changes.iter().find(|change| change.kind == accepts_loss).map(|change| change.at).or(near_end)
+    {
         let topics = group.internal_topics(base).into_iter();
         base.changes.extend(topics.map(|topic| Change { at, kind: ChangeKind::ElectUnclean(topic) }));
     }
