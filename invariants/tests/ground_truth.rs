@@ -117,3 +117,20 @@ fn a_log_may_start_lower_only_after_the_reported_loss_of_its_start_checkpoint() 
         trace.recovers(1, 4).breaks("retention takes only what it may");
     }
 }
+
+#[test]
+fn the_next_record_ends_a_transaction_whose_decision_a_new_coordinator_repeated() {
+    let decision = |coordinator_epoch, is_commit| Event::TransactionDecided {
+        producer: model::ProducerId(7),
+        producer_epoch: 1,
+        keeps_epoch: true,
+        is_commit,
+        coordinator_epoch,
+    };
+    let marked = || TraceBuilder::begin().leads(2, 1, 0).says(1, decision(0, false)).ends(2, 1, 5, false);
+    let repeated = || marked().says(3, decision(1, false));
+    repeated().writes_in(2, 1, 6).says(1, decision(2, true)).keeps();
+    for open in [repeated(), marked().says(1, decision(0, false)).writes_in(2, 1, 6)] {
+        open.says(1, decision(2, true)).breaks("a transaction has one decision");
+    }
+}

@@ -35,6 +35,9 @@ struct Decided {
     coordinator_epoch: i32,
     /// At least one log has the marker.
     has_marker: bool,
+    /// A new coordinator has repeated a decision that had a marker. It writes none if it hands over to a replica whose
+    /// log has the completion, so the producer's next record shows that the transaction is over.
+    is_repeated: bool,
     at: Time,
 }
 
@@ -64,7 +67,12 @@ impl Invariant for ATransactionHasOneDecision {
                 if keeps_epoch && is_deposed && self.outcomes.contains(&(producer, epoch, is_commit)) {
                     return Ok(());
                 }
-                let decided = Decided { is_commit, coordinator_epoch, has_marker: false, at: entry.time };
+                let is_repeated = last.is_some_and(|last| {
+                    last.is_commit == is_commit
+                        && last.coordinator_epoch < coordinator_epoch
+                        && (last.has_marker || last.is_repeated)
+                });
+                let decided = Decided { is_commit, coordinator_epoch, has_marker: false, is_repeated, at: entry.time };
                 let earlier = self.decided.insert((producer, epoch, keeps_epoch), decided);
                 self.outcomes.extend(keeps_epoch.then_some((producer, epoch, is_commit)));
                 let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
@@ -79,6 +87,13 @@ impl Invariant for ATransactionHasOneDecision {
                         "{name} decides that the transaction of producer {producer}, epoch {epoch}, is {now}, but it \
                          was already {then}"
                     ));
+                }
+            }
+            What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, .. }) => {
+                if let Some(last) =
+                    self.decided.get_mut(&(producer, producer_epoch, true)).filter(|last| last.is_repeated)
+                {
+                    last.has_marker |= before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
                 }
             }
             What::Witnessed(Event::TransactionMarked {
