@@ -134,3 +134,14 @@ fn the_next_record_ends_a_transaction_whose_decision_a_new_coordinator_repeated(
         open.says(1, decision(2, true)).breaks("a transaction has one decision");
     }
 }
+
+#[test]
+fn an_unclean_election_may_pass_over_a_log_whose_directory_failed_at_the_start() {
+    let restarted = || {
+        let failed = Event::LogDirectoryFailed { directory: "data2".into(), replicas: Vec::new() };
+        let trace = TraceBuilder::unclean().replicate().crashes(2).says(2, failed);
+        trace.says(3, Event::BrokerUnfenced { broker: BrokerId(2) })
+    };
+    restarted().state(3, 1, 3, 2, &[3]).keeps();
+    restarted().recovers(2, 4).state(3, 1, 3, 2, &[3]).breaks("an elected leader has every committed record");
+}

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
-use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
+use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
@@ -22,6 +22,10 @@ pub(crate) struct ElectedLeaderIsComplete {
     unfenced: BTreeSet<(NodeId, BrokerId)>,
     /// The nodes that the operator is stopping.
     stopping: BTreeSet<NodeId>,
+    /// When a log directory of each node's process failed. One that fails at the start cannot list its replicas.
+    failed_directories: BTreeMap<NodeId, Time>,
+    /// The logs that each node's process has opened.
+    opened: BTreeMap<NodeId, BTreeSet<PartitionId>>,
     judged: u64,
     unclean: u64,
     lost: i64,
@@ -57,7 +61,12 @@ impl ElectedLeaderIsComplete {
                  but no unclean election is allowed"
             ));
         }
-        match world.electable(partition).find(is_live) {
+        let is_offline = |other: NodeId| {
+            let is_open = self.opened.get(&other).is_some_and(|logs| logs.contains(&partition));
+            let since = self.failed_directories.get(&other).copied().filter(|_| !is_open);
+            world.excuses_since(Excuse::DiskFault, Some(other), Some(partition), since)
+        };
+        match world.electable(partition).filter(is_live).find(|(_, other)| !is_offline(*other)) {
             None => Ok(()),
             Some((complete, _)) => Err(format!(
                 "{partition}: an unclean election chooses broker {leader}, although broker {complete} is live, \
@@ -125,7 +134,17 @@ impl Invariant for ElectedLeaderIsComplete {
             }
             What::NodeStarted => {
                 self.unfenced.retain(|(of, _)| *of != node);
+                self.failed_directories.remove(&node);
+                self.opened.remove(&node);
                 self.saved_in_this_run.remove(&node);
+                Ok(())
+            }
+            What::Witnessed(Event::LogDirectoryFailed { .. }) => {
+                self.failed_directories.insert(node, entry.time);
+                Ok(())
+            }
+            What::Witnessed(Event::Recovered { partition, .. }) => {
+                self.opened.entry(node).or_default().insert(partition);
                 Ok(())
             }
             What::Witnessed(Event::BrokerUnfenced { broker }) => {
