@@ -28,7 +28,10 @@ async function main() {
     mine = payload.memberAssignment[topic] ?? []
     say({ assigned: mine })
   })
+  // After a refused commit kafkajs reads the records again. The test expects them to be committed at the exit.
+  const uncommitted = new Map()
   process.on('SIGTERM', async () => {
+    while (mine.some((partition) => uncommitted.has(partition))) await new Promise((wake) => setTimeout(wake, 50))
     await consumer.disconnect()
     process.exit(0)
   })
@@ -38,8 +41,11 @@ async function main() {
     autoCommit: false,
     eachBatch: async ({ batch }) => {
       say({ read: batch.messages.map((message) => message.value.toString()) })
-      const offset = (BigInt(batch.lastOffset()) + 1n).toString()
-      await consumer.commitOffsets([{ topic, partition: batch.partition, offset }])
+      const { partition } = batch
+      const end = Number(batch.lastOffset()) + 1
+      uncommitted.set(partition, Math.max(end, uncommitted.get(partition) ?? 0))
+      await consumer.commitOffsets([{ topic, partition, offset: String(end) }])
+      if (uncommitted.get(partition) <= end) uncommitted.delete(partition)
     },
   })
 }
