@@ -56,7 +56,24 @@ pub(crate) fn has_foreign_scenario(folder: &Path) -> bool {
         && !folder.read_dir().into_iter().flatten().flatten().any(|file| is_ours(&file.file_name().to_string_lossy()))
 }
 
-/// The same from the parts that a saved run has.
+/// Keeps a file of the user under a free name. A refusal would lose the run, which is over.
+pub(crate) fn write_scenario(folder: &Path, text: &str) -> miette::Result<()> {
+    let file = folder.join(SCENARIO_FILE);
+    let is_users = match crate::saved::SavedRun::find(&file) {
+        Ok(Some(saved)) => saved.is_edited(),
+        _ => has_foreign_scenario(folder),
+    };
+    if is_users {
+        let mut backup = file.clone();
+        while backup.exists() {
+            backup.as_mut_os_string().push(".orig");
+        }
+        write_file(&backup, &runner::files::read_file(&file)?)?;
+    }
+    write_file(&file, text.as_bytes())
+}
+
+/// Like [`write_report`], from the parts that a saved run has.
 pub fn write_run(folder: &Path, scenario: &Spec, run: &Run, history: &History) -> miette::Result<PathBuf> {
     write_saved(folder, scenario, (run, history), &Manifest::of(run, Build::current()))
 }
@@ -73,11 +90,7 @@ pub fn write_saved(
     summary["saved"] = saved.clone();
     let page = folder.join("report.html");
     write_file(&page, reports::run_page(scenario, run, history).as_bytes())?;
-    // A refusal would lose the run, which is over.
-    if has_foreign_scenario(folder) {
-        write_file(&folder.join("scenario.toml.orig"), &runner::files::read_file(&folder.join(SCENARIO_FILE))?)?;
-    }
-    write_file(&folder.join(SCENARIO_FILE), manifest.scenario_file(scenario).as_bytes())?;
+    write_scenario(folder, &manifest.scenario_file(scenario))?;
     write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
     write_file(&folder.join("run.json"), format!("{summary:#}\n").as_bytes())?;
     let (mut whole, mut operations) = (Vec::new(), Vec::new());

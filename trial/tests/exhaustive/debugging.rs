@@ -229,4 +229,10 @@ fn a_scenario_of_the_user_is_not_lost_to_the_output() {
     trial(&out, "explore one-produce --for 1ms --out .", 2);
     trial(folder.path(), "run one-produce --seed 1 --report .", 0);
     assert_eq!(runner::files::read_file(&out.join("scenario.toml.orig")).unwrap(), b"# mine");
+
+    let small = folder.path().join("one-produce-small");
+    runner::files::write_file(&small.join("scenario.toml"), b"# mine").unwrap();
+    trial(folder.path(), "shrink one-produce --plant ack-wrong-offset --seed 1 --out .", 1);
+    assert_eq!(runner::files::read_file(&small.join("scenario.toml.orig")).unwrap(), b"# mine");
+    assert!(!small.join("scenario.toml.orig.orig").exists());
 }

@@ -4,12 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use model::Bug;
-use runner::files::write_file;
 use runner::{Finished, Fork, Options, quoted};
 use scenarios::Spec;
 
 use super::{Job, Response, RunResult, ScenarioSource, Worker};
-use crate::files::SCENARIO_FILE;
+use crate::files::{SCENARIO_FILE, write_scenario};
 use crate::replay::{Replay, replay_command, without_expectations};
 use crate::saved::Manifest;
 use crate::shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_spec};
@@ -54,7 +53,7 @@ impl Shrinker {
             next = self.run(&scenario, seed)?.reasons().into_iter().find_map(|reason| reason.promise);
         }
         let manifest = Manifest::new(seed, self.plant, &self.forks, Some(small.reason.clone()));
-        write_file(&file, manifest.scenario_file(&scenario).as_bytes())?;
+        write_scenario(folder, &manifest.scenario_file(&scenario))?;
         let (what, source) = (ScenarioSource::File(scenario.to_toml()), file.display().to_string());
         // A run that kills its process leaves no report, only its scenario.
         self.worker.run(&Job {
