@@ -57,7 +57,7 @@ impl Summary {
                 FindingKind::Lost => format!("lost acknowledged records, {amount} in total"),
                 FindingKind::Duplicated => format!("duplicated records, {amount} in total"),
                 FindingKind::Expired => format!("deleted records before a consumer read them, {amount} in total"),
-                FindingKind::Violated | FindingKind::Unavailable => format!("violated {amount} invariants"),
+                FindingKind::Violated | FindingKind::Unavailable => "violated an invariant".into(),
             };
             let allowed = allowed_by.as_ref().map_or(String::new(), |claim| format!("; {claim} allows that"));
             text.push_str(&format!("{} of {} runs {what}{allowed}: {}\n", runs.len(), self.runs, named(runs)));
