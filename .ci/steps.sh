@@ -31,7 +31,7 @@ with_system_openssl() {
 with_built_openssl() {
   local root
   root=$(sed -n 's/^cargo:root=//p' "${CARGO_TARGET_DIR:-target}"/debug/build/openssl-sys-*/output | tail -n 1)
-  OPENSSL_NO_VENDOR=1 OPENSSL_DIR=$root "$@"
+  if [ -n "$root" ]; then OPENSSL_NO_VENDOR=1 OPENSSL_DIR=$root "$@"; else "$@"; fi
 }
 
 declare -A job_pids=()
