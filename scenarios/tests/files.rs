@@ -6,7 +6,7 @@ use scenarios::{Spec, catalogue};
 use crate::schema_check;
 
 /// The scenario that every mistake below spoils in one place.
-const GOOD: &str = r#"title = "A tale"
+const GOOD: &str = r#"title = "A test"
 teaches = "A lesson."
 
 [cluster]
@@ -35,7 +35,7 @@ reach = ["leader changed"]
 "#;
 
 fn refusal(text: &str) -> String {
-    let error = Spec::parse("tale.toml", text).expect_err(text);
+    let error = Spec::parse("test.toml", text).expect_err(text);
     let theme = miette::GraphicalTheme::unicode_nocolor();
     let mut shown = String::new();
     miette::GraphicalReportHandler::new_themed(theme).with_width(110).render_report(&mut shown, &error).unwrap();
@@ -62,7 +62,7 @@ mistakes! {
     an_unknown_table_is_refused: "[expect]" => "[expects]";
     a_misspelled_fault_gets_a_suggestion: "crash = " => "crsh = ";
     an_unknown_key_of_an_inline_table_is_refused: "sleeps = { every" => "sleeps = { evry";
-    a_missing_key_is_named: "title = \"A tale\"\n" => "";
+    a_missing_key_is_named: "title = \"A test\"\n" => "";
     a_number_where_a_time_belongs: "at = \"4s\"" => "at = 4";
     a_time_without_a_unit: "at = \"4s\"" => "at = \"4\"";
     a_range_that_goes_backward: "5s..9s" => "9s..5s";
@@ -98,8 +98,8 @@ mistakes! {
     a_duplicate_topic: "[[producers]]" => "[[topics]]\nname = \"orders\"\n\n[[producers]]";
     an_invalid_topic_name: "name = \"orders\"" => "name = \"orders/eu\"";
     broken_toml: "partitions = 3" => "partitions = ";
-    another_format: "title = \"A tale\"" => "format = 2\ntitle = \"A tale\"";
-    a_non_numeric_format: "title = \"A tale\"" => "format = \"one\"\ntitle = \"A tale\"";
+    another_format: "title = \"A test\"" => "format = 2\ntitle = \"A test\"";
+    a_non_numeric_format: "title = \"A test\"" => "format = \"one\"\ntitle = \"A test\"";
     an_unknown_phase: "at = \"4s\"" => "at = \"4s\"\nduring = \"storm\"";
     a_misspelled_phase: "crash = \"leader of orders/0\"\nfor = \"6s\""
         => "during = \"strom\"\ncrash = \"broker 1\"\n[[phases]]\nname = \"storm\"\nfor = \"9s\"";
@@ -152,7 +152,7 @@ fn a_huge_file_is_refused_before_it_is_read() {
 #[test]
 fn an_integer_may_have_a_decimal_point() {
     let written = GOOD.replace("partitions = 3", "partitions = 3.0");
-    assert_eq!(Spec::parse("tale.toml", &written).unwrap(), Spec::parse("tale.toml", GOOD).unwrap());
+    assert_eq!(Spec::parse("test.toml", &written).unwrap(), Spec::parse("test.toml", GOOD).unwrap());
 }
 
 #[test]
@@ -176,14 +176,14 @@ fn acks_may_be_a_number_as_in_kafka() {
 
 #[test]
 fn an_error_has_its_line_and_column() {
-    let error = Spec::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
+    let error = Spec::parse("test.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
     assert_eq!(error.place(), (21, 6));
-    assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a duration");
+    assert_eq!(error.to_string(), "test.toml:21:6: \"4\" is not a duration");
 }
 
 #[test]
 fn a_misspelled_newer_table_gets_a_suggestion() {
-    let error = Spec::parse("tale.toml", &GOOD.replace("[expect]", "[trafic]")).unwrap_err();
+    let error = Spec::parse("test.toml", &GOOD.replace("[expect]", "[trafic]")).unwrap_err();
     let help = miette::Diagnostic::help(&error).unwrap().to_string();
     assert!(help.starts_with("did you mean `traffic`?") && help.ends_with("log_dir_moves, traffic)"), "{help}");
 }
@@ -225,7 +225,7 @@ fn the_schema_refuses_what_the_reader_refuses() {
         ("at = \"4s\"", "at = \"4\""),
         ("leader of orders/0", "leadr of orders/0"),
         ("5s..9s", "5s..9"),
-        ("title = \"A tale\"\n", ""),
+        ("title = \"A test\"\n", ""),
     ] {
         let value: serde_json::Value = toml::from_str(&GOOD.replace(good, bad)).unwrap();
         schema_check::check(&value).expect_err(bad);
@@ -234,23 +234,23 @@ fn the_schema_refuses_what_the_reader_refuses() {
 
 #[test]
 fn a_scenario_is_serialized_as_idiomatic_toml() {
-    insta::assert_snapshot!(Spec::parse("tale.toml", GOOD).unwrap().to_toml());
+    insta::assert_snapshot!(Spec::parse("test.toml", GOOD).unwrap().to_toml());
 }
 
 #[test]
 fn the_short_name_of_an_invariant_means_the_invariant() {
     let text = GOOD.replace("reach = [\"leader changed\"]", "broken = [\"acked records survive\"]");
-    assert_eq!(Spec::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
+    assert_eq!(Spec::parse("test.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
 }
 
 #[test]
 fn a_run_is_as_long_as_its_longest_client() {
-    let length = |from: &str, to: &str| Spec::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
+    let length = |from: &str, to: &str| Spec::parse("test.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
     assert_eq!(length("", ""), 30);
     assert_eq!(length("duration = \"30s\"", ""), 30);
     let text =
         GOOD.replace("duration = \"30s\"", "").replace("\"200/s\"", "\"1/s\"\nstarts = \"2s\"\nfor = \"9s..11s\"");
-    assert_eq!(Spec::parse("tale.toml", &text).unwrap().length().as_secs(), 13);
+    assert_eq!(Spec::parse("test.toml", &text).unwrap().length().as_secs(), 13);
 }
 
 proptest! {
@@ -259,8 +259,8 @@ proptest! {
     fn no_text_makes_the_reader_or_its_message_panic(at in 0..GOOD.len(), cut in 0..40_usize, put in "[\\PC\n]{0,12}") {
         let start = (0..=at).rev().find(|place| GOOD.is_char_boundary(*place)).unwrap();
         let text = format!("{}{put}{}", &GOOD[..start], GOOD.get(start + cut..).unwrap_or(""));
-        if Spec::parse("tale.toml", &text).is_err() {
-            prop_assert!(refusal(&text).contains("tale.toml"));
+        if Spec::parse("test.toml", &text).is_err() {
+            prop_assert!(refusal(&text).contains("test.toml"));
         }
     }
 }
