@@ -4,7 +4,7 @@
 //! it follows has committed it; (b) anything while it leads; (c) anything because of a response from an epoch that it
 //! does not follow: a late response describes a different log (KAFKA-18991). Truncating below the true high watermark
 //! is legal if the removed batches are not the committed ones, as with a deposed leader's tail. Followers that
-//! truncated to their own lagging high watermark used to lose acknowledged records. (a) is not checked if a fault has
+//! truncated to their own lagging high watermark would lose acknowledged records. (a) is not checked if a fault has
 //! damaged the log on this node: a corrupt epoch makes it diverge. Discarding a damaged log is not checked here; the
 //! in-sync set invariant checks that its node was out of the set.
 //!
