@@ -21,6 +21,7 @@ const FILES: &[&str] = &[
     include_str!("../../quorum/old-voter-returns-with-a-stale-one.toml"),
     include_str!("../../replication/unsynced-replica-returns-first.toml"),
     include_str!("../../planted/coordinator-abandons-a-handover.toml"),
+    include_str!("../../tiers/old-snapshot-leads-an-emptied-topic.toml"),
 ];
 
 pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {

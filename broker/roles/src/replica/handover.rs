@@ -10,7 +10,7 @@
 //! Both are ordinary changes of the in-sync set, so the usual rules for proposals in doubt apply. Meanwhile the leader
 //! accepts no records and commits nothing beyond the prefix.
 
-use model::{BrokerId, Bug, Event, Offset, Time};
+use model::{BrokerId, Bug, Event, Offset, Planted, Time};
 
 use super::in_sync::Change;
 use super::{FollowerFetch, InSyncProposal, LogView, Output, Replica, Role};
@@ -36,6 +36,11 @@ impl Replica {
         self.may_lack_records
     }
 
+    /// True if this replica leads, and `follower` is in sync or eligible: its log agrees with all that is committed.
+    pub fn is_electable(&self, follower: BrokerId) -> bool {
+        matches!(&self.role, Role::Leader(leader) if leader.in_sync_at_most.contains(follower))
+    }
+
     /// True while an out-of-sync `follower` may neither join the in-sync set nor take over: an in-sync or eligible
     /// replica, which may have more committed records, has not fetched yet.
     pub(super) fn awaits_complete_followers(&self, now: Time, follower: BrokerId) -> bool {
@@ -56,11 +61,11 @@ impl Replica {
         out: &mut Vec<Output>,
     ) -> bool {
         let (partition, epoch, may_lack_records) = (self.partition, self.leader_epoch, self.may_lack_records);
-        let must_wait = self.awaits_complete_followers(now, fetch.replica);
+        let (must_wait, planted) = (self.awaits_complete_followers(now, fetch.replica), self.planted);
         let Some(leader) = self.leader_state().filter(|_| may_lack_records) else { return false };
         let end = leader.epoch_start;
         let Some(progress) = leader.followers.get_mut(&fetch.replica) else { return false };
-        if end < progress.end || !extends(fetch, log, end) {
+        if end < progress.end || !extends(fetch, log, end, planted) {
             return false;
         }
         if must_wait {
@@ -109,7 +114,7 @@ impl Replica {
 }
 
 /// True if the follower's log continues what the leader's `log` has below `end`.
-fn extends(fetch: &FollowerFetch, log: LogView<'_>, end: Offset) -> bool {
+fn extends(fetch: &FollowerFetch, log: LogView<'_>, end: Offset, planted: Planted) -> bool {
     // A follower that starts earlier would bring deleted records back.
     if fetch.offset <= end || fetch.log_start < log.start {
         return false;
@@ -117,6 +122,14 @@ fn extends(fetch: &FollowerFetch, log: LogView<'_>, end: Offset) -> bool {
     match log.epochs.epoch_at(end.plus(-1)) {
         // Either both logs copy one leader's, or the follower's is newer and has deleted all that the leader has.
         Some(last) => last == fetch.last_epoch || (last < fetch.last_epoch && end <= fetch.log_start),
-        None => end == Offset::ZERO,
+        // The leader has no record to compare. All below the follower's start was committed, so the logs agree there.
+        None => {
+            end == Offset::ZERO
+                || end <= fetch.log_start
+                    && !model::planted!(planted, "emptied-log-not-handed-over",
+                        missing: "A restarted leader whose records are all deleted hands over to a follower with more.",
+                        had: "Trial's broker",
+                        breaks: "a leader on an old snapshot makes its followers truncate acknowledged records")
+        }
     }
 }

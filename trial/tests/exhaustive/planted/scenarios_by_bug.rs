@@ -360,6 +360,7 @@ cases! {
         and "share-group-without-faults", 1, [REFUSALS]
         and "pipeline-without-faults", 1, [REFUSALS];
     coordinator_ends_with_handover: "coordinator-abandons-a-handover", 1, [REFUSALS];
+    emptied_log_not_handed_over: "old-snapshot-leads-an-emptied-topic", 2, [SPARES];
     short_heartbeat_fenced: "consumer-group-without-faults", 1, [REFUSALS];
     time_lookup_skips_equal: "classic-group-without-faults", 1, ["lookups by time find the first record"];
     time_lookup_only_local: "lookups-by-time-in-the-store", 1, ["lookups by time find the first record"];

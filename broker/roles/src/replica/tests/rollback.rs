@@ -48,6 +48,24 @@ fn a_restarted_leader_hands_over_to_a_follower_whose_log_extends_its_own() {
 }
 
 #[test]
+fn a_leader_without_records_hands_over_unless_deleted_ones_would_come_back() {
+    for (log_start, hands_over) in [(2, true), (3, true), (1, false)] {
+        let mut leader = elected(&[1, 1]);
+        leader.start = 2;
+        let outputs = leader.step(Input::Fetch(FollowerFetch {
+            replica: FOLLOWER,
+            broker_epoch: BrokerEpoch(1),
+            leader_epoch: LeaderEpoch(5),
+            offset: Offset(4),
+            last_epoch: LeaderEpoch(1),
+            log_start: Offset(log_start),
+            sent_after: None,
+        }));
+        assert_eq!((makes_truncate(&outputs), proposals(&outputs).len()), (!hands_over, usize::from(hands_over)));
+    }
+}
+
+#[test]
 fn a_follower_whose_log_is_no_extension_truncates() {
     for (other, left) in [(&[1, 1, 1, 1][..], 2), (&[1, 1, 2, 4, 4], 3)] {
         let mut leader = elected(&[1, 1, 2, 2]);

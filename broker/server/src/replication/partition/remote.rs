@@ -57,12 +57,16 @@ impl<H: Host> State<H> {
     pub(super) fn compare_with_remote(&self, mut fetch: FollowerFetch) -> FollowerFetch {
         let start = self.log.start();
         let Some(remote) = self.enabled_remote().filter(|_| fetch.log_start < start) else { return fetch };
+        // The remote log has no epochs below its start, so a follower that starts earlier needs other evidence.
+        let agrees_at_remote_start = remote.start <= fetch.log_start
+            || remote.leader_epoch <= fetch.last_epoch
+            || self.replica.is_electable(fetch.replica);
         if fetch.offset == start
             && start <= remote.end
             && remote.epochs.epoch_at(start.plus(-1)) == Some(fetch.last_epoch)
         {
             fetch.last_epoch = LeaderEpoch::NONE;
-        } else if self.replica.is_log_distrusted() && start < fetch.offset && remote.start <= fetch.log_start {
+        } else if self.replica.is_log_distrusted() && start < fetch.offset && agrees_at_remote_start {
             fetch.log_start = start;
         }
         fetch
@@ -114,7 +118,7 @@ impl<H: Host> State<H> {
     pub(super) fn epochs_for_handover(&self, fetch: &mut FollowerFetch) -> Option<Epochs> {
         let (start, local) = (self.log.start(), self.log.epochs().entries());
         let remote = self.enabled_remote().filter(|remote| self.replica.is_log_distrusted() && remote.end == start)?;
-        let epoch = remote.epochs.last().filter(|last| local.first().is_none_or(|first| *last < first.epoch))?;
+        let epoch = remote.epochs.last().filter(|last| local.first().is_none_or(|first| *last <= first.epoch))?;
         if fetch.last_epoch == epoch && start < fetch.offset {
             // The metadata has the log start offset, so a longer local log brings no deleted record back.
             fetch.log_start = fetch.log_start.max(start);
