@@ -16,7 +16,7 @@ mod guided;
 mod membership;
 mod streams;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +34,9 @@ pub use self::streams::{StreamsEvent, StreamsThread};
 use crate::{
     ClientError, Cluster, ConsumeError, Consumer, ConsumerConfig, OutOfRange, Polled, Position, TopicPartition,
 };
+
+/// Bounds the memory of a consumer that never calls `take_changes`. One poll adds at most two changes.
+const CHANGES_MAX: usize = 256;
 
 /// How a group shares its partitions (`group.protocol`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,7 +145,9 @@ pub struct GroupConsumer<H: Host> {
     /// The ids of the assigned topics, to detect a topic that was deleted and recreated.
     topics: BTreeMap<Arc<str>, TopicId>,
     commit_at: Time,
-    changes: Vec<Change>,
+    changes: VecDeque<Change>,
+    /// No poll has returned early for the last of `changes` yet.
+    has_new_changes: bool,
     membership: Option<Task>,
 }
 
@@ -190,11 +195,12 @@ impl<H: Host> GroupConsumer<H> {
             read: BTreeMap::new(),
             committed: BTreeMap::new(),
             topics: BTreeMap::new(),
-            changes: Vec::new(),
+            changes: VecDeque::new(),
+            has_new_changes: false,
         }
     }
 
-    /// Waits up to `wait_max` for records. The assignment may change meanwhile: see
+    /// Waits up to `wait_max` for records. Returns early, without records, when the assignment changes: see
     /// [`take_changes`](GroupConsumer::take_changes).
     ///
     /// # Errors
@@ -209,7 +215,7 @@ impl<H: Host> GroupConsumer<H> {
                 false
             });
             self.follow().await?;
-            if !self.changes.is_empty() {
+            if std::mem::take(&mut self.has_new_changes) {
                 return Ok(Vec::new());
             }
             self.reset_recreated_topics();
@@ -236,9 +242,10 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
-    /// The assignment changes since the last call, in order. A poll returns no records while any are pending.
+    /// The assignment changes since the last call, in order. Calling it is optional; only the latest 256 are kept.
     pub fn take_changes(&mut self) -> Vec<Change> {
-        std::mem::take(&mut self.changes)
+        self.has_new_changes = false;
+        std::mem::take(&mut self.changes).into()
     }
 
     /// The assigned partitions, in order.
@@ -394,6 +401,14 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
+    fn note_change(&mut self, change: Change) {
+        if self.changes.len() == CHANGES_MAX {
+            self.changes.pop_front();
+        }
+        self.changes.push_back(change);
+        self.has_new_changes = true;
+    }
+
     /// Applies the latest assignment: revokes partitions, then adds new ones.
     async fn follow(&mut self) -> Result<(), GroupError> {
         let Guidance { standing, wanted, losses, refused, .. } = self.guidance.borrow_and_update().clone();
@@ -417,7 +432,7 @@ impl<H: Host> GroupConsumer<H> {
             let left: BTreeSet<&Arc<str>> = self.consumer.assignment().map(|partition| &partition.topic).collect();
             self.topics.retain(|name, _| left.contains(name));
             let kind = if is_lost { ChangeKind::Lost } else { ChangeKind::Revoked };
-            self.changes.push(Change { kind, generation: self.generation, partitions: gone });
+            self.note_change(Change { kind, generation: self.generation, partitions: gone });
         }
         if let Some(refused) = refused {
             return Err(GroupError::Refused(refused));
@@ -444,7 +459,7 @@ impl<H: Host> GroupConsumer<H> {
         self.generation = standing.generation;
         if !new.is_empty() || is_new_generation && !wanted.is_empty() {
             let (kind, generation) = (ChangeKind::Assigned, self.generation);
-            self.changes.push(Change { kind, generation, partitions: new });
+            self.note_change(Change { kind, generation, partitions: new });
         }
         self.holding.send_if_modified(|holding| {
             let has_changed = holding.partitions != wanted;
