@@ -204,12 +204,11 @@ impl<H: Host> ShareConsumer<H> {
     /// Sends the pending acknowledgements. Returns the partitions in which any has failed since the last commit; their
     /// records may be delivered again. All others are durable.
     pub async fn commit(&mut self) -> BTreeMap<TopicPartition, ClientError> {
-        let mut failures = BTreeMap::new();
         for session in self.sessions.values_mut() {
             session.acknowledge().await;
-            failures.append(&mut session.failures);
         }
-        failures
+        // Taken after the last wait, so that a cancelled commit leaves them for the next one.
+        self.sessions.values_mut().flat_map(|session| std::mem::take(&mut session.failures)).collect()
     }
 
     /// Commits, releases the records that are still held, and leaves the group. Returns what the commit returns.
