@@ -16,6 +16,7 @@ const PREFIX: char = '@';
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum Annotation {
     /// What the fault that has just begun does. A fault without this annotation counts as [`Effect::Unknown`].
     Fault { id: u32, effects: Vec<(Effect, NodeName)> },
@@ -59,6 +60,7 @@ pub enum Effect {
     Disk,
     /// Its disk fails, and it may stop with an error.
     DiskFailure,
+    /// Its wall clock is wrong.
     Clock,
     /// Any server may be held up, as by a partial partition or an operator's procedure.
     Unknown,

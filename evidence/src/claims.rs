@@ -62,8 +62,10 @@ impl Visitor<'_> for AcksVisitor {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Isolation {
+    /// Skips aborted transactions, and stops before the first open one.
     #[default]
     ReadCommitted,
+    /// All records, including those of open and aborted transactions.
     ReadUncommitted,
 }
 
@@ -71,12 +73,15 @@ pub enum Isolation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Claims {
+    /// The producers' `acks`.
     pub acks: Acks,
     /// A retried send leaves one record.
     pub idempotent: bool,
+    /// The consumers' `isolation.level`.
     pub isolation: Isolation,
     /// A replica that is not in sync may be elected, and what it lacks is lost.
     pub unclean_election: bool,
+    /// The topics' `min.insync.replicas`, if it is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_insync_replicas: Option<u32>,
     /// How many replicas may lose what they hold, by a loss of power or the like: with as many of them as

@@ -42,7 +42,9 @@ pub struct Key(pub Arc<str>);
 /// What a record carries; unique in its key. Clones share the text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
+    /// A JSON integer.
     Integer(i64),
+    /// A JSON string.
     Text(Arc<str>),
     /// Any other JSON, in its canonical form.
     Json(Arc<str>),
@@ -52,13 +54,16 @@ pub enum Value {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 #[serde(untagged)]
 pub enum Process {
+    /// A client identified by a JSON number.
     Number(u64),
+    /// A client identified by a JSON string.
     Name(Arc<str>),
 }
 
 /// What became of an operation, or that it begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
+    /// The operation begins. A later line of the same process has its result.
     Invoke,
     /// It happened.
     Ok,
@@ -71,30 +76,45 @@ pub enum Outcome {
 /// A group member's view of an assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
+    /// `group.id`
     pub group: Arc<str>,
+    /// The group's generation, or the member's epoch.
     pub generation: i64,
+    /// The partitions that were assigned, revoked or lost.
     pub keys: Vec<Key>,
 }
 
 /// Offsets of a group: asked to be committed, or answered as committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offsets {
+    /// `group.id`
     pub group: Arc<str>,
+    /// The next offset to read, per partition.
     pub offsets: BTreeMap<Key, i64>,
 }
 
 /// What is asked or told: `f` and `value` of a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
+    /// Writes records.
     Send(Vec<MicroOperation>),
+    /// Reads records.
     Poll(Vec<MicroOperation>),
+    /// Sends and polls in one transaction.
     Txn(Vec<MicroOperation>),
+    /// The consumer assigns partitions to itself, without a group.
     Assign(Vec<Key>),
+    /// The consumer subscribes, and its group assigns the partitions.
     Subscribe(Vec<Key>),
+    /// The group has given partitions to the member.
     Assigned(Membership),
+    /// The member has given up partitions in a rebalance.
     Revoked(Membership),
+    /// The member has lost partitions, which others may already own.
     Lost(Membership),
+    /// Commits a group's offsets.
     Commit(Offsets),
+    /// Fetches a group's committed offsets.
     Committed(Offsets),
     /// Start and end (exclusive) of partitions, as an offset look-up answers.
     End(BTreeMap<Key, (i64, i64)>),
@@ -112,9 +132,13 @@ pub struct Operation {
     pub index: u64,
     /// World time; absent where it is not known, and then only invariants without time are judged.
     pub time: Option<Time>,
+    /// The client that performs the operation.
     pub process: Process,
+    /// Whether the line begins the operation, or how it ends it.
     pub outcome: Outcome,
+    /// The request, or its result.
     pub action: Action,
+    /// The client's error message, for `fail` and `info`.
     pub error: Option<String>,
     /// What the client's group went through meanwhile, in words or data of the client's own.
     pub rebalance_log: Option<serde_json::Value>,
@@ -123,13 +147,16 @@ pub struct Operation {
 /// A whole history.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct History {
+    /// The guarantees that the history is checked against.
     pub claims: Claims,
+    /// The lines, in index order.
     pub operations: Vec<Operation>,
     /// Stretches of offsets, ends exclusive, that are known to hold no record for consumers.
     pub holes: BTreeMap<Key, Vec<(i64, i64)>>,
 }
 
 impl History {
+    /// An empty history, to be checked against `claims`.
     pub fn new(claims: Claims) -> History {
         History { claims, operations: Vec::new(), holes: BTreeMap::new() }
     }
@@ -208,6 +235,7 @@ impl History {
 }
 
 impl Key {
+    /// The key `topic/partition`.
     pub fn new(topic: &str, partition: i32) -> Key {
         Key(format!("{topic}/{partition}").into())
     }
@@ -273,6 +301,7 @@ impl Action {
 }
 
 impl Outcome {
+    /// Its name in the text form, such as `invoke`.
     pub fn name(self) -> &'static str {
         match self {
             Outcome::Invoke => "invoke",

@@ -2,6 +2,8 @@
 //!
 //! Plain data with stable text forms. Invariants judge it, reports show it. Absent from here: judgement.
 
+#![warn(missing_docs)]
+
 mod annotation;
 #[doc(hidden)]
 pub mod audit;

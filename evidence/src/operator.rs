@@ -10,19 +10,19 @@ use crate::NodeName;
 /// One step of an operator. Steps that concern one node are entries of that node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "step", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum OperatorStep {
     /// The node's disk was copied or unmounted, to be put back later.
     DiskSaved,
     /// These directories of the node are again as they were at its last [`OperatorStep::DiskSaved`].
-    DiskPutBack {
-        directories: Vec<String>,
-    },
+    DiskPutBack { directories: Vec<String> },
     /// The disks of all nodes were copied at this moment.
     BackupTaken,
     /// All nodes are stopped, and have the disks of the last [`OperatorStep::BackupTaken`] again.
     BackupRestored,
     /// A mistake begins. Until it is corrected, nodes may stop with an error to protect their data.
     MistakeMade,
+    /// Ends the last [`OperatorStep::MistakeMade`].
     MistakeCorrected,
     /// The processes of this node run on a disk that will be discarded, and are no members of the cluster: what they
     /// report is not evidence about it.
@@ -34,15 +34,15 @@ pub enum OperatorStep {
     /// The procedure is complete.
     Done,
     /// The operator has read all disks.
-    DisksInspected {
-        logs: Vec<FoundLog>,
-    },
+    DisksInspected { logs: Vec<FoundLog> },
 }
 
 /// The records of a partition in one directory, in use or set aside.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundLog {
+    /// The node whose disk has the directory.
     pub node: NodeName,
+    /// The partition that the log belongs to.
     pub partition: PartitionId,
     /// Offsets `from..to` with the leader epoch that wrote them, in order. None if the files cannot be read now.
     pub ranges: Option<Vec<(Offset, Offset, LeaderEpoch)>>,

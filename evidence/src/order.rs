@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 /// One order, which holds until another of its kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum Order {
     /// Every broker runs with this configuration; what is not here is at its default.
     Configure { settings: BTreeMap<String, String> },

@@ -8,16 +8,20 @@ use crate::NodeName;
 /// It is in the trace at the time of the response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probe {
+    /// The user that sent the request.
     pub user: String,
     /// None for the administrator, whose changes go to the controller.
     pub broker: Option<NodeName>,
     /// When the request was sent.
     pub sent: Time,
+    /// What the response showed.
     pub seen: Seen,
 }
 
+/// What a [`Probe`] observed of authentication, authorization or quotas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum Seen {
     /// A response that has, or lacks, an authorization error for a resource; or one that lists it.
     Access { request: String, operation: AclOperation, resource: ResourceType, name: String, is_allowed: bool },

@@ -19,6 +19,7 @@ impl NodeName {
     /// Begins the name of a node that runs the user's own code.
     pub const APPLICATION: &str = "application ";
 
+    /// True if the node with this name runs the user's own code.
     pub fn is_of_application(name: &str) -> bool {
         name.starts_with(NodeName::APPLICATION)
     }
@@ -37,7 +38,9 @@ pub struct Entry {
     pub index: u64,
     /// World time since the run began; no node's own clock.
     pub time: Time,
+    /// Where it happened.
     pub node: NodeName,
+    /// The event, as `kind` and `of` in JSON.
     #[serde(flatten)]
     pub what: What,
 }
@@ -45,15 +48,19 @@ pub struct Entry {
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "of", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum What {
     /// A broker's own witness.
     Witnessed(Event),
+    /// The process started, for the first time or again.
     NodeStarted,
     /// The process died; its page cache and its machine live on.
     NodeCrashed,
     /// The machine went dark: what was not synced is lost or torn.
     PowerLost,
+    /// The process is suspended, as by SIGSTOP.
     NodePaused,
+    /// The suspended process continues.
     NodeResumed,
     /// A fault destroyed stored bytes of this node: data that it wrote or synced there may be gone.
     DiskHurt {
@@ -66,25 +73,15 @@ pub enum What {
     /// Every byte of this node's disk is again what its owner wrote: the harm that was done to it is undone.
     DiskMended,
     /// The node ended by itself, in order or with an error.
-    NodeStopped {
-        error: Option<String>,
-    },
+    NodeStopped { error: Option<String> },
     /// A fault of the scenario begins; the text is for people, the id pairs it with its end.
-    FaultBegan {
-        id: u32,
-        text: String,
-    },
-    FaultEnded {
-        id: u32,
-    },
+    FaultBegan { id: u32, text: String },
+    /// The fault that began with this `id` is over.
+    FaultEnded { id: u32 },
     /// A client's operation, for time lines; the history has the whole of it.
-    Client {
-        operation: String,
-    },
+    Client { operation: String },
     /// The faults are over: from now on these nodes, and no others, are whole and reach each other.
-    QuietBegan {
-        core: Vec<NodeName>,
-    },
+    QuietBegan { core: Vec<NodeName> },
     /// By now the core must have found itself.
     QuietEnded,
     /// The run is over: what the files of a log hold on this node's disk, whatever its broker says of it.
@@ -112,41 +109,31 @@ pub enum What {
         segments: Vec<StoredSegment>,
     },
     /// The replicas of this partition begin with an old log, whose batches are not in the trace.
-    LogImported {
-        topic: String,
-        index: i32,
-        start: Offset,
-        end: Offset,
-    },
+    LogImported { topic: String, index: i32, start: Offset, end: Offset },
     /// The bytes in each directory on this node's disk. It is measured `remaining` more times, at equal intervals.
-    DiskMeasured {
-        directories: Vec<(String, u64)>,
-        remaining: u32,
-    },
+    DiskMeasured { directories: Vec<(String, u64)>, remaining: u32 },
     /// The cluster is asked for this, once or again.
-    Ordered {
-        id: u32,
-        order: Order,
-    },
+    Ordered { id: u32, order: Order },
     /// The cluster said that it is done.
-    OrderDone {
-        id: u32,
-    },
+    OrderDone { id: u32 },
     /// An operator did something to machines or disks.
     Operator(OperatorStep),
+    /// A client has tested a login, a permission or a quota.
     Probed(Box<Probe>),
     /// A note of the run itself: a phase begins, the workload is done.
-    Note {
-        text: String,
-    },
+    Note { text: String },
 }
 
 /// A batch in a file. `crc` is its checksum, or 0 if it has no records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StoredBatch {
+    /// Its first offset.
     pub base: Offset,
+    /// The offset after its last one.
     pub end: Offset,
+    /// The epoch of the leader that appended it.
     pub epoch: LeaderEpoch,
+    /// Its CRC-32C, or 0 if it has no records.
     pub crc: u32,
     /// Kafka's number for its codec. None for a batch that is never compressed, such as a transaction marker.
     #[serde(default)]
@@ -156,8 +143,11 @@ pub struct StoredBatch {
 /// A file of a log. `latest` is the latest time that its batches tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StoredSegment {
+    /// Its base offset.
     pub base: Offset,
+    /// The size of the segment.
     pub bytes: u64,
+    /// The largest timestamp of its batches.
     pub latest: Timestamp,
 }
 

@@ -8,6 +8,7 @@ use crate::spec::Spec;
 pub struct ScenarioFile {
     /// Theme and file name: `replication/leader-crashes-before-answering.toml`.
     pub path: &'static str,
+    /// The TOML source.
     pub text: &'static str,
 }
 

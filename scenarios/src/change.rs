@@ -14,20 +14,28 @@ use crate::words::{Range, Throughput, WordError};
 pub struct Change {
     /// Time from the start of the run.
     pub at: Range,
+    /// What is requested.
     pub kind: ChangeKind,
 }
 
+/// What a [`Change`] requests. A `String` is the name of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
+    /// Deletes the topic.
     DeleteTopic(String),
     /// Deleted, and made again at once under the same name.
     RemakeTopic(String),
+    /// Raises a topic's partition count.
     AddPartitions(AddPartitions),
+    /// Changes a topic's configuration.
     AlterTopic(AlterTopic),
+    /// Moves a topic's replicas to other brokers.
     Reassign(Reassign),
+    /// Cancels the topic's reassignments in progress.
     CancelReassignment(String),
     /// What holds back the moves of this topic goes, once all that were asked for with a throttle are under way.
     LiftThrottle(String),
+    /// Moves the leadership of the topic's partitions to their preferred replicas.
     ElectPreferred(String),
     /// Partitions without a leader go to whoever is left, and what that one lacks is lost.
     ElectUnclean(String),
@@ -56,6 +64,7 @@ pub enum ChangeKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddPartitions {
+    /// The name of the topic.
     pub topic: String,
     /// The new number of partitions.
     #[schemars(range(min = 2, max = 1000))]
@@ -66,6 +75,7 @@ pub struct AddPartitions {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AlterTopic {
+    /// The name of the topic.
     pub topic: String,
     /// Kafka's topic configuration keys and their values, both in quotes.
     pub settings: BTreeMap<String, String>,
@@ -75,6 +85,7 @@ pub struct AlterTopic {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reassign {
+    /// The name of the topic.
     pub topic: String,
     /// The new replicas of every partition, as broker numbers. The first is the preferred leader.
     pub to: Vec<u32>,

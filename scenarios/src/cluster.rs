@@ -82,6 +82,7 @@ impl Cluster {
         config
     }
 
+    /// True if the nodes have `remote.log.storage.system.enable` set.
     pub fn has_tiered_storage(&self) -> bool {
         self.node_config().added().tiering.is_enabled
     }
@@ -232,7 +233,9 @@ impl FlushPolicy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum ConfigValue {
+    /// `true` or `false`.
     Bool(bool),
+    /// A number, in the unit of its key.
     #[schemars(with = "f64")]
     Number(i64),
     /// Read as in `server.properties`. A fraction is kept as text too.
@@ -297,7 +300,9 @@ impl std::fmt::Display for ConfigValue {
 /// A key that takes a whole number or a boolean: its name, and its minimum (none for a boolean).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerKey {
+    /// The configuration key.
     pub name: &'static str,
+    /// The smallest valid number; `None` for a boolean key.
     pub number_min: Option<i64>,
 }
 
@@ -339,7 +344,9 @@ impl ServerKey {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Topic {
+    /// The name by which clients, faults and changes refer to it.
     pub name: String,
+    /// The number of partitions.
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = 1000))]
     pub partitions: u32,

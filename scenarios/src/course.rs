@@ -23,8 +23,11 @@ pub struct Lesson {
     /// The text of its scenario.
     #[serde(skip)]
     pub scenario: String,
+    /// The lesson's heading.
     pub title: String,
+    /// What the reader is asked to predict before the run.
     pub question: String,
+    /// The possible answers to the question.
     pub choices: Vec<Choice>,
     /// Runs that show the surprise; the first is the one to begin with.
     pub seeds: Vec<u64>,
@@ -40,7 +43,9 @@ pub struct Lesson {
     pub explanation: String,
     /// Where it has happened, and where that is told.
     pub incident: Option<String>,
+    /// Where the incident is reported.
     pub source: Option<String>,
+    /// The edits to the scenario that the reader tries.
     pub changes: Vec<LineChange>,
     /// What to look at in a cluster of one's own.
     #[serde(default)]
@@ -51,7 +56,9 @@ pub struct Lesson {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Choice {
+    /// The answer, as the reader sees it.
     pub text: String,
+    /// True for the correct answer.
     #[serde(default)]
     pub is_right: bool,
     /// What to tell whoever chose it.
@@ -62,8 +69,11 @@ pub struct Choice {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LineChange {
+    /// The text to replace.
     pub line: String,
+    /// Its replacement.
     pub becomes: String,
+    /// The reason for the edit.
     pub why: String,
     /// What the run shows then.
     pub seen: String,
@@ -73,7 +83,9 @@ pub struct LineChange {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Number {
+    /// What is measured in each run.
     pub count: Counted,
+    /// The label of the number.
     pub what: String,
 }
 
@@ -103,7 +115,9 @@ pub enum Counted {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Advice {
+    /// The configuration key.
     pub name: String,
+    /// What to check or choose.
     pub text: String,
 }
 

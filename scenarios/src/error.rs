@@ -51,10 +51,12 @@ impl ScenarioError {
         (self.0.line, self.0.column)
     }
 
+    /// What is wrong, without the location.
     pub fn message(&self) -> &str {
         &self.0.message
     }
 
+    /// How to fix it, if there is a suggestion.
     pub fn remedy(&self) -> Option<&str> {
         self.0.help.as_deref()
     }

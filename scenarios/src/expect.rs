@@ -73,6 +73,7 @@ pub struct Claims {
     /// A replica that is not in sync may be elected, and the records that it lacks are lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unclean_election: Option<bool>,
+    /// How many replicas must be in sync for a write with acks=all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_insync_replicas: Option<u32>,
     /// When an append counts as durable.
@@ -93,7 +94,9 @@ impl Claims {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Isolation {
+    /// Skips aborted transactions, and stops before the first open one.
     ReadCommitted,
+    /// All records, including those of open and aborted transactions.
     ReadUncommitted,
 }
 
@@ -104,6 +107,7 @@ macro_rules! reaches {
         pub enum Reach { $($(#[doc = $doc])+ #[serde(rename = $word)] $name,)+ }
 
         impl Reach {
+            /// Every event that can be a goal.
             pub const ALL: &'static [Reach] = &[$(Reach::$name,)+];
 
             /// The words for it in files and reports.
@@ -201,7 +205,9 @@ impl std::fmt::Display for Reach {
 /// What a run must reach: an observable event, or a coverage point by its sentence (`model::reached!`).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Goal {
+    /// An observable event.
     Seen(Reach),
+    /// A coverage point, by its sentence.
     Point(String),
 }
 

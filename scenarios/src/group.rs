@@ -9,8 +9,10 @@ use serde::{Deserialize, Serialize};
 pub struct Group {
     /// The name that its consumers give as `group`.
     pub name: String,
+    /// How partitions are assigned and rebalanced.
     #[serde(default)]
     pub protocol: GroupProtocol,
+    /// When a member commits its offsets.
     #[serde(default)]
     pub commits: Commits,
     /// Each member has a `group.instance.id`: its next process takes its place without a rebalance (KIP-345).

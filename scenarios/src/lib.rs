@@ -9,6 +9,8 @@
 //! A scenario describes a cluster, its clients, its faults and its expectations. The runner chooses values from its
 //! ranges and resolves its selectors. This crate runs nothing, and uses no clock, file or broker.
 
+#![warn(missing_docs)]
+
 mod catalogue;
 mod change;
 mod released;

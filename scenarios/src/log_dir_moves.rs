@@ -17,6 +17,7 @@ use crate::words::{Range, Throughput};
 pub struct LogDirMove {
     /// Time from the start of the run.
     pub at: Range,
+    /// The name of the topic.
     pub topic: String,
     /// The number of the log directory, from 1.
     #[schemars(range(min = 1))]

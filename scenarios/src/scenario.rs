@@ -36,40 +36,52 @@ pub struct Scenario {
     /// Pins the seed. Without it, the scenario works with any seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
+    /// The brokers and controllers, and their configuration.
     #[serde(default)]
     pub cluster: Cluster,
+    /// Starts the run with a cluster that has already been in use.
     #[serde(default, skip_serializing_if = "Old::is_new")]
     pub old: Old,
     /// Consecutive phases, from the start of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub phases: Vec<Phase>,
+    /// Topics that are created before the workload begins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<Topic>,
+    /// Clients that send numbered records.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub producers: Vec<Producer>,
+    /// Clients that read topics, alone or in a group.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consumers: Vec<Consumer>,
+    /// Clients that read one topic and write results to another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pipelines: Vec<Pipeline>,
+    /// Short-lived clients that run repeatedly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<Job>,
+    /// Members of share groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub workers: Vec<Worker>,
     /// Consumer groups whose settings differ from the defaults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Group>,
+    /// What goes wrong, when, and for how long.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
     /// Admin requests during the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
+    /// Authentication, ACLs and quotas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub security: Option<Security>,
     /// The cluster's guarantees, where they differ from what the client and topic settings imply.
     #[serde(default, skip_serializing_if = "Claims::is_empty")]
     pub claims: Claims,
+    /// The period after the faults, in which the cluster must recover.
     #[serde(default, skip_serializing_if = "Quiet::is_usual")]
     pub quiet: Quiet,
+    /// What the run must show to pass.
     #[serde(default, skip_serializing_if = "Expect::is_empty")]
     pub expect: Expect,
 }
@@ -78,6 +90,7 @@ pub struct Scenario {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Phase {
+    /// The name that faults and clients give as `during`.
     pub name: String,
     /// The time until the next phase starts or the run ends.
     #[serde(rename = "for")]
@@ -89,6 +102,7 @@ pub struct Phase {
 pub struct Format;
 
 impl Format {
+    /// The value of `format` that this release reads.
     pub const VERSION: i64 = 1;
 
     /// A file that names none is of this one.

@@ -28,20 +28,26 @@ pub struct Security {
     pub changes: Vec<SecurityChange>,
 }
 
+/// A value of `sasl.mechanism`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum SaslMechanism {
+    /// A user name and a password in clear text.
     #[default]
     #[serde(rename = "PLAIN")]
     Plain,
+    /// SCRAM with SHA-256.
     #[serde(rename = "SCRAM-SHA-256")]
     ScramSha256,
+    /// SCRAM with SHA-512.
     #[serde(rename = "SCRAM-SHA-512")]
     ScramSha512,
+    /// An OAuth 2 bearer token (KIP-255).
     #[serde(rename = "OAUTHBEARER")]
     OAuthBearer,
 }
 
 impl SaslMechanism {
+    /// True for SCRAM with either hash function.
     pub fn is_scram(self) -> bool {
         matches!(self, SaslMechanism::ScramSha256 | SaslMechanism::ScramSha512)
     }
@@ -51,6 +57,7 @@ impl SaslMechanism {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SecurityChange {
+    /// Time from the start of the run.
     pub at: Range,
     /// Adds an ACL: "alice Read Topic orders". The user may be `*`, and a name that ends with `*` is a prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -76,10 +83,15 @@ pub struct SecurityChange {
 /// What a [`SecurityChange`] says.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SecurityAction {
+    /// `allow` or `deny`: creates this ACL.
     Add(Acl),
+    /// `revoke`: deletes both the ACL that allows and the one that denies.
     Revoke([Acl; 2]),
+    /// `new_password`: gives this user a new SCRAM password.
     NewPassword(String),
+    /// `delete_user`: deletes this user's SCRAM password.
     DeleteUser(String),
+    /// `quota`: sets a quota, or removes it with `None`.
     Quota(QuotaEntity, QuotaKey, Option<f64>),
 }
 

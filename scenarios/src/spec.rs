@@ -23,9 +23,13 @@ pub struct Spec {
     /// Its `faults` are those that have a [`FaultKind`](crate::FaultKind), without their triggers. To remove or reorder
     /// faults, use [`set_faults`](Self::set_faults).
     pub base: Scenario,
+    /// Machines that run your own code.
     pub applications: Vec<Application>,
+    /// Groups that use the Kafka Streams protocol (KIP-1071).
     pub streams_groups: Vec<StreamsGroup>,
+    /// Moves of replicas between the log directories of a broker.
     pub log_dir_moves: Vec<LogDirMove>,
+    /// When producers send at their full rate.
     pub traffic: Traffic,
     /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
     slots: Vec<Slot>,

@@ -40,7 +40,9 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{message}")]
 pub struct WordError {
+    /// What is wrong with the text.
     pub message: String,
+    /// What to write instead.
     pub help: String,
 }
 

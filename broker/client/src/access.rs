@@ -24,8 +24,11 @@ use crate::{Admin, ClientError};
 /// A SCRAM credential, without its secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UserInfo {
+    /// The user name, without `User:`.
     pub name: String,
+    /// A user has at most one credential per mechanism.
     pub mechanism: ScramMechanism,
+    /// The PBKDF2 iteration count of the salted password.
     pub iterations: i32,
 }
 
@@ -68,6 +71,7 @@ impl<H: Host> Admin<H> {
         self.cluster.retry(|| async { read(self.cluster.ask_any(|_version| request.clone()).await?) }).await
     }
 
+    /// Adds ACLs (CreateAcls). After an error, some of them may have been added.
     pub async fn create_acls(&self, acls: &[Acl]) -> Result<(), ClientError> {
         let creations = acls.iter().map(|acl| {
             AclCreation::default()
@@ -105,6 +109,7 @@ impl<H: Host> Admin<H> {
         .await
     }
 
+    /// The ACLs that match `filter`; the default filter matches all.
     pub async fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<Acl>, ClientError> {
         let filter = wire_filter(filter);
         let request = DescribeAclsRequest::default()
@@ -162,6 +167,7 @@ impl<H: Host> Admin<H> {
         self.alter_users(AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion])).await
     }
 
+    /// Deletes the user's SCRAM credential for this mechanism.
     pub async fn delete_password(&self, user: &str, mechanism: ScramMechanism) -> Result<(), ClientError> {
         let deletion = ScramCredentialDeletion::default().with_name(string(user)).with_mechanism(mechanism.code());
         self.alter_users(AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion])).await
@@ -174,6 +180,7 @@ impl<H: Host> Admin<H> {
         .await
     }
 
+    /// The SCRAM credentials of all users.
     pub async fn describe_users(&self) -> Result<Vec<UserInfo>, ClientError> {
         self.ask_and_read(DescribeUserScramCredentialsRequest::default().with_users(None), |response| {
             check(response.error_code, &response.error_message)?;
@@ -206,6 +213,7 @@ impl<H: Host> Admin<H> {
         .await
     }
 
+    /// All client quotas, each in the unit of its [`QuotaKey`].
     pub async fn describe_quotas(&self) -> Result<BTreeMap<(QuotaEntity, QuotaKey), f64>, ClientError> {
         self.ask_and_read(DescribeClientQuotasRequest::default(), |response| {
             check(response.error_code, &response.error_message)?;

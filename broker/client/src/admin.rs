@@ -28,8 +28,11 @@ const TOPIC_ID_SINCE: i16 = 6;
 /// A topic to create. A value of -1 selects the cluster's default.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
+    /// Up to 249 ASCII letters, digits, `.`, `_` and `-`.
     pub name: String,
+    /// The number of partitions, or -1 for `num.partitions`.
     pub partitions: i32,
+    /// Replicas per partition, or -1 for `default.replication.factor`.
     pub replication_factor: i16,
     /// Settings such as `min.insync.replicas`.
     pub settings: BTreeMap<String, String>,
@@ -38,14 +41,18 @@ pub struct NewTopic {
 /// The cluster's id, controller and brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterInfo {
+    /// `cluster.id`
     pub id: ClusterId,
+    /// The node that takes requests for the controller, if one is known.
     pub controller: Option<BrokerId>,
+    /// The advertised address of each broker.
     pub brokers: BTreeMap<BrokerId, Endpoint>,
 }
 
 /// A resource that has settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resource {
+    /// The topic with this name.
     Topic(String),
     /// Cluster-wide defaults for topics that do not override them.
     Cluster,
@@ -54,7 +61,9 @@ pub enum Resource {
 /// One setting as the cluster reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettingInfo {
+    /// The configuration key.
     pub name: String,
+    /// `None` if it has no value, or the broker withholds it.
     pub value: Option<String>,
     /// Set explicitly, rather than a built-in default.
     pub is_set: bool,
@@ -68,6 +77,7 @@ pub struct Admin<H: Host> {
 }
 
 impl<H: Host> Admin<H> {
+    /// Does not contact the cluster before the first request.
     pub fn new(host: H, config: ClientConfig) -> Admin<H> {
         Admin { cluster: Cluster::new(host, config) }
     }

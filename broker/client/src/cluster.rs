@@ -21,16 +21,22 @@ use crate::{CallError, ClientConfig, ClientError, TopicPartition, TransactionVer
 /// A partition's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionInfo {
+    /// `None` while the partition has no leader.
     pub leader: Option<BrokerId>,
+    /// Rises with each leader election.
     pub leader_epoch: LeaderEpoch,
+    /// The assigned replicas. The first is the preferred leader.
     pub replicas: Vec<BrokerId>,
+    /// The in-sync replicas (ISR).
     pub in_sync: Vec<BrokerId>,
 }
 
 /// A topic's metadata. Partitions are numbered from zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicInfo {
+    /// A topic that is deleted and recreated gets a new id.
     pub id: TopicId,
+    /// Indexed by partition number.
     pub partitions: Vec<PartitionInfo>,
 }
 
@@ -86,10 +92,12 @@ impl<H: Host> Cluster<H> {
         Cluster { inner: Arc::new(inner) }
     }
 
+    /// The settings that it was created with.
     pub fn config(&self) -> &ClientConfig {
         &self.inner.config
     }
 
+    /// The host that provides its connections and timers.
     pub fn host(&self) -> &H {
         &self.inner.host
     }

@@ -32,6 +32,7 @@ pub struct ClientConfig {
 }
 
 impl ClientConfig {
+    /// Defaults: PLAINTEXT, with timeouts of 2 s to connect, 30 s per request and 60 s per operation.
     pub fn new(bootstrap: Vec<Endpoint>) -> ClientConfig {
         ClientConfig {
             bootstrap,

@@ -5,25 +5,35 @@ use thiserror::Error;
 
 use crate::CallError;
 
+/// Why an operation other than a send failed. See [`ClientError::is_retriable`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum ClientError {
+    /// No broker could be reached. Holds the error of the last attempt.
     #[error("no broker is reachable; last error: {0}")]
     NoBroker(CallError),
+    /// [`ClientConfig::bootstrap`](crate::ClientConfig::bootstrap) is empty.
     #[error("no bootstrap server is configured")]
     NoBootstrap,
+    /// A request got no valid response.
     #[error(transparent)]
     Call(#[from] CallError),
+    /// The broker supports no version of this API that the client does.
     #[error(
         "the broker and this client have no version of {0} in common: upgrade the older of the two, or check that this \
          is not a controller listener"
     )]
     Version(&'static str),
+    /// The broker responded with the error `code`, and possibly a `message` that explains it.
     #[error("refused: {code}{}", reason(message))]
     Refused { code: ErrorCode, message: Option<String> },
+    /// The partition has no leader at the moment, as during an election. Retry later.
     #[error("{topic}/{partition} has no leader")]
     NoLeader { topic: String, partition: i32 },
+    /// The topic with this name does not exist.
     #[error("topic \"{0}\" does not exist")]
     Unknown(String),
+    /// The response omits an item of the request. A retry may succeed.
     #[error("the response is missing a requested item")]
     Missing,
 }

@@ -22,6 +22,7 @@ pub struct FeaturesInfo {
 /// How the level is to change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LevelUpdate {
+    /// Raises the level.
     Upgrade,
     /// Only if nothing is lost.
     Downgrade,

@@ -32,7 +32,9 @@ pub struct FetchSession<K, V> {
 /// The session fields and partitions of one request.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ask<K, V> {
+    /// The request's `session_id`; 0 without a session.
     pub id: i32,
+    /// The request's `session_epoch`; 0 opens a session.
     pub epoch: i32,
     /// Added or changed partitions.
     pub named: Vec<(K, V)>,

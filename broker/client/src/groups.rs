@@ -19,6 +19,7 @@ use crate::{Admin, ClientError, GroupOffset, TopicPartition};
 /// A group, as its coordinator lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
+    /// `group.id`
     pub name: String,
     /// In Kafka's words, such as `Stable` or `Empty`.
     pub state: String,
@@ -29,18 +30,26 @@ pub struct GroupListing {
 /// A group and its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupInfo {
+    /// Kafka's name of the state, such as `Stable` or `Empty`.
     pub state: String,
     /// The name of its partition assignor.
     pub assignor: String,
+    /// Empty if the group only has committed offsets.
     pub members: Vec<GroupMember>,
 }
 
+/// A member of a group, as its coordinator describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMember {
+    /// The member id.
     pub member: String,
+    /// `group.instance.id`, if the member is static.
     pub instance: Option<String>,
+    /// `client.id`
     pub client_id: String,
+    /// The address that the member connected from.
     pub host: String,
+    /// Its current assignment.
     pub partitions: BTreeSet<TopicPartition>,
 }
 

@@ -13,8 +13,11 @@ use crate::{Admin, ClientError, TopicPartition};
 /// A transaction that blocks `read_committed` consumers indefinitely.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HangingTransaction {
+    /// The partition in which the transaction is open.
     pub partition: TopicPartition,
+    /// The producer that began it.
     pub producer: ProducerId,
+    /// The producer epoch.
     pub epoch: i16,
     /// The offset of its first record.
     pub first: Offset,

@@ -2,6 +2,8 @@
 //!
 //! This crate uses only the Host's sockets, clocks and tasks, and knows nothing of broker internals.
 
+#![warn(missing_docs)]
+
 mod access;
 mod admin;
 mod backoff;

@@ -26,8 +26,11 @@ pub const DAMAGED_LOGS_TAG: i32 = 10_003;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogDir {
+    /// The path on the node's machine.
     pub path: String,
+    /// False if the directory has failed.
     pub is_online: bool,
+    /// The replicas that it holds.
     pub logs: BTreeMap<TopicPartition, LogInDir>,
 }
 
@@ -35,7 +38,9 @@ pub struct LogDir {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogInDir {
+    /// The size of its segments.
     pub bytes: u64,
+    /// True for the copy, which replaces the current log once it has caught up (KIP-113).
     pub is_future: bool,
 }
 

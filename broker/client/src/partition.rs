@@ -6,11 +6,14 @@ use std::sync::Arc;
 /// One partition of one topic. Clones share the name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
+    /// The name of the topic.
     pub topic: Arc<str>,
+    /// The partition number, from 0.
     pub partition: i32,
 }
 
 impl TopicPartition {
+    /// Does not check that the partition exists.
     pub fn new(topic: &str, partition: i32) -> TopicPartition {
         TopicPartition { topic: topic.into(), partition }
     }

@@ -27,10 +27,13 @@ pub type Target = (TopicPartition, Option<Vec<BrokerId>>);
 /// A reassignment in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
+    /// The partition that is being reassigned.
     pub partition: TopicPartition,
     /// All replicas, including those being added and removed.
     pub replicas: Vec<BrokerId>,
+    /// Replicas that the reassignment adds.
     pub adding: Vec<BrokerId>,
+    /// Replicas that are removed when the reassignment completes.
     pub removing: Vec<BrokerId>,
 }
 

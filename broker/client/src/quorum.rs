@@ -19,10 +19,13 @@ const TOPIC: &str = "__cluster_metadata";
 /// The quorum as its leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumInfo {
+    /// The active controller.
     pub leader: BrokerId,
+    /// Rises with each leader election.
     pub epoch: LeaderEpoch,
     /// Everything below is committed.
     pub high_watermark: Offset,
+    /// The nodes that vote, including the leader.
     pub voters: Vec<QuorumReplica>,
     /// Nodes that follow and do not vote.
     pub observers: Vec<QuorumReplica>,
@@ -31,10 +34,13 @@ pub struct QuorumInfo {
 /// One replica of the metadata log. Progress is `None` if the leader has not heard from it in this epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumReplica {
+    /// `node.id`
     pub id: BrokerId,
     /// Its directory id, if any. A statically configured voter has none.
     pub directory: Option<DirectoryId>,
+    /// Its log end offset.
     pub log_end: Option<Offset>,
+    /// When it last fetched, by the leader's wall clock.
     pub last_fetch: Option<Timestamp>,
     /// When it was last caught up with the leader.
     pub last_caught_up: Option<Timestamp>,

@@ -26,8 +26,11 @@ const BROKER: i8 = 4;
 /// A registered broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerInfo {
+    /// Its advertised address.
     pub endpoint: Endpoint,
+    /// `broker.rack`
     pub rack: Option<String>,
+    /// A fenced broker is registered, but may not lead partitions.
     pub is_fenced: bool,
 }
 
@@ -36,24 +39,30 @@ pub struct BrokerInfo {
 pub struct NodeInfo {
     /// None if it is none of the brokers and voters that it knows.
     pub id: Option<BrokerId>,
+    /// `cluster.id`
     pub cluster: ClusterId,
     /// `process.roles` includes `controller`.
     pub is_controller: bool,
     /// The active controller.
     pub controller: Option<BrokerId>,
+    /// The registered brokers.
     pub brokers: BTreeMap<BrokerId, BrokerInfo>,
+    /// The voters of the metadata quorum, and their addresses.
     pub voters: BTreeMap<BrokerId, Endpoint>,
     /// The values of `metadata.version` that its release supports.
     pub versions: MetadataVersions,
     /// The cluster's `metadata.version`.
     pub finalized: Option<MetadataVersion>,
+    /// The node's own `log.dirs`.
     pub directories: Vec<LogDirectoryInfo>,
 }
 
 /// One of a node's `log.dirs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogDirectoryInfo {
+    /// The path on the node's machine.
     pub path: String,
+    /// False if the directory has failed.
     pub is_online: bool,
     /// Of its device; none if the node does not report them.
     pub space: Option<host::Space>,

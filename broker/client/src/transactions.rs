@@ -16,7 +16,9 @@ use crate::{Admin, ClientError, TopicPartition};
 /// A transactional id, as its coordinator lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionListing {
+    /// `transactional.id`
     pub id: String,
+    /// The producer id that the coordinator has assigned to it.
     pub producer: ProducerId,
     /// In Kafka's words, such as `Ongoing`.
     pub state: String,
@@ -25,12 +27,17 @@ pub struct TransactionListing {
 /// What a coordinator knows of a transactional id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionInfo {
+    /// Kafka's name of the state, such as `Ongoing` or `CompleteCommit`.
     pub state: String,
+    /// The producer id that the coordinator has assigned to it.
     pub producer: ProducerId,
+    /// The producer epoch.
     pub epoch: i16,
+    /// `transaction.timeout.ms`
     pub timeout: Duration,
     /// Start time of the open or most recent transaction.
     pub began: Option<Timestamp>,
+    /// The partitions of the current transaction.
     pub partitions: Vec<TopicPartition>,
 }
 

@@ -16,6 +16,7 @@ use crate::FileRange;
 /// Fault model: a process crash keeps all writes; a power loss keeps synced data, the entries of synced directories,
 /// and any subset of the rest, in sectors. After a failed sync the unsynced bytes are in doubt for good.
 pub trait Disk: Clone + Send + Sync + 'static {
+    /// An open file of this disk.
     type File: File;
 
     /// Opens a file that exists, for reading and writing. `NotFound` if there is none.
@@ -33,6 +34,7 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// Renames `from` to `to`, replacing any existing file.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
+    /// Removes a file. The removal is durable after [`Disk::sync_directory`].
     fn remove(&self, path: &str) -> io::Result<()>;
 
     /// Removes a directory and all in it.
@@ -68,6 +70,7 @@ pub trait Disk: Clone + Send + Sync + 'static {
 /// How many files and connections a process may have open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenFiles {
+    /// The process's limit of file descriptors (`ulimit -n`).
     pub limit: u64,
     /// How many more files may be held open long-term. Short-lived files, connections and the next files of open logs
     /// have separate reserves.
@@ -78,6 +81,7 @@ pub struct OpenFiles {
 /// `QuotaExceeded`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooManyFiles {
+    /// The process's limit of file descriptors (`ulimit -n`).
     pub limit: u64,
 }
 
@@ -110,7 +114,9 @@ impl From<TooManyFiles> for io::Error {
 /// The total and writable bytes of a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {
+    /// The capacity in bytes.
     pub total: u64,
+    /// The bytes that can still be written.
     pub free: u64,
 }
 
@@ -128,6 +134,7 @@ pub trait File: Clone + Send + Sync + 'static {
         None
     }
 
+    /// The size in bytes, including writes that are not synced yet.
     fn length(&self) -> io::Result<u64>;
 
     /// The wall-clock modification time, if the host records it.
@@ -164,6 +171,8 @@ pub const BLOCK_BYTES: usize = 4 << 10;
 /// The step of [`File::write_and_sync`] that failed.
 #[derive(Debug)]
 pub enum NotDurable {
+    /// The write failed, possibly after a part of the bytes.
     Write(io::Error),
+    /// The sync failed, so the bytes may be lost.
     Sync(io::Error),
 }

@@ -56,6 +56,7 @@ impl FileRange {
         self.position
     }
 
+    /// The size in bytes.
     pub fn length(&self) -> usize {
         self.length
     }

@@ -63,10 +63,14 @@ macro_rules! buggify {
 
 /// One machine, or one node of a simulated world. Cheap to clone.
 pub trait Host: Clone + Send + Sync + 'static {
+    /// Its file system.
     type Disk: Disk;
+    /// A bound TCP port, from [`Host::listen`].
     type Listener: Listener<Connection = Self::Connection>;
+    /// A TCP connection, opened or accepted.
     type Connection: Connection;
 
+    /// The files of this machine. They survive a restart of the process.
     fn disk(&self) -> &Self::Disk;
 
     /// Binds `endpoint`; port 0 takes a free one.
@@ -114,6 +118,7 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Waits until `deadline`, or a little longer.
     fn sleep_until(&self, deadline: Time) -> impl Future<Output = ()> + Send;
 
+    /// Waits for `duration`, or a little longer.
     fn sleep(&self, duration: Duration) -> impl Future<Output = ()> + Send {
         self.sleep_until(self.now() + duration)
     }

@@ -10,22 +10,27 @@ use crate::{FileRange, NO_TLS, Tls};
 
 /// A listening socket. Dropping it frees the port.
 pub trait Listener: Send + Sync + 'static {
+    /// An accepted connection.
     type Connection: Connection;
 
     /// The address that was bound, with its real port.
     fn endpoint(&self) -> Endpoint;
 
+    /// Waits for the next incoming connection.
     fn accept(&self) -> impl Future<Output = io::Result<Self::Connection>> + Send;
 }
 
 /// A duplex stream. Dropping both halves closes it: the peer reads what was written, then the end.
 pub trait Connection: Send + 'static {
+    /// The receiving half.
     type Reader: Reader;
+    /// The sending half.
     type Writer: Writer;
 
     /// The peer's address, for logs.
     fn peer(&self) -> String;
 
+    /// Separates the halves, so that one task can read while another writes.
     fn split(self) -> (Self::Reader, Self::Writer);
 
     /// Performs the server's side of a TLS handshake. Also returns the subject of the client's certificate.
@@ -51,6 +56,7 @@ pub trait Connection: Send + 'static {
     }
 }
 
+/// The receiving half of a [`Connection`].
 pub trait Reader: Send + 'static {
     /// Appends what has arrived to `buffer`, waiting for at least one byte; 0 means that the peer closed. May be
     /// cancelled without loss.
@@ -60,6 +66,7 @@ pub trait Reader: Send + 'static {
     fn read(&mut self, buffer: &mut BytesMut) -> impl Future<Output = io::Result<usize>> + Send;
 }
 
+/// The sending half of a [`Connection`].
 pub trait Writer: Send + 'static {
     /// Sends `parts` one after the other; waits while the peer does not read (back-pressure). Once cancelled, the
     /// stream may end in the middle of a part: close it.

@@ -26,6 +26,7 @@ pub trait Tls: Send + Sync {
     /// Also returns the subject of the client's certificate (RFC 2253), if it sent one.
     fn accept(&self, stream: TcpStream) -> Handshake<(Box<dyn TlsStream>, Option<String>)>;
 
+    /// The client's side of a handshake with `server_name`.
     fn connect(&self, stream: TcpStream, server_name: &str) -> Handshake<Box<dyn TlsStream>>;
 
     /// When the own certificate expires, if there is one.

@@ -16,12 +16,15 @@ macro_rules! codes {
         }
 
         impl $name {
+            /// Every variant.
             pub const ALL: &'static [$name] = &[$($name::$variant),+];
 
+            /// Its code on the wire.
             pub fn code(self) -> i8 {
                 self as i8
             }
 
+            /// Decodes a wire code. `None` if it is unknown.
             pub fn from_code(code: i8) -> Option<$name> {
                 $name::ALL.iter().copied().find(|known| known.code() == code)
             }
@@ -44,11 +47,17 @@ macro_rules! codes {
 codes! {
     /// What an ACL is about. The last two are only stored, because there are no delegation tokens.
     ResourceType {
+        /// A topic, by name.
         Topic = 2,
+        /// A group, by `group.id`.
         Group = 3,
+        /// The cluster itself, named `kafka-cluster`.
         Cluster = 4,
+        /// A `transactional.id`.
         TransactionalId = 5,
+        /// A delegation token, by id.
         DelegationToken = 6,
+        /// The owner of delegation tokens.
         User = 7,
     }
 }
@@ -58,6 +67,7 @@ codes! {
     PatternType {
         /// That name, or every name if it is `*`.
         Literal = 3,
+        /// Every name that starts with it.
         Prefixed = 4,
     }
 }
@@ -65,19 +75,33 @@ codes! {
 codes! {
     /// What a principal does with a resource.
     AclOperation {
+        /// Every operation.
         All = 2,
+        /// Fetch records, join a group or commit offsets.
         Read = 3,
+        /// Produce records, or use a transactional id.
         Write = 4,
+        /// Create topics.
         Create = 5,
+        /// Delete topics, records or groups.
         Delete = 6,
+        /// Change a resource, such as its partition count or the ACLs of the cluster.
         Alter = 7,
+        /// List a resource and read its metadata.
         Describe = 8,
+        /// Send the requests that nodes send to each other.
         ClusterAction = 9,
+        /// Read settings.
         DescribeConfigs = 10,
+        /// Change settings.
         AlterConfigs = 11,
+        /// Get a producer id for idempotent writes.
         IdempotentWrite = 12,
+        /// Create delegation tokens for a user.
         CreateTokens = 13,
+        /// List a user's delegation tokens.
         DescribeTokens = 14,
+        /// Take part in a two-phase commit (KIP-939).
         TwoPhaseCommit = 15,
     }
 }
@@ -85,7 +109,9 @@ codes! {
 codes! {
     /// A denial has priority.
     Permission {
+        /// Forbids the operation, even if another ACL allows it.
         Deny = 2,
+        /// Permits the operation, unless another ACL denies it.
         Allow = 3,
     }
 }
@@ -94,10 +120,13 @@ codes! {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
 #[cbor(map)]
 pub struct Acl {
+    /// The type of the resources that it applies to.
     #[n(0)]
     pub resource: ResourceType,
+    /// How `name` is matched.
     #[n(1)]
     pub pattern: PatternType,
+    /// A resource name, a prefix, or `*`.
     #[n(2)]
     pub name: String,
     /// `User:alice`, or `User:*`.
@@ -106,8 +135,10 @@ pub struct Acl {
     /// The client's IP address, or `*`.
     #[n(4)]
     pub host: String,
+    /// The operation that is allowed or denied.
     #[n(5)]
     pub operation: AclOperation,
+    /// A rule that denies overrides any that allows.
     #[n(6)]
     pub permission: Permission,
 }
@@ -115,6 +146,7 @@ pub struct Acl {
 impl Acl {
     /// As a name or a host, it matches every one.
     pub const WILDCARD: &'static str = "*";
+    /// The principal that matches all users.
     pub const EVERY_USER: &'static str = "User:*";
     /// The name of the only resource of type `Cluster`.
     pub const CLUSTER: &'static str = "kafka-cluster";
@@ -144,15 +176,23 @@ impl fmt::Display for Acl {
 /// Selects ACLs to describe or delete. A field that is `None` matches every ACL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AclFilter {
+    /// Only ACLs for this resource type.
     pub resource: Option<ResourceType>,
+    /// How `name` is matched.
     pub pattern: PatternFilter,
+    /// The resource name.
     pub name: Option<String>,
+    /// Only ACLs with exactly this principal, such as `User:alice`.
     pub principal: Option<String>,
+    /// Only ACLs with exactly this host.
     pub host: Option<String>,
+    /// Only ACLs with exactly this operation.
     pub operation: Option<AclOperation>,
+    /// Only ACLs that allow, or only those that deny.
     pub permission: Option<Permission>,
 }
 
+/// How an [`AclFilter`] matches resource names (KIP-290).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PatternFilter {
     /// ACLs of either pattern type that have exactly the filter's name.
@@ -160,10 +200,12 @@ pub enum PatternFilter {
     Any,
     /// ACLs that apply to a resource with the filter's name.
     Match,
+    /// ACLs of this pattern type that have exactly the filter's name.
     Only(PatternType),
 }
 
 impl PatternFilter {
+    /// Its code on the wire.
     pub fn code(self) -> i8 {
         match self {
             PatternFilter::Any => AclFilter::ANY,
@@ -172,6 +214,7 @@ impl PatternFilter {
         }
     }
 
+    /// Decodes a wire code. `None` if it is unknown.
     pub fn from_code(code: i8) -> Option<PatternFilter> {
         let special = [PatternFilter::Any, PatternFilter::Match].into_iter().find(|known| known.code() == code);
         special.or_else(|| PatternType::from_code(code).map(PatternFilter::Only))
@@ -182,6 +225,7 @@ impl AclFilter {
     /// The wire code of a field that matches every ACL.
     pub const ANY: i8 = 1;
 
+    /// True if the filter selects `acl`.
     pub fn matches(&self, acl: &Acl) -> bool {
         let has_name = self.name.as_ref().is_none_or(|name| *name == acl.name);
         let has_pattern = match self.pattern {

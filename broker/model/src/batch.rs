@@ -46,14 +46,19 @@ pub struct BatchHeader {
 /// Why bytes are not a batch that a log may hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum BatchError {
+    /// Only `have` of the `need` bytes are there.
     #[error("the batch is truncated: {have} of {need} bytes")]
     Truncated { have: usize, need: usize },
+    /// The declared `size` is smaller than a batch header.
     #[error("the batch size of {size} bytes is smaller than a batch header")]
     Undersized { size: i64 },
+    /// The format version is not 2.
     #[error("the batch has magic {0}; only magic 2 is supported")]
     Magic(i8),
+    /// The `stored` CRC-32C differs from the `computed` one.
     #[error("batch checksum mismatch: stored {stored:#010x}, computed {computed:#010x}")]
     Checksum { stored: u32, computed: u32 },
+    /// The number of `records` contradicts `last_offset_delta`.
     #[error("the batch's record count {records} does not match its last offset delta {last_offset_delta}")]
     Count { records: i32, last_offset_delta: i32 },
 }

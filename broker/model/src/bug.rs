@@ -125,6 +125,7 @@ impl Planted {
     /// Nothing planted: what every real host has.
     pub const NONE: Planted = Planted { of_the_catalogue: [0; 2], own: None };
 
+    /// Adds `bug`. A [`Bug::Own`] replaces an earlier one.
     pub fn with(self, bug: Bug) -> Planted {
         let mut planted = self;
         match (bug, bug.place()) {
@@ -135,6 +136,7 @@ impl Planted {
         planted
     }
 
+    /// True if `bug` is planted. Also counts the check.
     #[inline]
     pub fn has(self, bug: Bug) -> bool {
         self.contains(bug) && count_check(bug)

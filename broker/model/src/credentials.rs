@@ -23,10 +23,12 @@ impl Secret {
 }
 
 impl<T> Secret<T> {
+    /// Wraps a value to keep it out of logs.
     pub fn new(value: impl Into<T>) -> Secret<T> {
         Secret(value.into())
     }
 
+    /// The secret itself. Do not log it.
     pub fn expose(&self) -> &T {
         &self.0
     }
@@ -38,20 +40,25 @@ impl<T> fmt::Debug for Secret<T> {
     }
 }
 
+/// The hash function of a SCRAM credential (KIP-84).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
 #[cbor(index_only)]
 pub enum ScramMechanism {
+    /// SCRAM with SHA-256.
     #[n(1)]
     #[serde(rename = "SCRAM-SHA-256")]
     Sha256 = 1,
+    /// SCRAM with SHA-512.
     #[n(2)]
     #[serde(rename = "SCRAM-SHA-512")]
     Sha512 = 2,
 }
 
 impl ScramMechanism {
+    /// All supported mechanisms.
     pub const ALL: [ScramMechanism; 2] = [ScramMechanism::Sha256, ScramMechanism::Sha512];
 
+    /// Its name in `sasl.mechanism`.
     pub fn name(self) -> &'static str {
         match self {
             ScramMechanism::Sha256 => "SCRAM-SHA-256",
@@ -64,6 +71,7 @@ impl ScramMechanism {
         self as i8
     }
 
+    /// Decodes a wire code. `None` if it is unknown.
     pub fn from_code(code: i8) -> Option<ScramMechanism> {
         ScramMechanism::ALL.into_iter().find(|known| known.code() == code)
     }
@@ -97,6 +105,7 @@ pub struct TlsSettings {
     pub key_password: Option<Secret>,
     /// Without one, a server must have a certificate from an authority that the operating system trusts.
     pub truststore: Option<Store>,
+    /// `ssl.client.auth`. Only listeners use it.
     pub client_auth: ClientAuth,
     /// A server's certificate need not have its host name.
     pub skips_host_name: bool,
@@ -109,15 +118,10 @@ pub struct TlsSettings {
 /// A PEM, PKCS12 or JKS store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Store {
-    File {
-        path: String,
-        password: Option<Secret>,
-    },
+    /// The file at `path`, and its `password` if it has one.
+    File { path: String, password: Option<Secret> },
     /// PEM text from the configuration, and the key that has it.
-    Inline {
-        key: &'static str,
-        pem: Secret,
-    },
+    Inline { key: &'static str, pem: Secret },
 }
 
 impl Store {
@@ -133,8 +137,11 @@ impl Store {
 /// Whether a listener asks clients for a certificate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClientAuth {
+    /// No certificate is requested.
     #[default]
     None,
+    /// A client may present a certificate.
     Requested,
+    /// A client without a valid certificate is rejected.
     Required,
 }

@@ -9,13 +9,16 @@ use serde::{Deserialize, Serialize};
 /// A host name or address, and a port.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
 pub struct Endpoint {
+    /// A DNS name or an IP address; IPv6 without brackets.
     #[n(0)]
     pub host: String,
+    /// The TCP port.
     #[n(1)]
     pub port: u16,
 }
 
 impl Endpoint {
+    /// Does not resolve `host`. To read `host:port`, use [`str::parse`].
     pub fn new(host: impl Into<String>, port: u16) -> Endpoint {
         Endpoint { host: host.into(), port }
     }

@@ -63,6 +63,7 @@ pub struct TopicId(#[n(0)] pub u128);
 pub struct DirectoryId(#[n(0)] pub u128);
 
 impl Offset {
+    /// The first offset of a new log.
     pub const ZERO: Offset = Offset(0);
 
     /// The offset `count` records later. It saturates, because damaged bytes may claim any offset.
@@ -75,6 +76,7 @@ impl LeaderEpoch {
     /// "No epoch known", as the wire says it.
     pub const NONE: LeaderEpoch = LeaderEpoch(-1);
 
+    /// The epoch after this one.
     pub fn next(self) -> LeaderEpoch {
         LeaderEpoch(self.0 + 1)
     }
@@ -128,7 +130,9 @@ impl TryFrom<String> for TopicId {
 /// One partition of one topic. `Copy`, so that events and maps can carry it for nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PartitionId {
+    /// A topic that is deleted and recreated gets a new id.
     pub topic: TopicId,
+    /// The partition number, from 0.
     pub index: i32,
 }
 

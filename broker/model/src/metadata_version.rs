@@ -27,6 +27,7 @@ pub struct MetadataVersion(#[n(0)] pub u16);
 impl MetadataVersion {
     /// The name of the feature.
     pub const FEATURE: &'static str = "metadata.version";
+    /// The first level.
     pub const OLDEST: MetadataVersion = MetadataVersion(1);
     /// The first whose records may say who votes.
     pub const VOTERS: MetadataVersion = MetadataVersion(2);
@@ -79,17 +80,21 @@ impl fmt::Display for MetadataVersion {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, Encode, Decode)]
 #[cbor(map)]
 pub struct MetadataVersions {
+    /// The lowest supported level.
     #[n(0)]
     pub oldest: MetadataVersion,
+    /// The highest supported level, inclusive.
     #[n(1)]
     pub newest: MetadataVersion,
 }
 
 impl MetadataVersions {
+    /// All levels from the first to `newest`.
     pub fn up_to(newest: MetadataVersion) -> MetadataVersions {
         MetadataVersions { oldest: MetadataVersion::OLDEST, newest }
     }
 
+    /// True if `version` is supported.
     pub fn contains(self, version: MetadataVersion) -> bool {
         self.oldest <= version && version <= self.newest
     }

@@ -29,6 +29,7 @@ pub enum QuotaKey {
 }
 
 impl QuotaKey {
+    /// All supported quotas.
     pub const ALL: [QuotaKey; 5] = [
         QuotaKey::ProducerByteRate,
         QuotaKey::ConsumerByteRate,
@@ -37,6 +38,7 @@ impl QuotaKey {
         QuotaKey::ConnectionCreationRate,
     ];
 
+    /// Kafka's name, such as `producer_byte_rate`.
     pub fn name(self) -> &'static str {
         match self {
             QuotaKey::ProducerByteRate => "producer_byte_rate",
@@ -81,12 +83,14 @@ impl fmt::Debug for Rate {
     }
 }
 
+/// The user, client id or IP address that a quota applies to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum EntityName {
     /// Each one that has no quota of its own.
     #[n(0)]
     Default,
+    /// Only the one with this name.
     #[n(1)]
     Named(#[n(0)] String),
 }
@@ -100,6 +104,7 @@ impl EntityName {
         }
     }
 
+    /// On the wire, a null name means the default.
     pub fn from_wire(name: Option<&str>) -> EntityName {
         name.map_or(EntityName::Default, |name| EntityName::Named(name.into()))
     }
@@ -109,10 +114,13 @@ impl EntityName {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode)]
 #[cbor(map)]
 pub struct QuotaEntity {
+    /// The authenticated user, without `User:`.
     #[n(0)]
     pub user: Option<EntityName>,
+    /// `client.id`
     #[n(1)]
     pub client_id: Option<EntityName>,
+    /// The client's address. Cannot be combined with the other two.
     #[n(2)]
     pub ip: Option<EntityName>,
 }

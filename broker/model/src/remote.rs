@@ -215,6 +215,7 @@ impl PartitionId {
         format!("{:032x}/{}", self.topic.0, self.index)
     }
 
+    /// Parses `<topic id in hex>/<partition>`, as in the names of remote objects.
     pub fn of_remote_name(name: &str) -> Option<PartitionId> {
         let (topic, index) = name.split_once('/')?;
         Some(PartitionId { topic: TopicId(u128::from_str_radix(topic, 16).ok()?), index: index.parse().ok()? })

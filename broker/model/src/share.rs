@@ -24,6 +24,7 @@ pub enum AcknowledgeType {
 }
 
 impl AcknowledgeType {
+    /// Decodes a wire code. `None` if it is unknown.
     pub fn from_code(code: i8) -> Option<AcknowledgeType> {
         use AcknowledgeType::*;
         [Gap, Accept, Release, Reject, Renew].into_iter().find(|kind| *kind as i8 == code)

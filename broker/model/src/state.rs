@@ -32,6 +32,7 @@ pub struct StateDifference {
 }
 
 impl StateField {
+    /// The field `name` of `subject`.
     pub fn new(subject: &str, name: impl Into<String>) -> StateField {
         StateField { subject: subject.to_owned(), name: name.into() }
     }

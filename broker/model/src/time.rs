@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct Time(pub u64);
 
 impl Time {
+    /// The origin of the monotonic clock.
     pub const ZERO: Time = Time(0);
 
     /// How long ago `earlier` was; zero if it lies ahead.

@@ -7,14 +7,20 @@ use crate::Mechanism;
 /// The default is PLAINTEXT.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientSecurity {
+    /// Set for `SSL` and `SASL_SSL`.
     pub tls: Option<TlsSettings>,
+    /// Set for `SASL_PLAINTEXT` and `SASL_SSL`.
     pub sasl: Option<ClientCredentials>,
 }
 
+/// How a client authenticates: `sasl.mechanism` and `sasl.jaas.config`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientCredentials {
+    /// Sends `user` and `password` as they are, so use it with TLS.
     Plain { user: String, password: Secret },
+    /// Proves that `user` knows `password`, without sending it.
     Scram { mechanism: ScramMechanism, user: String, password: Secret },
+    /// Sends a bearer token from this source.
     OAuthBearer(TokenSource),
 }
 
@@ -30,6 +36,7 @@ pub enum TokenSource {
 }
 
 impl ClientCredentials {
+    /// The SASL mechanism that uses these credentials.
     pub fn mechanism(&self) -> Mechanism {
         match self {
             ClientCredentials::Plain { .. } => Mechanism::Plain,

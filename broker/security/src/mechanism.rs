@@ -40,14 +40,19 @@ impl Protocol {
     }
 }
 
+/// A value of `sasl.mechanism`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mechanism {
+    /// A user name and a password in clear text.
     Plain,
+    /// A salted challenge and response (KIP-84).
     Scram(ScramMechanism),
+    /// An OAuth 2 bearer token (KIP-255).
     OAuthBearer,
 }
 
 impl Mechanism {
+    /// All supported mechanisms.
     pub const ALL: [Mechanism; 4] = [
         Mechanism::Plain,
         Mechanism::Scram(ScramMechanism::Sha256),
@@ -55,6 +60,7 @@ impl Mechanism {
         Mechanism::OAuthBearer,
     ];
 
+    /// Its name in `sasl.mechanism`.
     pub fn name(self) -> &'static str {
         match self {
             Mechanism::Plain => "PLAIN",

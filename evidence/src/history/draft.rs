@@ -7,23 +7,37 @@ use super::{Outcome, Process};
 /// What is asked or told: `f` of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Kind {
+    /// Writes records.
     Send,
+    /// Reads records.
     #[default]
     Poll,
+    /// Sends and polls in one transaction.
     Txn,
+    /// The consumer assigns partitions to itself, without a group.
     Assign,
+    /// The consumer subscribes, and its group assigns the partitions.
     Subscribe,
+    /// The group has given partitions to the member.
     Assigned,
+    /// The member has given up partitions in a rebalance.
     Revoked,
+    /// The member has lost partitions, which others may already own.
     Lost,
+    /// Commits a group's offsets.
     Commit,
+    /// Fetches a group's committed offsets.
     Committed,
+    /// Looks up the start and end offsets of partitions.
     End,
+    /// Deletes records from the start of partitions.
     Delete,
+    /// The client died.
     Crash,
 }
 
 impl Kind {
+    /// Every kind of operation.
     pub const ALL: [Kind; 13] = [
         Kind::Send,
         Kind::Poll,

@@ -6,6 +6,7 @@ use super::{Key, Value};
 
 /// One step of a send, a poll or a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum MicroOperation {
     /// `["send",key,value]`, or `["send",key,[offset,value]]` once the offset is known.
     Send { key: Key, value: Value, offset: Option<i64> },
@@ -16,10 +17,12 @@ pub enum MicroOperation {
 }
 
 impl MicroOperation {
+    /// A send whose offset is not known, as in an `invoke` line.
     pub fn send(key: &Key, value: impl Into<Value>) -> MicroOperation {
         MicroOperation::Send { key: key.clone(), value: value.into(), offset: None }
     }
 
+    /// A send that was acknowledged at `offset`.
     pub fn sent(key: &Key, offset: i64, value: impl Into<Value>) -> MicroOperation {
         MicroOperation::Send { key: key.clone(), value: value.into(), offset: Some(offset) }
     }

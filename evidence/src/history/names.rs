@@ -15,6 +15,7 @@ pub struct Names(IndexSet<Box<str>, FixedState>);
 pub const NONE: u32 = u32::MAX;
 
 impl Names {
+    /// The number of `text`. A new name gets the next number, from 0.
     pub fn number(&mut self, text: &str) -> u32 {
         match self.0.get_index_of(text) {
             Some(known) => known as u32,
@@ -22,18 +23,22 @@ impl Names {
         }
     }
 
+    /// The name with this number. Panics if there is none.
     pub fn get(&self, number: u32) -> &str {
         &self.0[number as usize]
     }
 
+    /// The number of `text`, without adding it.
     pub fn find(&self, text: &str) -> Option<u32> {
         self.0.get_index_of(text).map(|known| known as u32)
     }
 
+    /// The number of distinct names.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
+    /// True if no name was added.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -200,10 +205,12 @@ impl Records {
         self.records.len()
     }
 
+    /// True if the history mentions no record.
     pub fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
 
+    /// The record's partition, as a number in [`Table::keys`](super::Table::keys).
     pub fn key(&self, record: u32) -> u32 {
         self.records[record as usize].key
     }
@@ -218,6 +225,7 @@ impl Records {
         matches!(self.records[record as usize].value, Held::Json(_))
     }
 
+    /// The record's value. Panics if there is no such record.
     pub fn told(&self, record: u32) -> Value {
         match &self.records[record as usize].value {
             Held::Integer(number) => Value::Integer(*number),
@@ -260,6 +268,7 @@ fn number(json: &str) -> String {
 }
 
 impl Names {
+    /// As [`Names::get`], for names of partitions.
     pub fn key(&self, number: u32) -> Key {
         Key(self.get(number).into())
     }

@@ -19,28 +19,16 @@ const OWN_LOG: &str = "@rebalance_log";
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum Note {
     /// The process is one life of this client.
-    Process {
-        process: Process,
-        client: String,
-    },
+    Process { process: Process, client: String },
     /// The guarantees for this client's records, in place of the claims. Each of its retries has a note.
-    Producer {
-        client: String,
-        acks: Acks,
-        idempotent: bool,
-    },
+    Producer { client: String, acks: Acks, idempotent: bool },
     /// The client writes its transactions with this transactional id.
-    Transactional {
-        client: String,
-        id: String,
-    },
+    Transactional { client: String, id: String },
     /// The client keeps each transaction open for up to this long, by its own choice.
-    Works {
-        client: String,
-        ns: u64,
-    },
+    Works { client: String, ns: u64 },
     /// The client reads these topics, alone or in a group.
     Consumer {
         client: String,
@@ -50,60 +38,26 @@ pub enum Note {
         resets_to_latest: bool,
     },
     /// The client checks the cluster, and is no part of the workload.
-    Probe {
-        client: String,
-    },
+    Probe { client: String },
     /// The record is sent again. `in_doubt`: the failed attempt may have written it.
-    Retry {
-        key: String,
-        value: Json,
-        error: String,
-        in_doubt: bool,
-    },
+    Retry { key: String, value: Json, error: String, in_doubt: bool },
     /// The first send of this process after `due` is late. The `unsent` records that were due next, one every
     /// `interval_ns`, are left out.
-    Late {
-        process: Process,
-        due: Time,
-        interval_ns: u64,
-        unsent: u64,
-    },
+    Late { process: Process, due: Time, interval_ns: u64, unsent: u64 },
     /// These records were due while their producer was down, or still waiting when its time was up.
-    Unsent {
-        client: String,
-        count: u64,
-    },
+    Unsent { client: String, count: u64 },
     /// A member of a share group has got the records at these offsets.
-    Delivered {
-        client: String,
-        key: String,
-        offsets: Vec<i64>,
-    },
+    Delivered { client: String, key: String, offsets: Vec<i64> },
     /// This process has read every partition from its start to its end, after the last write.
-    FinalRead {
-        process: Process,
-    },
+    FinalRead { process: Process },
     /// These of the workload's records are left out of the history.
-    Omitted {
-        excuse: Excuse,
-        acknowledged: u64,
-        consumed: u64,
-    },
+    Omitted { excuse: Excuse, acknowledged: u64, consumed: u64 },
     /// The replicas of these partitions were observed. Only the notes below explain an anomaly in them; claims do not.
-    Traced {
-        keys: Vec<String>,
-    },
+    Traced { keys: Vec<String> },
     /// Each time that the log start offset has risen.
-    LogStarts {
-        key: String,
-        starts: Vec<(Time, i64)>,
-        is_compacted: bool,
-    },
+    LogStarts { key: String, starts: Vec<(Time, i64)>, is_compacted: bool },
     /// The client's connections, or the leaders that it writes to, may have failed in these periods.
-    Disturbed {
-        client: String,
-        periods: Vec<Range<Time>>,
-    },
+    Disturbed { client: String, periods: Vec<Range<Time>> },
     /// Batches this client sent with `acks=0` at these times were never committed, and a disturbance explains that.
     Dropped {
         client: String,
@@ -114,29 +68,16 @@ pub enum Note {
         lost_in: Option<(Excuse, Time)>,
     },
     /// A fault has left no copy of the records at these offsets.
-    Destroyed {
-        key: String,
-        offsets: Vec<Range<i64>>,
-        at: Time,
-    },
+    Destroyed { key: String, offsets: Vec<Range<i64>>, at: Time },
     /// A replaced leader kept these offsets, which the new leader had deleted, and led until this time.
-    Deposed {
-        key: String,
-        offsets: Range<i64>,
-        until: Time,
-    },
+    Deposed { key: String, offsets: Range<i64>, until: Time },
     /// The committed log has a batch with the same checksum and length at each of these offsets.
-    Copies {
-        key: String,
-        bases: Vec<i64>,
-        length: i64,
-    },
+    Copies { key: String, bases: Vec<i64>, length: i64 },
     /// A replica has forgotten a producer within this period: it expired, or a reset skipped its first batch.
-    ProducerExpired {
-        key: String,
-        idle: Range<Time>,
-    },
+    ProducerExpired { key: String, idle: Range<Time> },
+    /// A later leader lacked acknowledged batches.
     Discarded(Discarded),
+    /// Committed offsets may now hold other records.
     Replaced(Replaced),
 }
 
@@ -144,14 +85,17 @@ pub enum Note {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Discarded {
+    /// The partition, as `topic/partition`.
     pub key: String,
     /// When each was acknowledged, and its offsets.
     pub batches: Vec<(Time, Range<i64>)>,
-    /// The nodes that acknowledged them, and that led without them.
+    /// The node that acknowledged them.
     pub old_leader: String,
+    /// The node that led without them.
     pub new_leader: String,
-    /// When the new leader began, and that trace event.
+    /// When the new leader began.
     pub at: Time,
+    /// The index of the trace event at `at`.
     pub event: u64,
     /// None if nothing allows the loss.
     pub excuse: Option<Excuse>,
@@ -162,6 +106,7 @@ pub struct Discarded {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replaced {
+    /// The partition, as `topic/partition`.
     pub key: String,
     /// The offsets that may hold other records before and after.
     pub offsets: Range<i64>,
@@ -173,9 +118,11 @@ pub struct Replaced {
     /// The transactions below this offset have their markers in its log.
     #[serde(default)]
     pub stable: i64,
-    /// When it began, and the last time that an earlier leader still committed.
+    /// When the leader began.
     pub at: Time,
+    /// The last time that an earlier leader still committed.
     pub until: Time,
+    /// What allows the loss.
     pub excuse: Excuse,
 }
 

@@ -16,15 +16,21 @@ pub const LINE_BYTES_MAX: usize = 64 << 20;
 
 /// Why a history could not be read: where, counted from one, and what to do.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum HistoryError {
+    /// The input has no header line.
     #[error("the history is empty: its first line must be {{\"history\":1,\"claims\":{{…}}}}")]
     Empty,
+    /// `line` is invalid, and `why` gives the reason.
     #[error("line {line}: {why}")]
     Line { line: usize, why: String },
+    /// `line` cannot be parsed at `column`.
     #[error("line {line}, column {column}: {why}")]
     Column { line: usize, column: usize, why: String },
+    /// The operation with this `index` is invalid.
     #[error("operation {index}: {why}")]
     Operation { index: u64, why: String },
+    /// An I/O `error` occurred at `line`.
     #[error("line {line} could not be read: {error}")]
     Read { line: usize, error: io::Error },
 }

@@ -23,6 +23,7 @@ struct State {
 }
 
 impl Recorder {
+    /// Starts an empty history, to be checked against `claims`.
     pub fn new(claims: Claims) -> Recorder {
         Recorder(Arc::new(Mutex::new(State { history: History::new(claims), ..State::default() })))
     }

@@ -18,9 +18,13 @@ use crate::Claims;
 /// A whole history, read or recorded.
 #[derive(Debug, Default)]
 pub struct Table {
+    /// The guarantees that the history is checked against.
     pub claims: Claims,
+    /// The partitions, which other parts of the table refer to by number.
     pub keys: Names,
+    /// The group ids, which a [`Detail`] refers to by number.
     pub groups: Names,
+    /// The records, which [`Sent`] and [`Read`] refer to by number.
     pub records: Records,
     processes: IndexSet<Process, FixedState>,
     rows: Vec<Row>,
@@ -43,12 +47,15 @@ pub struct Table {
 /// One operation: what was asked, and what was told of it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
+    /// The client, as a number for [`Table::process`].
     pub process: u32,
+    /// The type of the operation.
     pub kind: Kind,
     /// `Info` where nobody answered.
     pub outcome: Outcome,
     /// The line that asks. A notice asks and tells at once.
     pub asked: Moment,
+    /// The line with the result, if there is one.
     pub told: Option<Moment>,
     sends: (u32, u32),
     lists: (u32, u32),
@@ -58,13 +65,16 @@ pub struct Row {
 /// A line: where it stands, and when it was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
+    /// The line's `index`, which orders it in the history.
     pub index: u64,
+    /// `None` if the line has no time.
     pub time: Option<Time>,
 }
 
 /// A record that was to be sent, and the offset if it was told.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Sent {
+    /// A number in [`Table::records`].
     pub record: u32,
     offset: i64,
 }
@@ -72,6 +82,7 @@ pub struct Sent {
 /// Records of one key that one poll brought, in their order.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct List {
+    /// The partition, as a number in [`Table::keys`].
     pub key: u32,
     start: u32,
 }
@@ -79,24 +90,22 @@ pub struct List {
 /// One record that a poll brought.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Read {
+    /// Its offset in the partition.
     pub offset: i64,
+    /// A number in [`Table::records`].
     pub record: u32,
 }
 
 /// What an operation other than a send, a poll or a transaction speaks of.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum Detail {
+    /// The partitions of an assign or a subscribe.
     Keys(Vec<u32>),
-    Membership {
-        group: u32,
-        generation: i64,
-        keys: Vec<u32>,
-    },
+    /// The partitions (`keys`) that a member of `group` gained or gave up in `generation`.
+    Membership { group: u32, generation: i64, keys: Vec<u32> },
     /// -1: none is committed.
-    Offsets {
-        group: u32,
-        offsets: Vec<(u32, i64)>,
-    },
+    Offsets { group: u32, offsets: Vec<(u32, i64)> },
     /// Key, start and end.
     Ends(Vec<(u32, i64, i64)>),
     /// Key, and the offset below which all is to go or is gone; -1: it was not told, or all that is committed.
@@ -112,12 +121,14 @@ struct State {
 }
 
 impl Sent {
+    /// The acknowledged offset, if the client learned it.
     pub fn offset(self) -> Option<i64> {
         Some(self.offset).filter(|&offset| 0 <= offset)
     }
 }
 
 impl Row {
+    /// The indexes of its one or two lines.
     pub fn operations(&self) -> impl Iterator<Item = u64> + use<> {
         let completion =
             self.told.map(|completion| completion.index).filter(|completion| *completion != self.asked.index);
@@ -131,6 +142,7 @@ impl Row {
 }
 
 impl Table {
+    /// An empty history, to be checked against `claims`.
     pub fn new(claims: Claims) -> Table {
         Table { claims, is_timed: true, ..Table::default() }
     }
@@ -161,10 +173,12 @@ impl Table {
         Ok(table)
     }
 
+    /// All operations, in the order in which they began.
     pub fn rows(&self) -> &[Row] {
         &self.rows
     }
 
+    /// The operation at this position of [`Table::rows`]. Panics if there is none.
     pub fn row(&self, operation: u32) -> &Row {
         &self.rows[operation as usize]
     }
@@ -174,10 +188,12 @@ impl Table {
         &self.answered
     }
 
+    /// The client that a [`Row::process`] refers to. Panics if there is none.
     pub fn process(&self, number: u32) -> &Process {
         &self.processes[number as usize]
     }
 
+    /// The number of distinct processes.
     pub fn process_count(&self) -> usize {
         self.processes.len()
     }
@@ -206,10 +222,12 @@ impl Table {
         &self.reads[self.lists[place].start as usize..end]
     }
 
+    /// The number of records that polls returned, including repeats.
     pub fn read_count(&self) -> usize {
         self.reads.len()
     }
 
+    /// The partitions or offsets of an operation. `None` for sends, polls and transactions.
     pub fn detail(&self, row: &Row) -> Option<&Detail> {
         self.details.get(row.detail as usize)
     }

@@ -16,6 +16,7 @@ use crate::words::{ClockDrift, ClockOffset, Selector};
 /// What befalls a clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClockFault {
+    /// `clock`: the wall clock is wrong.
     Wrong(Clock),
 }
 
@@ -23,6 +24,7 @@ pub enum ClockFault {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Clock {
+    /// The nodes whose clocks are affected.
     pub of: Selector,
     /// Ahead of the true time (+) or behind it (-); chosen per node.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -17,9 +17,12 @@ pub struct DamagedFile {
     pub of: Selector,
     /// A part of the file's path, in which `*` stands for anything: `orders-0/*.log`. The seed picks among the matches.
     pub file: String,
+    /// What happens to the file.
     pub damage: FileDamage,
+    /// How the node goes down before the damage.
     #[serde(default)]
     pub stop: StopKind,
+    /// Whether the fault leaves enough replicas intact for the data to survive.
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
 }
@@ -48,13 +51,17 @@ pub enum FileDamage {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum StopKind {
+    /// A clean shutdown.
     #[default]
     Clean,
+    /// The process is killed; unsynced writes survive.
     Crash,
+    /// The machine loses power; unsynced writes may be lost.
     PowerLoss,
 }
 
 impl DamagedFile {
+    /// True if `path` contains the pattern `file`.
     pub fn matches(&self, path: &str) -> bool {
         self.file.split('*').try_fold(path, |rest, part| Some(rest.split_once(part)?.1)).is_some()
     }

@@ -40,17 +40,29 @@ use crate::words::{Chance, LogDir, Selector};
 /// What befalls a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskFault {
+    /// `full_disk`: the disk is full.
     Full(Selector),
+    /// `disk_quota`: writes fail as on a full disk, but free space is still reported.
     Quota(Selector),
+    /// `no_inodes`: no more files or directories can be created.
     NoInodes(Selector),
+    /// `disk_error`: disk operations fail.
     Error(DiskError),
+    /// `dead_disk`: every disk operation fails.
     Dead(DeadDisk),
+    /// `stalled_disk`: syncs never complete.
     Stalled(Selector),
+    /// `slow_disk`: syncs take longer.
     Slow(SlowDisk),
+    /// `bit_rot`: bits flip in stored data.
     Rot(Sectors),
+    /// `unreadable_sectors`: sectors cannot be read until they are written again.
     Unreadable(Sectors),
+    /// `lost_writes`: the disk reports writes as successful, but loses them.
     LostWrites(Lies),
+    /// `misdirected_writes`: the disk reports writes as successful, but puts them in the wrong place.
     MisdirectedWrites(Lies),
+    /// `wiped_disk`: the machine loses power, and comes back with an empty disk.
     Wiped(Wiped),
 }
 
@@ -63,6 +75,7 @@ pub struct DiskError {
     /// Only for files in this log directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_dir: Option<LogDir>,
+    /// The operation that fails.
     pub on: Operation,
     /// The probability that an operation fails while the fault lasts. Without it, only the next operation fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,8 +97,11 @@ pub struct DeadDisk {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
+    /// Reading from a file.
     Read,
+    /// Writing to a file.
     Write,
+    /// Making writes durable (fsync).
     Sync,
 }
 
@@ -113,6 +129,7 @@ pub struct Sectors {
     #[serde(default = "crate::cluster::one")]
     #[schemars(range(min = 1, max = 1000))]
     pub sectors: u32,
+    /// Whether the fault leaves enough replicas intact for the data to survive.
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
 }
@@ -125,6 +142,7 @@ pub struct Lies {
     pub of: Selector,
     /// The probability for each 512-byte sector.
     pub chance: Chance,
+    /// Whether the fault leaves enough replicas intact for the data to survive.
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
 }
@@ -138,6 +156,7 @@ pub struct Wiped {
     /// Only the disk with this log directory, which cannot be the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_dir: Option<LogDir>,
+    /// Whether the fault leaves enough replicas intact for the data to survive.
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
 }

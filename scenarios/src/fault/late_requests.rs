@@ -12,6 +12,7 @@ use crate::words::{Selector, Span};
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct LateRequests {
+    /// The type of the requests that are delayed.
     pub api: Api,
     /// How much later each arrives. What follows on its connection waits behind it.
     pub by: Span,
@@ -24,16 +25,27 @@ pub struct LateRequests {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum Api {
+    /// Writes records.
     Produce = 0,
+    /// Reads records.
     Fetch = 1,
+    /// Commits a group's offsets.
     OffsetCommit = 8,
+    /// Joins a classic group.
     JoinGroup = 11,
+    /// Keeps a member in its classic group.
     Heartbeat = 12,
+    /// Distributes the assignment of a classic group.
     SyncGroup = 14,
+    /// Gets a producer id and epoch.
     InitProducerId = 22,
+    /// Adds partitions to a transaction.
     AddPartitionsToTxn = 24,
+    /// Adds a group to a transaction.
     AddOffsetsToTxn = 25,
+    /// Commits or aborts a transaction.
     EndTxn = 26,
+    /// Commits a group's offsets within a transaction.
     TxnOffsetCommit = 28,
 }
 

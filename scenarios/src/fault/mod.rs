@@ -53,9 +53,11 @@ use crate::words::{Range, Selector};
 #[serde(try_from = "FaultFile", into = "FaultFile")]
 #[schemars(with = "FaultFile")]
 pub struct Fault {
+    /// When it is due: `at` or `every` in a file.
     pub when: When,
     /// What to wait for when it is time.
     pub moment: Option<Moment>,
+    /// What it does, and to which nodes.
     pub kind: FaultKind,
     /// How long until it is undone; none: to the end of its phase, or of the run.
     pub lasts: Option<Range>,
@@ -65,13 +67,12 @@ pub struct Fault {
 
 /// When a fault begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum When {
+    /// Once, at this time from the start of its phase or of the run.
     At(Range),
     /// Repeats this long after each start, from `between.from` to `between.to`; without bounds, for the whole run.
-    Every {
-        every: Range,
-        between: Option<Range>,
-    },
+    Every { every: Range, between: Option<Range> },
 }
 
 /// A moment at which a fault does the most damage. The fault waits a few seconds for it at most.
@@ -91,10 +92,15 @@ pub enum Moment {
 /// What is done, and to whom.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FaultKind {
+    /// Stops, restarts or pauses a node.
     Node(NodeFault),
+    /// Disturbs links or connections.
     Network(NetworkFault),
+    /// Makes a disk fail, slow down or lose data.
     Disk(DiskFault),
+    /// Makes a wall clock wrong.
     Clock(ClockFault),
+    /// An operator's procedure or mistake.
     Operator(OperatorFault),
 }
 

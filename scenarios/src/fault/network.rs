@@ -28,21 +28,33 @@ use crate::words::{Chance, Range, Selector, Throughput};
 /// What befalls the network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NetworkFault {
+    /// `partition`: a network partition: no bytes pass.
     Partition(Cut),
-    /// Over these.
+    /// `bridge`: the other nodes are split into two halves that can reach the selected nodes, but not each other.
     Bridge(Selector),
-    /// Of these.
+    /// `ring`: the selected nodes form a ring. Each reaches only its neighbours, so each sees a different majority.
     Ring(Selector),
+    /// `swizzle`: nodes are cut off one by one, and healed in another order.
     Swizzle(Swizzle),
+    /// `flap`: links go up and down.
     Flap(Flap),
+    /// `hold`: traffic is held back, and then delivered in one burst.
     Hold(Cut),
+    /// `slow`: links have a higher latency.
     Slow(Slow),
+    /// `lossy`: packets are lost and retransmitted.
     Lossy(Lossy),
+    /// `bandwidth`: bandwidth is limited.
     Bandwidth(Bandwidth),
+    /// `refuse`: connection attempts are refused at once.
     Refuse(Requests),
+    /// `ignore`: connection attempts are dropped.
     Ignore(Requests),
+    /// `reset`: open connections are reset at both ends, once.
     Reset(Connections),
+    /// `half_open`: one side forgets its connections, once.
     HalfOpen(Connections),
+    /// `strand`: open connections silently stop passing traffic.
     Strand(Connections),
 }
 
@@ -50,6 +62,7 @@ pub enum NetworkFault {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Swizzle {
+    /// The nodes that are isolated.
     pub of: Selector,
     /// The time between two nodes, both when cutting and when healing.
     pub step: Range,
@@ -68,6 +81,7 @@ pub struct Flap {
     pub up: Range,
     /// How long the links stay down.
     pub down: Range,
+    /// The affected direction, as seen from `of`.
     #[serde(default)]
     pub direction: Direction,
 }
@@ -81,6 +95,7 @@ pub struct Bandwidth {
     /// Limits each link to these nodes separately, instead of the card.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Selector>,
+    /// The bandwidth that remains.
     pub rate: Throughput,
 }
 
@@ -110,10 +125,12 @@ pub struct Connections {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cut {
+    /// The nodes on one side.
     pub split: Selector,
     /// Cuts only from these nodes, excluding those in `split`. Default: from all other brokers and controllers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Selector>,
+    /// The affected direction, as seen from `split`.
     #[serde(default)]
     pub direction: Direction,
     /// Which side clients can reach. Has no effect with `from`, or if `split` selects clients.
@@ -125,6 +142,7 @@ pub struct Cut {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
+    /// Both incoming and outgoing traffic.
     #[default]
     Both,
     /// `split` receives nothing.
@@ -162,6 +180,7 @@ pub struct Slow {
     pub to: Option<Selector>,
     /// The one-way latency, instead of the usual one; chosen per message.
     pub latency: Range,
+    /// The affected direction, as seen from `of`.
     #[serde(default)]
     pub direction: Direction,
 }
@@ -177,6 +196,7 @@ pub struct Lossy {
     pub to: Option<Selector>,
     /// The probability that a message is lost and retransmitted.
     pub loss: Chance,
+    /// The affected direction, as seen from `of`.
     #[serde(default)]
     pub direction: Direction,
 }

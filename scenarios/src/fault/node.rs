@@ -21,10 +21,15 @@ use crate::words::Selector;
 /// What befalls a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeFault {
+    /// `crash`: the process is killed.
     Crash(Selector),
+    /// `power_loss`: the machine loses power.
     PowerLoss(Selector),
+    /// `restart`: a clean shutdown, and a start after `for`.
     Restart(Selector),
+    /// `reconfigure`: a clean shutdown, and a start with a changed configuration after `for`.
     Reconfigure(Reconfigure),
+    /// `pause`: the process is suspended.
     Pause(Selector),
 }
 
@@ -32,6 +37,7 @@ pub enum NodeFault {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reconfigure {
+    /// The nodes that are restarted.
     pub of: Selector,
     /// Configuration keys, in quotes, and their new values. Other keys are unchanged.
     pub with: BTreeMap<String, ConfigValue>,

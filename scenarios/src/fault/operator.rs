@@ -30,17 +30,30 @@ use crate::words::{Range, Selector};
 /// A procedure, or a mistake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperatorFault {
+    /// `roll`: nodes are restarted one at a time; the operator waits for `/ready`.
     Roll(Roll),
+    /// `grow`: these brokers start only now, and become voters if brokers vote.
     Grow(Selector),
+    /// `retire`: these brokers hand over their partitions and their vote, and are removed permanently.
     Retire(Selector),
+    /// `replace_disk`: nodes get an empty disk, one at a time; the operator waits until each is in sync and votes
+    /// again.
     ReplaceDisk(Selector),
+    /// `change_address`: nodes restart at other addresses.
     ChangeAddress(Selector),
+    /// `restore_backup`: all disks are copied, and the cluster is later restored from the copies.
     RestoreBackup(Backup),
+    /// `lose_voters`: several voters lose their disks, and the quorum is recovered from a survivor.
     LoseVoters(LostVoters),
+    /// `damaged_metadata`: a bit flips in the metadata log of a stopped node, which must fetch the log again.
     DamagedMetadata(Selector),
+    /// `old_disk`: a node comes back with an earlier snapshot of its disk.
     OldDisk(OldDisk),
+    /// `unmounted`: a log directory is empty for one start.
     Unmounted(Unmounted),
+    /// `duplicate`: a second process starts with the id of this node, on another machine.
     Duplicate(Selector),
+    /// `misconfigure`: a node starts once with a configuration that it must refuse.
     Misconfigure(Misconfigure),
 }
 
@@ -48,6 +61,7 @@ pub enum OperatorFault {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Roll {
+    /// The nodes that are restarted.
     pub of: Selector,
     /// Configuration keys, in quotes, and their new values.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -64,6 +78,7 @@ pub struct Roll {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Misconfigure {
+    /// The nodes that get the wrong configuration.
     pub of: Selector,
     /// `node.id`
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,6 +100,7 @@ pub struct Misconfigure {
 pub struct Backup {
     /// The time from the backup to the restore.
     pub after: Range,
+    /// The state of a node while its disk is copied.
     #[serde(default)]
     pub taken: Taken,
 }
@@ -93,14 +109,17 @@ pub struct Backup {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OldDisk {
+    /// The nodes whose disks are affected.
     pub of: Selector,
     /// The time from the snapshot to the power loss after which it is put back.
     pub after: Range,
+    /// The state of a node while its disk is copied.
     #[serde(default)]
     pub taken: Taken,
     /// The power loss hits all nodes, and the brokers that kept their disks start last.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outage: bool,
+    /// Whether the fault leaves enough replicas intact for the data to survive.
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
 }
@@ -120,6 +139,7 @@ pub enum Taken {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LostVoters {
+    /// The voters that lose their disks.
     pub of: Selector,
     /// A mistake comes before the recovery: they start with empty disks while the other voters are down.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -134,6 +154,7 @@ pub struct LostVoters {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Unmounted {
+    /// The nodes whose disks are affected.
     pub of: Selector,
     /// Its number, from 1. The first one has the metadata.
     #[serde(default = "crate::cluster::one")]

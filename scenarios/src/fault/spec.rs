@@ -12,12 +12,17 @@ use crate::words::{Range, Selector};
 #[serde(try_from = "FaultFile", into = "FaultFile")]
 #[non_exhaustive]
 pub struct FaultSpec {
+    /// When it is due: `at` or `every` in a file.
     pub when: When,
     /// What it waits for once it is due, before it waits for its `moment`.
     pub trigger: Option<Trigger>,
+    /// What it waits for last, before it starts: `when` in a file.
     pub moment: Option<Moment>,
+    /// What it does, and to which nodes.
     pub kind: FaultAction,
+    /// How long it lasts; `None`: until the end of its phase, or of the run.
     pub lasts: Option<Range>,
+    /// The phase from whose start its times count.
     pub during: Option<String>,
     /// A `wiped_disk` with `atlas = "off"` still spares a voter that the quorum needs.
     pub spare_quorum: bool,
@@ -27,9 +32,13 @@ pub struct FaultSpec {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FaultAction {
+    /// A kind that a [`Fault`] can hold too.
     Base(FaultKind),
+    /// `damaged_file`: nodes go down, and one file of each is damaged before it starts again.
     DamagedFile(DamagedFile),
+    /// `late_requests`: the requests of one API that clients send meanwhile arrive late.
     LateRequests(LateRequests),
+    /// `object_store`: trouble with the object store of tiered storage.
     ObjectStore(StoreFault),
 }
 
@@ -53,6 +62,7 @@ impl From<Fault> for FaultSpec {
 }
 
 impl FaultAction {
+    /// The [`FaultKind`], unless this kind was added later.
     pub fn base(&self) -> Option<&FaultKind> {
         match self {
             FaultAction::Base(kind) => Some(kind),

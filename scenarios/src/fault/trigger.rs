@@ -10,6 +10,7 @@ use crate::words::{PartitionName, Range, WordError, word};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Trigger {
+    /// The event, coverage point or state to wait for.
     pub after: Condition,
     /// The time from the condition to the fault.
     pub delay: Option<Range>,
@@ -20,6 +21,7 @@ pub struct Trigger {
 }
 
 impl Trigger {
+    /// A trigger without delay, whose condition must be met, by any node.
     pub fn new(after: Condition) -> Trigger {
         Trigger { after, delay: None, same_node: false, optional: false }
     }

@@ -24,6 +24,7 @@ pub enum Profile {
 }
 
 impl Profile {
+    /// Every variant. [`Generator`] also has the profiles that were added later.
     pub const ALL: &'static [Profile] = &[
         Profile::Standard,
         Profile::Long,
@@ -77,6 +78,7 @@ impl std::fmt::Display for Profile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Generator {
+    /// One of the original profiles.
     Profile(Profile),
     /// Settings that people choose and the other profiles avoid, also those that lose records.
     Users,

@@ -40,10 +40,15 @@ pub struct Happened {
 /// A way to make a scenario smaller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
+    /// Ends the run earlier.
     End,
+    /// Removes faults and changes.
     Faults,
+    /// Removes clients, simplifies them and lowers their rates.
     Clients,
+    /// Removes topics, partitions, brokers and settings.
     Cluster,
+    /// Simplifies each fault: fixed choices, shorter and rounder times, fewer keys.
     Words,
 }
 

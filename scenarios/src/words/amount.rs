@@ -10,6 +10,7 @@ use super::{WordError, word};
 /// So many in a second, a minute or an hour: `200/s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
+    /// The number of events in each period `per`.
     pub count: u32,
     /// One second, one minute or one hour.
     pub per: Duration,
@@ -18,6 +19,7 @@ pub struct Rate {
 word!(Rate, "a rate such as \"200/s\" or \"30/min\"", r"^[0-9]+/(s|min|h)$");
 
 impl Rate {
+    /// The rate that a file writes as `count/s`.
     pub fn per_second(count: u32) -> Rate {
         Rate { count, per: Duration::from_secs(1) }
     }
@@ -162,7 +164,9 @@ impl FromStr for Chance {
 /// How far a clock is from the truth, drawn from the seed: `+3s`, `-5s..+5s`. Nanoseconds, both bounds included.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockOffset {
+    /// The lower bound in nanoseconds; negative is behind the true time.
     pub from: i64,
+    /// The upper bound in nanoseconds, inclusive.
     pub to: i64,
 }
 
@@ -225,7 +229,9 @@ impl FromStr for ClockOffset {
 /// How many millionths a clock is too fast (too slow, if negative), drawn from the seed: `+200ppm`, `-50ppm..+50ppm`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockDrift {
+    /// The lower bound in parts per million.
     pub from: i64,
+    /// The upper bound in parts per million, inclusive.
     pub to: i64,
 }
 

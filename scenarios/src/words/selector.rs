@@ -8,7 +8,9 @@ use super::{WordError, nearest, word};
 /// One partition by its topic's name: `orders/0`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionName {
+    /// The name of the topic.
     pub topic: String,
+    /// The partition number, from 0.
     pub index: u32,
 }
 
@@ -35,6 +37,7 @@ pub enum Selector {
     Controller,
     /// By number, from 1.
     Broker(u32),
+    /// One broker, chosen by the seed.
     RandomBroker,
     /// So many brokers, drawn.
     AnyBrokers(u32),
@@ -42,15 +45,21 @@ pub enum Selector {
     RandomMinority,
     /// More than half of the brokers, not all.
     RandomMajority,
+    /// Every broker, but no separate controller.
     AllBrokers,
     /// Brokers and separate controllers.
     AllNodes,
     /// By its place in the file, from 1.
     Producer(u32),
+    /// A consumer, by its position in the file, from 1.
     Consumer(u32),
+    /// A pipeline, by its position in the file, from 1.
     Pipeline(u32),
+    /// A worker, by its position in the file, from 1.
     Worker(u32),
+    /// One client, chosen by the seed.
     RandomClient,
+    /// Every client of the workload.
     AllClients,
     /// All of these, none of them such a list itself.
     Several(Vec<Selector>),

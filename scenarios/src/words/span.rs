@@ -22,7 +22,9 @@ pub struct Span(pub Duration);
 /// A length of time that the seed chooses between two bounds, both included: `5s..9s`; `4s` is a range of one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Range {
+    /// The shortest duration.
     pub from: Duration,
+    /// The longest duration, inclusive.
     pub to: Duration,
 }
 

@@ -20,6 +20,7 @@ pub struct Consumer {
     /// The group protocol of this member, if it differs from the group's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<GroupProtocol>,
+    /// The topics that it reads.
     pub topics: Vec<String>,
     /// Its rack: one of the cluster's `racks`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -73,8 +74,11 @@ pub enum ReadFrom {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "SleepFile", into = "SleepFile")]
 #[schemars(with = "SleepFile")]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum Sleep {
+    /// Suspended once, at the time `at`, for `lasts`.
     Once { at: Range, lasts: Range },
+    /// Suspended at the interval `every`, each time for `lasts`.
     Repeated { every: Range, lasts: Range },
 }
 

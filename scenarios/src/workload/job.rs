@@ -16,6 +16,7 @@ const TRANSACTIONS_MAX: u32 = 100;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Job {
+    /// The topic that it writes to.
     pub topic: String,
     /// The pause before each run.
     pub every: Range,

@@ -38,8 +38,11 @@ pub struct Workload {
     pub name: String,
     /// The number of instances.
     pub count: u32,
+    /// The phase that it is limited to.
     pub during: Option<String>,
+    /// Time from the start of its phase, or of the run.
     pub starts: Option<Range>,
+    /// How long it runs: `for` in a file.
     pub lasts: Option<Range>,
     /// It may join groups or write transactions.
     pub uses_coordinators: bool,

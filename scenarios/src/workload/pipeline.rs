@@ -28,6 +28,7 @@ pub struct Pipeline {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 2))]
     pub transaction_version: Option<u8>,
+    /// The group protocol of its instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<GroupProtocol>,
     /// The processing time of each transaction, not counting the brokers' time. Default: 100ms.

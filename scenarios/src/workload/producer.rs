@@ -13,6 +13,7 @@ use crate::words::{Chance, Range, Rate, WordError};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Producer {
+    /// The topic that it writes to.
     pub topic: String,
     /// What an acknowledgement guarantees.
     #[serde(default)]
@@ -20,6 +21,7 @@ pub struct Producer {
     /// A retry never creates a duplicate.
     #[serde(default, skip_serializing_if = "is_false")]
     pub idempotent: bool,
+    /// How often it sends a record.
     #[serde(default = "hundred_a_second")]
     pub rate: Rate,
     /// Sends only during this phase; `starts` counts from the start of the phase.
@@ -62,9 +64,13 @@ pub struct Producer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Codec {
+    /// `compression.type=gzip`
     Gzip,
+    /// `compression.type=snappy`
     Snappy,
+    /// `compression.type=lz4`
     Lz4,
+    /// `compression.type=zstd`
     Zstd,
 }
 

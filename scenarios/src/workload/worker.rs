@@ -22,6 +22,7 @@ pub(crate) const STATE_TOPIC: &str = "__share_group_state";
 pub struct Worker {
     /// Its share group.
     pub group: String,
+    /// The topic that it reads.
     pub topic: String,
     /// Where the group starts: "earliest" or "latest". Default: "earliest".
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -31,13 +31,16 @@ pub enum Position {
     Latest,
     /// The first record whose timestamp is this or later; the end if there is none.
     Time(Timestamp),
+    /// The first record at or after this offset.
     Offset(Offset),
 }
 
 /// What to do with a position that the log does not have (any more).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutOfRange {
+    /// Continue at the log start offset.
     Earliest,
+    /// Continue at the end of the log, skipping the records before it.
     Latest,
     /// Return an error from `poll`, so that the caller can seek. A group member without a committed offset gets it
     /// too, with the position -1.
@@ -47,13 +50,16 @@ pub enum OutOfRange {
 /// Which records of transactions are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Isolation {
+    /// All records, including those of open and aborted transactions.
     ReadUncommitted,
+    /// Skips aborted transactions, and stops before the first open one.
     ReadCommitted,
 }
 
 /// How a consumer fetches. Names are those of Kafka's consumer configuration.
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
+    /// Bootstrap servers, timeouts and security.
     pub client: ClientConfig,
     /// `auto.offset.reset`
     pub out_of_range: OutOfRange,
@@ -70,6 +76,7 @@ pub struct ConsumerConfig {
 }
 
 impl ConsumerConfig {
+    /// Defaults as in Java, except for [`OutOfRange::Earliest`] and [`Isolation::ReadCommitted`].
     pub fn new(client: ClientConfig) -> ConsumerConfig {
         ConsumerConfig {
             client,
@@ -86,7 +93,9 @@ impl ConsumerConfig {
 /// One or more records of a partition, in order. Offsets may have gaps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Polled {
+    /// The partition that the records were read from.
     pub partition: TopicPartition,
+    /// In offset order, without transaction markers.
     pub records: Vec<StoredRecord>,
     /// Records below it are committed.
     pub high_watermark: Offset,
@@ -94,7 +103,9 @@ pub struct Polled {
 
 /// An error from a poll. Records of other partitions are kept for the next poll.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[allow(missing_docs, reason = "fields are described with their variant")]
 pub enum ConsumeError {
+    /// The log does not have `position`, and the policy is [`OutOfRange::Fail`]. Seek to a valid offset.
     #[error("offset {} is out of range for {partition}: seek to a valid offset", position.0)]
     OutOfRange { partition: TopicPartition, position: Offset },
     /// An unclean election discarded consumed records from `agreed` on, and their offsets may have been reused. The
@@ -102,10 +113,13 @@ pub enum ConsumeError {
     #[error("log truncation detected for {partition}: the consumer is at offset {}, but the log diverges at offset {} \
          after an unclean leader election", position.0, agreed.0)]
     Truncated { partition: TopicPartition, position: Offset, agreed: Offset },
+    /// The batch at `position` cannot be decoded.
     #[error("{partition} at offset {}: {error}", position.0)]
     Corrupt { partition: TopicPartition, position: Offset, error: DecodeError },
+    /// A request for `partition` failed in a way that a retry cannot fix, such as a missing permission.
     #[error("{partition}: {error}")]
     Partition { partition: TopicPartition, error: ClientError },
+    /// A failure that is not specific to one partition.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
@@ -177,6 +191,7 @@ pub struct Consumer<H: Host> {
 }
 
 impl<H: Host> Consumer<H> {
+    /// Reads nothing until partitions are [assigned](Consumer::assign).
     pub fn new(host: H, config: ConsumerConfig) -> Consumer<H> {
         let cluster = Cluster::new(host.clone(), config.client.clone());
         Consumer {
@@ -266,10 +281,13 @@ impl<H: Host> Consumer<H> {
     }
 
     /// Waits up to `wait_max` for records, which count as consumed once returned. Retries silently when brokers are
-    /// unreachable or leaders change. Cancel safe.
+    /// unreachable or leaders change.
     ///
     /// # Errors
     /// See [`ConsumeError`]; the consumer goes on at the next poll.
+    ///
+    /// # Cancel safety
+    /// Dropping the future, as `select!` does, loses no records: a later poll returns them.
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Polled>, ConsumeError> {
         let deadline = self.host.now() + wait_max;
         self.recover_from_pause(deadline).await;

@@ -9,7 +9,9 @@ use protocol::consumer_protocol::{Partitions, Subscription};
 /// An assignment strategy (`partition.assignment.strategy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
+    /// Gives each member a contiguous range of each topic's partitions.
     Range,
+    /// Assigns the partitions of all topics to the members in turn.
     RoundRobin,
     /// As balanced as possible, with the fewest moves.
     Sticky,

@@ -54,6 +54,7 @@ pub struct GroupConfig {
     pub group: String,
     /// `group.instance.id`: lets the member restart without a rebalance.
     pub instance: Option<String>,
+    /// `group.protocol`, with its assignors.
     pub protocol: GroupProtocol,
     /// `session.timeout.ms`, of a classic group
     pub session_timeout: Duration,
@@ -66,6 +67,7 @@ pub struct GroupConfig {
 }
 
 impl GroupConfig {
+    /// Defaults as in Java: the classic protocol, a session timeout of 45 s, and auto-commit every 5 s.
     pub fn new(group: &str) -> GroupConfig {
         GroupConfig {
             group: group.to_owned(),
@@ -82,14 +84,18 @@ impl GroupConfig {
 /// A change to a member's assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
+    /// Whether the member gained or gave up the partitions.
     pub kind: ChangeKind,
     /// The group's generation, or the member's epoch, in which it had or has them.
     pub generation: i32,
+    /// Only those that were added or removed. Empty if a new generation added none.
     pub partitions: Vec<TopicPartition>,
 }
 
+/// Whether the member gained or gave up the partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
+    /// The member reads them from now on, starting at the committed offsets.
     Assigned,
     /// Other members may own them from now on.
     Revoked,
@@ -100,6 +106,7 @@ pub enum ChangeKind {
 /// An error from a group consumer.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum GroupError {
+    /// Fetching failed. The consumer is still a member.
     #[error(transparent)]
     Consume(#[from] ConsumeError),
     /// The coordinator did not respond, or rejected this member's offsets. Its partitions may have been reassigned.
@@ -117,10 +124,12 @@ pub struct GroupOffset {
     pub offset: Offset,
     /// Of the last record that was read, if that is known.
     pub leader_epoch: LeaderEpoch,
+    /// Free text that the coordinator stores with the offset.
     pub metadata: String,
 }
 
 impl GroupOffset {
+    /// An offset without leader epoch or metadata. Pass the last processed offset plus one.
     pub fn new(offset: Offset) -> GroupOffset {
         GroupOffset { offset, leader_epoch: LeaderEpoch::NONE, metadata: String::new() }
     }
@@ -205,6 +214,11 @@ impl<H: Host> GroupConsumer<H> {
     ///
     /// # Errors
     /// `Refused` is permanent; after other errors, poll again.
+    ///
+    /// # Cancel safety
+    /// Dropping the future, as `select!` does, loses no records and no changes. It abandons a request to the
+    /// coordinator: the next poll repeats a step of a rebalance, and an auto-commit waits for its next interval. Both
+    /// make progress only if some polls last for several round trips.
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Polled>, GroupError> {
         let deadline = self.host.now() + wait_max;
         loop {
@@ -290,6 +304,9 @@ impl<H: Host> GroupConsumer<H> {
     ///
     /// # Errors
     /// `Coordinator`.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the offsets may or may not be committed. The next commit includes them again.
     pub async fn commit(&mut self) -> Result<BTreeMap<TopicPartition, GroupOffset>, GroupError> {
         let offsets = self.uncommitted();
         self.commit_offsets(&offsets).await?;

@@ -50,7 +50,9 @@ pub enum Acks {
 /// How a producer batches and retries. Names are those of Kafka's producer configuration.
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
+    /// Bootstrap servers, timeouts and security.
     pub client: ClientConfig,
+    /// `acks`
     pub acks: Acks,
     /// `linger.ms`: how long a batch waits for more records.
     pub linger: Duration,
@@ -78,6 +80,7 @@ pub struct ProducerConfig {
 }
 
 impl ProducerConfig {
+    /// Defaults: idempotent, `acks=all`, no compression, 5 ms linger, and a delivery timeout of 2 minutes.
     pub fn new(client: ClientConfig) -> ProducerConfig {
         ProducerConfig {
             client,
@@ -107,18 +110,23 @@ impl ProducerConfig {
 /// What to write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
+    /// Selects the partition unless one is given. Compaction keeps the last record of each key.
     pub key: Option<Bytes>,
+    /// `None` is a tombstone, which deletes the key from a compacted topic.
     pub value: Option<Bytes>,
+    /// Kept in order; names may repeat.
     pub headers: Vec<RecordHeader>,
     /// None takes the wall clock.
     pub timestamp: Option<Timestamp>,
 }
 
 impl Message {
+    /// A message with this value, and no key or headers.
     pub fn new(value: impl Into<Bytes>) -> Message {
         Message { value: Some(value.into()), ..Message::default() }
     }
 
+    /// Sets the key.
     pub fn with_key(self, key: impl Into<Bytes>) -> Message {
         Message { key: Some(key.into()), ..self }
     }
@@ -127,6 +135,7 @@ impl Message {
 /// Where a record was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sent {
+    /// The partition that was given, or that the producer chose.
     pub partition: i32,
     /// None with [`Acks::None`].
     pub offset: Option<Offset>,
@@ -143,24 +152,34 @@ pub enum SendError {
     InDoubt(Reason),
 }
 
+/// The cause of a [`SendError`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Reason {
+    /// The broker responded with this error code.
     #[error("the broker rejected the batch: {0}")]
     Refused(ErrorCode),
+    /// A request got no valid response.
     #[error(transparent)]
     Call(#[from] CallError),
+    /// The Produce response had no result for the partition.
     #[error("the Produce response has no result for the batch")]
     Missing,
+    /// No leader was reachable within the delivery timeout. Check that the topic exists.
     #[error("timed out waiting for a reachable partition leader")]
     NoLeader,
+    /// The topic has no partition with this number.
     #[error("the topic has no partition {0}")]
     NoPartition(i32),
+    /// InitProducerId failed, which an idempotent producer needs before its first batch.
     #[error("cannot get a producer id for idempotent writes: {0}")]
     NoProducerId(ClientError),
+    /// This size in bytes exceeds [`ProducerConfig::request_bytes_max`].
     #[error("the record has {0} bytes, which exceeds the maximum request size")]
     TooLarge(usize),
+    /// [`ProducerConfig::buffer_bytes_max`] is reached. Wait for earlier sends, then send again.
     #[error("the producer's buffer is full")]
     BufferFull,
+    /// The producer was dropped, or can send no more.
     #[error("the producer is closed")]
     Closed,
 }
@@ -212,7 +231,8 @@ impl<H: Host> Producer<H> {
     /// Queues a record at once, in call order, and returns a future of its result. Without a partition, the key selects
     /// one, as in Java; without a key, successive batches go to successive partitions (KIP-480).
     ///
-    /// The future may be dropped; the record is sent all the same.
+    /// # Cancel safety
+    /// Dropping the future discards only the result. The record is still sent, so sending it again writes a duplicate.
     pub fn send(
         &self,
         topic: &Arc<str>,

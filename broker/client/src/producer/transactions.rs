@@ -144,7 +144,7 @@ impl<H: Host> TransactionalProducer<H> {
         self.producer.go_on_as(identity);
     }
 
-    /// As [`Producer::send`]. The record takes effect when the transaction commits.
+    /// As [`Producer::send`]. The record takes effect when the transaction commits, even if the future is dropped.
     pub fn send(
         &mut self,
         topic: &Arc<str>,
@@ -220,6 +220,9 @@ impl<H: Host> TransactionalProducer<H> {
     /// # Errors
     /// `MustAbort` if any part of the transaction failed. After a retriable error the outcome is unknown: call it
     /// again.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the outcome is unknown too. Call it again before you send or abort.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.producer.flush().await;
         if self.producer.buffer.has_failed() {

@@ -16,7 +16,9 @@ const REDIRECTS_MAX: usize = 20;
 
 /// A form to send.
 pub struct Post {
+    /// The value of the `Authorization` header.
     pub authorization: String,
+    /// The body, already encoded as `application/x-www-form-urlencoded`.
     pub form: String,
 }
 

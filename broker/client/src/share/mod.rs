@@ -20,6 +20,7 @@ use crate::{ClientConfig, ClientError, Cluster, ConsumeError, StoredRecord, Topi
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ShareConfig {
+    /// Bootstrap servers, timeouts and security.
     pub client: ClientConfig,
     /// `group.id`
     pub group: String,
@@ -34,6 +35,7 @@ pub struct ShareConfig {
 }
 
 impl ShareConfig {
+    /// Defaults: whole batches up to 500 records per poll, and fetches that wait up to 500 ms.
     pub fn new(client: ClientConfig, group: &str) -> ShareConfig {
         let (group, fetch_wait_max) = (group.into(), Duration::from_millis(500));
         ShareConfig {
@@ -50,7 +52,9 @@ impl ShareConfig {
 /// A record that this member holds until it acknowledges it, or its lock expires.
 #[derive(Clone, Debug)]
 pub struct Delivery {
+    /// The partition that the record was read from.
     pub partition: TopicPartition,
+    /// The record and its offset.
     pub record: StoredRecord,
     /// 1 for the first delivery.
     pub delivery_count: i16,
@@ -60,11 +64,13 @@ pub struct Delivery {
     leader: BrokerId,
 }
 
+/// A member of a share group (KIP-932).
+///
 /// It fetches only during a poll, so it holds no records that the application has not seen.
 ///
 /// ```no_run
 /// # use client::{AcknowledgeType, ShareConsumer};
-/// # async fn work<H: host::Host>(mut consumer: ShareConsumer<H>) -> Result<(), client::ConsumeError> {
+/// # async fn work<H: client::machine::Host>(mut consumer: ShareConsumer<H>) -> Result<(), client::ConsumeError> {
 /// for job in consumer.poll(std::time::Duration::from_secs(1)).await? {
 ///     consumer.acknowledge(&job, AcknowledgeType::Accept);
 /// }
@@ -118,11 +124,15 @@ impl<H: Host> ShareConsumer<H> {
         self.records_max = records_max;
     }
 
-    /// Sends the pending acknowledgements, and returns the next records; none if `wait_max` passes first. Cancelling a
-    /// poll closes its connection, which releases the records of that leader.
+    /// Sends the pending acknowledgements, and returns the next records; none if `wait_max` passes first.
     ///
     /// # Errors
     /// Only those that a retry cannot fix, such as a missing permission.
+    ///
+    /// # Cancel safety
+    /// Dropping the future during a request closes the connection to that leader, which releases all records that the
+    /// member holds there. They are delivered again, which counts toward the group's delivery limit, so prefer a short
+    /// `wait_max` to frequent cancellation.
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Delivery>, ConsumeError> {
         let host = self.member.cluster.host().clone();
         let deadline = host.now() + wait_max;
@@ -203,6 +213,10 @@ impl<H: Host> ShareConsumer<H> {
 
     /// Sends the pending acknowledgements. Returns the partitions in which any has failed since the last commit; their
     /// records may be delivered again. All others are durable.
+    ///
+    /// # Cancel safety
+    /// Dropping the future closes a connection, as for [`poll`](ShareConsumer::poll). The next commit reports the
+    /// unconfirmed acknowledgements as failed.
     pub async fn commit(&mut self) -> BTreeMap<TopicPartition, ClientError> {
         for session in self.sessions.values_mut() {
             session.acknowledge().await;

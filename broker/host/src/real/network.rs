@@ -254,6 +254,7 @@ fn make_room(buffer: &mut BytesMut) {
     }
 }
 
+/// The receiving half of a [`RealConnection`].
 pub struct RealReader(Transport<OwnedReadHalf, encrypted::Reader>);
 
 impl network::Reader for RealReader {
@@ -281,6 +282,7 @@ impl network::Reader for RealReader {
     }
 }
 
+/// The sending half of a [`RealConnection`].
 pub struct RealWriter(Transport<OwnedWriteHalf, encrypted::Writer>);
 
 async fn write_all(writer: &mut (impl AsyncWrite + Unpin), parts: &[Bytes]) -> io::Result<()> {

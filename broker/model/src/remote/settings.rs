@@ -12,10 +12,15 @@ const VALUE_BYTES_MAX: usize = 1_024;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoreSettings {
+    /// The URL of the bucket.
     pub url: String,
+    /// The address of an S3-compatible service.
     pub endpoint: String,
+    /// The bucket's region.
     pub region: String,
+    /// The access key id.
     pub access_key: String,
+    /// The secret that belongs to `access_key`.
     pub secret_key: Secret,
 }
 

@@ -10,12 +10,16 @@ use super::{Record, RecordHeader, StoredRecord, varint};
 /// Why bytes are not records.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecodeError {
+    /// The batch's header or checksum is invalid.
     #[error(transparent)]
     Batch(#[from] BatchError),
+    /// The header names this unknown codec.
     #[error("unknown compression type {0}")]
     Compression(i16),
+    /// The records cannot be decompressed.
     #[error(transparent)]
     Decompress(#[from] DecompressError),
+    /// A record is malformed; the text says how.
     #[error("malformed record: {0}")]
     Record(&'static str),
 }

@@ -25,24 +25,32 @@ pub use walk::{RecordSummary, check_records, each_key, walk_records};
 /// A name and a value beside a record; names may repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordHeader {
+    /// The header's name, normally UTF-8.
     pub key: Bytes,
+    /// `None` is a null value, which differs from an empty one.
     pub value: Option<Bytes>,
 }
 
 /// A record to write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
+    /// The create time, or the append time if it was read from a topic with `LogAppendTime`.
     pub timestamp: Timestamp,
+    /// Compaction keeps the last record of each key.
     pub key: Option<Bytes>,
+    /// `None` is a tombstone, which deletes the key from a compacted topic.
     pub value: Option<Bytes>,
+    /// Kept in order; names may repeat.
     pub headers: Vec<RecordHeader>,
 }
 
 /// A record as it was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredRecord {
+    /// Its offset in the partition.
     pub offset: Offset,
     /// The epoch of the leader that appended it.
     pub leader_epoch: LeaderEpoch,
+    /// Its timestamp, key, value and headers.
     pub record: Record,
 }
