@@ -7,6 +7,7 @@
 mod annotation;
 #[doc(hidden)]
 pub mod audit;
+pub mod broker;
 mod claims;
 mod excuse;
 pub mod history;
@@ -25,6 +26,7 @@ pub use history::{
 pub use operator::{FoundLog, OperatorStep};
 pub use order::Order;
 pub use probe::{Probe, Seen};
+pub use serde_json::Value as Json;
 pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};
 
 /// For the project's other crates. Not covered by `docs/compatibility.md`.

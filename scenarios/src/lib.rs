@@ -43,10 +43,12 @@ mod write;
 pub use catalogue::{ScenarioFile, catalogue};
 pub use change::{AddPartitions, AlterTopic, Change, ChangeKind, Reassign};
 pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Topic};
+pub use config::Config;
 pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 #[doc(hidden)]
 pub use document::Document;
 pub use error::ScenarioError;
+pub use evidence::{Excuse, ExcuseKind};
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
 pub use fault::{
     Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
@@ -56,12 +58,16 @@ pub use fault::{
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use log_dir_moves::LogDirMove;
+pub use model::{Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, QuotaKey, ResourceType};
 pub use old::Old;
+pub use proptest::strategy::Strategy;
 pub use quiet::Quiet;
+pub use rand_core::Rng;
 pub use random::{Generator, Profile, random, scenarios, with_exclusions};
 pub use released::*;
 pub use scenario::{Format, Phase, Scenario, schema};
 pub use security::{SaslMechanism, Security, SecurityAction, SecurityChange};
+pub use serde_json::Value as Json;
 pub use set::Setting;
 pub use shrink::{Happened, Step, unroll};
 pub use spec::Spec;
