@@ -4,7 +4,8 @@
 //! runs *dilated*: one world microsecond is one madsim millisecond. Waits are right to the microsecond, and a poll
 //! costs less than a world nanosecond.
 //!
-//! The system's clocks, which madsim intercepts, run too fast by the same factor in here: nothing may read them.
+//! The system's clocks, which madsim intercepts, run too fast by the same factor. So they are set before each poll of
+//! the user's code, and nothing else may read them.
 //!
 //! madsim cannot cancel a timer, so only near deadlines go straight to it. Far ones (mostly timeouts that will be
 //! cancelled) stay in our `Book`, and the housekeeper passes them to madsim when they come near.
@@ -190,6 +191,11 @@ impl Clock {
 
     pub(crate) fn end_poll(&self) {
         self.0.polled_at.store(NO_POLL, Ordering::Relaxed);
+    }
+
+    /// Makes `Instant::now` and `SystemTime::now` return these times, each since its origin, until time advances.
+    pub(crate) fn set_system_clocks(&self, monotonic: Duration, wall: Duration) {
+        self.0.alarm.lock().base = crate::guest::system_clocks::set(&self.0.time, monotonic, wall);
     }
 
     pub fn sleep(&self, duration: Duration) -> Sleep {

@@ -163,6 +163,18 @@ impl State {
     }
 }
 
+/// What a power loss keeps of the changes that are not synced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Survivors {
+    /// A part that the seed chooses.
+    Random,
+    All,
+    None,
+    /// Creations, renames and removals, but no contents.
+    Names,
+}
+
 impl DiskState {
     pub(crate) fn new(seam: DiskSeam) -> DiskState {
         let state = State {
@@ -195,17 +207,17 @@ impl DiskState {
         self.0.state.lock().names.locks.clear();
     }
 
-    pub(crate) fn power_loss(&self) {
+    pub(crate) fn power_loss(&self, survivors: Survivors) {
         self.crash();
         let state = &mut *self.0.state.lock();
         let mut seam = self.0.seam.lock();
         state.busy_until.clear();
-        state.names.lose_power(&mut seam.stream);
+        state.names.lose_power(survivors, &mut seam.stream);
         let (mut kept, mut lost) = (0, 0);
         state.used = 0;
         for (_, inode) in state.names.paths() {
             let mut content = inode.lock();
-            let torn = content.lose_power(&mut seam.stream);
+            let torn = content.lose_power(survivors, &mut seam.stream);
             kept += torn.kept;
             lost += torn.lost;
             state.used += content.length();

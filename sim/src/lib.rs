@@ -8,7 +8,7 @@
 //!        └───── network() ──► Network  links, partitions, hold
 //!   Streams (randomness by label) · Clock (world time) · Digest (every event)
 //! ```
-//! This crate knows nothing of brokers, invariants, real sockets or real files.
+//! A process of the user's own code also has a tokio runtime: see [`Guest`]. This crate knows nothing of brokers.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
@@ -18,6 +18,7 @@ mod clock;
 mod confined;
 pub mod digest;
 mod disk;
+mod guest;
 mod heap;
 mod hooks;
 mod life;
@@ -41,14 +42,15 @@ pub use confined::Confined;
 pub use digest::{Digest, NodeIndex, Recording};
 pub use disk::{
     DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, FileView, Operation, Scope, SimDisk, SimFile,
-    SyncDelay,
+    Survivors, SyncDelay,
 };
+pub use guest::{Guest, UNSUPPORTED};
 pub use heap::{Heaps, count_freed};
 pub use hooks::{DurabilityEvent, Step, StepResult};
 pub use life::Life;
 pub use network::{
     Fault, GIVEN_UP_AFTER, Knock, LinkSettings, Links, Network, SimConnection, SimListener, SimReader, SimWriter,
-    WINDOW,
+    Transfer, WINDOW, Wiretap,
 };
 pub use node::Node;
 pub use panics::{PANICKED, message as panic_message};

@@ -20,7 +20,7 @@ use madsim::runtime::{Handle, NodeHandle};
 use model::Timestamp;
 
 use crate::digest::{Kind, NodeIndex};
-use crate::disk::DiskState;
+use crate::disk::{DiskState, Survivors};
 use crate::life::Life;
 use crate::panics::{self, PanicEnds};
 use crate::process::{Process, SimHost};
@@ -121,11 +121,16 @@ impl Node {
 
     /// Cuts power without notifying peers. Synced bytes survive, and a random part of the rest.
     pub fn power_loss(&self) {
+        self.power_loss_with(Survivors::Random);
+    }
+
+    /// The same with a given outcome for what is not synced.
+    pub fn power_loss_with(&self, survivors: Survivors) {
         if !std::mem::replace(&mut self.state.machine.lock().has_power, false) {
             return;
         }
         self.end_process();
-        self.state.disk.power_loss();
+        self.state.disk.power_loss(survivors);
         self.core.fabric.power_lost(self.index());
         self.charge(Kind::PowerLost, 0);
         self.note(What::PowerLost);
@@ -225,15 +230,17 @@ impl Node {
                 wall_clock: self.state.wall_clock.clone(),
                 entropy: Confined::new(entropy),
                 refused: Confined::default(),
+                guest: Default::default(),
             };
             (program, process)
         };
         self.note(What::NodeStarted);
         let (node, crew, life) = (self.clone(), process.crew, process.life.clone());
-        self.core.tasks.spawn(crew, async move {
+        let main = async move {
             let result = program(SimHost::new(process)).await;
             node.stopped(&life, result);
-        });
+        };
+        self.core.tasks.spawn(crew, Box::pin(main));
     }
 
     /// What happens to the process when one of its tasks panics.

@@ -4,7 +4,7 @@
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind, set_hook, take_hook};
 use std::sync::Once;
 
 /// Prefix of the error of a process that panicked.
@@ -21,7 +21,12 @@ thread_local! {
     /// Nesting depth of process polls on this thread.
     static POLLING: Cell<u32> = const { Cell::new(0) };
     static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// The first panic in [`caught_anywhere`].
+    static FIRST: RefCell<Option<String>> = const { RefCell::new(None) };
 }
+
+/// The payload of [`stop`].
+struct Stop(String);
 
 /// Installs the panic hook, once.
 pub(crate) fn watch() {
@@ -32,7 +37,9 @@ pub(crate) fn watch() {
             if POLLING.get() == 0 {
                 return before(panic);
             }
-            PLACE.set(panic.location().map(|place| format!("{}:{}", place.file(), place.line())));
+            let place = panic.location().map(|place| format!("{}:{}", place.file(), place.line()));
+            FIRST.with_borrow_mut(|first| _ = first.get_or_insert_with(|| describe(place.clone(), panic.payload())));
+            PLACE.set(place);
         }));
     });
 }
@@ -45,10 +52,26 @@ pub(crate) fn caught<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
     POLLING.set(POLLING.get() + 1);
     let result = catch_unwind(AssertUnwindSafe(poll));
     POLLING.set(POLLING.get() - 1);
-    result.map_err(|payload| {
-        let place = PLACE.take().unwrap_or_else(|| "an unknown place".to_owned());
-        format!("{PANICKED}{place}: {}", message(&*payload))
+    result.map_err(|payload| match payload.downcast::<Stop>() {
+        Ok(stop) => stop.0,
+        Err(payload) => describe(PLACE.take(), &*payload),
     })
+}
+
+/// The same, also for a panic that `poll` catches itself, as tokio does for its tasks.
+pub(crate) fn caught_anywhere<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
+    FIRST.set(None);
+    let result = caught(poll);
+    FIRST.take().map_or(result, Err)
+}
+
+/// Ends the calling process with exactly this error.
+pub(crate) fn stop(error: String) -> ! {
+    resume_unwind(Box::new(Stop(error)))
+}
+
+fn describe(place: Option<String>, payload: &(dyn Any + Send)) -> String {
+    format!("{PANICKED}{}: {}", place.as_deref().unwrap_or("an unknown place"), message(payload))
 }
 
 pub fn message(payload: &(dyn Any + Send)) -> String {

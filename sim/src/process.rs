@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::future::Future;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::confined::Confined;
@@ -16,18 +16,19 @@ use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp}
 
 use crate::digest::{Kind, NodeIndex};
 use crate::disk::SimDisk;
+use crate::guest::Environment;
 use crate::hooks::DurabilityEvent;
 use crate::life::Life;
 use crate::network::{SimConnection, SimListener};
 use crate::store::SimStore;
 use crate::streams::Stream;
-use crate::tasks::TaskGroup;
+use crate::tasks::{Body, TaskGroup};
 use crate::wall_clock::WallClock;
 use crate::world::Core;
 
 /// A simulated node as one of its processes sees it. Cheap to clone.
 #[derive(Clone)]
-pub struct SimHost(Arc<Process>);
+pub struct SimHost(pub(crate) Arc<Process>);
 
 /// One process, from its start to its end.
 pub(crate) struct Process {
@@ -42,6 +43,8 @@ pub(crate) struct Process {
     pub(crate) entropy: Confined<Stream>,
     /// The keys and requests whose last response from a coordinator was an error.
     pub(crate) refused: Confined<BTreeSet<(String, &'static str)>>,
+    /// Set if the process runs the user's code.
+    pub(crate) guest: OnceLock<Arc<Environment>>,
 }
 
 impl SimHost {
@@ -58,6 +61,16 @@ impl SimHost {
     /// World time, for recording client histories. A real node could not know it.
     pub fn world_time(&self) -> Time {
         self.0.core.clock.now()
+    }
+
+    fn spawn_boxed(&self, mut body: Body) {
+        if self.0.life.is_on() {
+            if let Some(guest) = self.0.guest.get() {
+                body = Box::pin(guest.task(body));
+            }
+            self.0.core.digest.event(Kind::Spawned, self.0.node, 0, 0);
+            self.0.core.tasks.spawn(self.0.crew, body);
+        }
     }
 
     /// Writes an entry of this node into the trace.
@@ -85,7 +98,9 @@ impl host::Host for SimHost {
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> io::Result<SimConnection> {
-        self.0.core.fabric.connect(self.0.node, endpoint).await
+        let mut connection = self.0.core.fabric.connect(self.0.node, endpoint).await?;
+        connection.set_tap(self.0.guest.get().and_then(|guest| guest.tap(endpoint)));
+        Ok(connection)
     }
 
     /// A world has one store, whatever the settings say.
@@ -109,10 +124,7 @@ impl host::Host for SimHost {
     }
 
     fn spawn_detached(&self, future: impl Future<Output = ()> + Send + 'static) {
-        if self.0.life.is_on() {
-            self.0.core.digest.event(Kind::Spawned, self.0.node, 0, 0);
-            self.0.core.tasks.spawn(self.0.crew, future);
-        }
+        self.spawn_boxed(Box::pin(future));
     }
 
     /// A simulated disk never blocks a thread, so this is an ordinary task.

@@ -285,7 +285,8 @@ where
         }));
     }
     let left = left.unwrap_or_else(|| Outcome::nothing(seed));
-    let ghost = core.get().map(|core| core.tasks.ghost());
+    // The user's code may leak what it was given.
+    let ghost = core.get().filter(|core| !*core.has_guests.lock()).map(|core| core.tasks.ghost());
     drop((core, runtime));
     match result {
         Ok(value) => {

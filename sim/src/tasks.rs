@@ -83,7 +83,7 @@ struct Task {
     future: Progress,
 }
 
-type Body = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(crate) type Body = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 enum Progress {
     Waits(Body),
@@ -124,8 +124,8 @@ impl Tasks {
         crew
     }
 
-    pub(crate) fn spawn(&self, crew: TaskGroup, future: impl Future<Output = ()> + Send + 'static) {
-        let future = Progress::Waits(Box::pin(future));
+    pub(crate) fn spawn(&self, crew: TaskGroup, body: Body) {
+        let future = Progress::Waits(body);
         let state = &mut *self.0.state.lock();
         let birth = state.add_task(crew, future);
         state.call(birth);

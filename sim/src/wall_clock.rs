@@ -4,6 +4,8 @@
 //! drift. A broker must use it only for record timestamps. All waits use the monotonic clock, which never goes back or
 //! drifts, gets a new origin after each power loss, and keeps running while a process is paused.
 
+use std::time::Duration;
+
 use model::{Time, Timestamp};
 
 /// Default wall-clock time at the start of a run: 1 January 2026.
@@ -25,6 +27,11 @@ impl WallClock {
 
     pub(crate) fn read(&self, now: Time) -> Timestamp {
         Timestamp(self.epoch.0 + (now.0 / 1_000_000) as i64 + self.error_ms(now))
+    }
+
+    /// The time since 1970, to the nanosecond.
+    pub(crate) fn read_exactly(&self, now: Time) -> Duration {
+        Duration::from_millis(self.read(now).0.max(0) as u64) + Duration::from_nanos(now.0 % 1_000_000)
     }
 
     pub(crate) fn set_epoch(&mut self, epoch: Timestamp) {
@@ -52,8 +59,6 @@ impl WallClock {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]

@@ -68,6 +68,7 @@ pub(crate) struct Core {
     /// In order of creation, without the world's own node.
     nodes: Confined<Vec<Arc<NodeState>>>,
     pub(crate) tasks: Tasks,
+    pub(crate) has_guests: Confined<bool>,
 }
 
 impl World {
@@ -234,11 +235,12 @@ impl Core {
             own_tasks,
             nodes: Confined::default(),
             tasks,
+            has_guests: Confined::default(),
         })
     }
 
     pub(crate) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(self.own_tasks, future);
+        self.tasks.spawn(self.own_tasks, Box::pin(future));
     }
 
     /// Collects the outcome of a finished run.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::Harm;
 
+use super::Survivors;
 use super::damage::{Damage, Lying};
 use super::images::Images;
 use super::pages::Pages;
@@ -202,11 +203,11 @@ impl Content {
     }
 
     /// Decides which unsynced data survives: see the disk's fault model.
-    pub(super) fn lose_power(&mut self, stream: &mut Stream) -> Torn {
+    pub(super) fn lose_power(&mut self, survivors: Survivors, stream: &mut Stream) -> Torn {
         let before = self.safe.length;
-        let length = match stream.below(4) {
-            0 => before,
-            1 => {
+        let length = match (survivors, stream.below(4)) {
+            (Survivors::None | Survivors::Names, _) | (Survivors::Random, 0) => before,
+            (Survivors::Random, 1) => {
                 let (small, large) = (before.min(self.length()), before.max(self.length()));
                 // The length changes when a page is written: between two sectors.
                 (small + stream.below(large - small + 1)).next_multiple_of(SECTOR).clamp(small, large)
@@ -216,10 +217,10 @@ impl Content {
         let sectors = self.unsafe_sectors();
         let count = sectors.len() as u64;
         // Keep all, nothing, a prefix, or a random subset.
-        let (sure, chance) = match stream.below(4) {
-            0 => (count, 0.0),
-            1 => (0, 0.0),
-            2 => (stream.below(count + 1), 0.0),
+        let (sure, chance) = match (survivors, stream.below(4)) {
+            (Survivors::All, _) | (Survivors::Random, 0) => (count, 0.0),
+            (Survivors::None | Survivors::Names, _) | (Survivors::Random, 1) => (0, 0.0),
+            (Survivors::Random, 2) => (stream.below(count + 1), 0.0),
             _ => (0, 0.5),
         };
         let mut torn = Torn::default();

@@ -204,7 +204,7 @@ mod tests {
             7 | 8 => disk.open(&path)?.sync().await,
             9 | 10 => disk.sync_names_below("").await,
             11 => {
-                node.disk().power_loss();
+                node.disk().power_loss(crate::Survivors::Random);
                 Ok(())
             }
             _ => disk.open(&path)?.write_at(stream.below(3_000), &vec![stream.below(256) as u8; 700]),
@@ -232,7 +232,7 @@ mod tests {
                 }
                 let copy = world.node(&format!("copy {round}"));
                 let of_copy = copy.disk().restore(image.clone());
-                copy.disk().power_loss();
+                copy.disk().power_loss(crate::Survivors::Random);
                 assert!(files_of(&copy) == expected, "round {round}");
                 if round % 20 == 0 {
                     (node, export) = (copy, of_copy);

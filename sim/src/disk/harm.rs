@@ -139,6 +139,11 @@ impl DiskState {
         }
     }
 
+    /// True if a power loss now could undo a creation, rename or removal.
+    pub fn has_unsynced_names(&self) -> bool {
+        self.0.state.lock().names.is_dirty()
+    }
+
     /// True if a loss of power now could lose something that was written.
     pub fn has_unsynced_writes(&self) -> bool {
         let state = &mut *self.0.state.lock();

@@ -8,6 +8,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 
 use super::Inode;
+use super::Survivors;
 use crate::streams::Stream;
 
 #[derive(Default)]
@@ -362,14 +363,22 @@ impl Names {
         });
     }
 
-    /// Keeps a random prefix of each directory's unsynced changes.
-    pub(super) fn lose_power(&mut self, stream: &mut Stream) {
+    pub(super) fn is_dirty(&self) -> bool {
+        !self.journal.is_empty()
+    }
+
+    /// Keeps a prefix of each directory's unsynced changes.
+    pub(super) fn lose_power(&mut self, survivors: Survivors, stream: &mut Stream) {
         let mut left: BTreeMap<String, u64> = BTreeMap::new();
         for entry in &self.journal {
             *left.entry(entry.directory().to_owned()).or_default() += 1;
         }
         for count in left.values_mut() {
-            *count = stream.below(*count + 1);
+            *count = match survivors {
+                Survivors::Random => stream.below(*count + 1),
+                Survivors::All | Survivors::Names => *count,
+                Survivors::None => 0,
+            };
         }
         for entry in self.journal.drain(..) {
             if let Some(left) = left.get_mut(entry.directory()).filter(|left| 0 < **left) {

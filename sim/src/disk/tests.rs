@@ -85,7 +85,7 @@ proptest! {
                     }
                 }
                 Step::LosePower => {
-                    content.lose_power(&mut stream);
+                    content.lose_power(crate::Survivors::Random, &mut stream);
                     let left = seen(&content);
                     prop_assert!(now.len().min(safe.len()) <= left.len() && left.len() <= now.len().max(safe.len()));
                     for sector in 0..left.len().div_ceil(SECTOR) {
@@ -112,7 +112,7 @@ fn synced_data_survives_every_power_loss() {
         let (id, _) = content.begin_sync();
         content.write(700, &[2; 700]);
         content.finish_sync(id);
-        content.lose_power(&mut stream);
+        content.lose_power(crate::Survivors::Random, &mut stream);
         assert_eq!(seen(&content)[..700], [1; 700]);
     }
 }
@@ -130,7 +130,7 @@ fn a_failed_sync_leaves_bytes_that_no_later_sync_makes_durable() {
         assert_eq!(seen(&content), [1; 5 * SECTOR], "the page cache still shows them");
         let (id, _) = content.begin_sync();
         content.finish_sync(id);
-        content.lose_power(&mut stream);
+        content.lose_power(crate::Survivors::Random, &mut stream);
         lost += usize::from(seen(&content) != [1; 5 * SECTOR]);
     }
     assert!(100 < lost);
@@ -146,7 +146,7 @@ fn bytes_rewritten_after_a_failed_sync_can_be_made_durable() {
         content.write(0, &[2; 5 * SECTOR]);
         let (id, _) = content.begin_sync();
         content.finish_sync(id);
-        content.lose_power(&mut stream);
+        content.lose_power(crate::Survivors::Random, &mut stream);
         assert_eq!(seen(&content), [2; 5 * SECTOR]);
     }
 }

@@ -28,7 +28,7 @@ pub(crate) use fabric::Fabric;
 pub use fabric::Knock;
 use fabric::Severance;
 pub use link::{LinkSettings, Links};
-pub use stream::{SimConnection, SimListener, SimReader, SimWriter};
+pub use stream::{SimConnection, SimListener, SimReader, SimWriter, Transfer, Wiretap};
 
 use crate::digest::NodeIndex;
 

@@ -34,6 +34,17 @@ struct Socket {
     id: ConnectionId,
     side: Side,
     half: Half,
+    tap: Option<Wiretap>,
+}
+
+/// Sees what a process writes to a connection and reads from it. It is dropped with the connection.
+pub type Wiretap = Arc<dyn Fn(Transfer, &[u8]) + Send + Sync>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transfer {
+    /// The write has begun. It may still fail.
+    Sent,
+    Received,
 }
 
 pub struct SimConnection {
@@ -111,7 +122,7 @@ impl Fabric {
     }
 
     fn connection(&self, id: ConnectionId, side: Side, peer: &str) -> SimConnection {
-        let socket = |half| Socket { fabric: self.clone(), id, side, half };
+        let socket = |half| Socket { fabric: self.clone(), id, side, half, tap: None };
         SimConnection {
             reader: SimReader(socket(Half::Reader)),
             writer: SimWriter { socket: socket(Half::Writer), is_shut: false },
@@ -156,6 +167,12 @@ impl Drop for Socket {
     }
 }
 
+impl SimConnection {
+    pub(crate) fn set_tap(&mut self, tap: Option<Wiretap>) {
+        (self.reader.0.tap, self.writer.socket.tap) = (tap.clone(), tap);
+    }
+}
+
 impl host::Connection for SimConnection {
     type Reader = SimReader;
     type Writer = SimWriter;
@@ -188,6 +205,9 @@ impl host::Reader for SimReader {
             if length > 0 {
                 end.reader.done();
                 state.acknowledge(*id, *side, now, length);
+                if let Some(tap) = &self.0.tap {
+                    tap(Transfer::Received, &buffer[buffer.len() - length..]);
+                }
                 return Poll::Ready(Ok(length));
             }
             if next > now {
@@ -277,6 +297,9 @@ impl SimWriter {
 impl host::Writer for SimWriter {
     async fn write(&mut self, parts: &[Bytes]) -> io::Result<()> {
         self.begin_write(parts)?;
+        if let Some(tap) = &self.socket.tap {
+            parts.iter().for_each(|part| tap(Transfer::Sent, part));
+        }
         let mut rest = Rest { parts, taken: 0 };
         poll_fn(|context| self.poll_send(context, &mut rest)).await
     }
