@@ -201,7 +201,9 @@ fn clock(path: Vec<Step>, fault: &ClockFault) -> Checked {
 
 fn workload(scenario: &Spec, selector: &Selector) -> Option<Workload> {
     let name = selector.to_string();
-    scenario.workloads().find(|workload| workload.name == name)
+    scenario.workloads().find(|workload| {
+        workload.name == name || (1..=workload.count).any(|number| name == format!("{}.{number}", workload.name))
+    })
 }
 
 fn have_disks(scenario: &Spec, selector: &Selector) -> bool {
@@ -290,6 +292,11 @@ fn one_selector(scenario: &Spec, path: Vec<Step>, selector: &Selector) -> Checke
         Selector::Pipeline(number) => there("pipeline", *number, tables("pipeline")),
         _ if selector.named_workload().is_some() && workload(scenario, selector).is_none() => {
             let name = selector.to_string();
+            let table = name.split_once('.').and_then(|(table, _)| workload(scenario, &table.parse().ok()?));
+            if let Some(Workload { name: table, count, .. }) = table {
+                let help = format!("instances are numbered from 1, and {table} has count = {count}");
+                return wrong(path, format!("there is no {name}"), help);
+            }
             let names: Vec<String> = scenario.workloads().map(|workload| workload.name).collect();
             let kind = name.split(' ').next().unwrap_or_default();
             let meant = nearest(&name, names.iter().map(String::as_str))

@@ -70,11 +70,11 @@ word!(
     "a selector such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
     "^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+\
      |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+\
-     |application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
+     |application [A-Za-z0-9._-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
      |all (brokers|nodes|clients))\
      ( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+\
      |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+\
-     |application [A-Za-z0-9_-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
+     |application [A-Za-z0-9._-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
      |all (brokers|nodes|clients)))*$"
 );
 
@@ -94,7 +94,7 @@ const FIXED: [(&str, Selector); 8] = [
 const NAMED: char = '\0';
 
 impl Selector {
-    /// All instances of the application with this name.
+    /// All instances of the application with this name, or one of them, such as `billing.2`.
     pub fn application(name: &str) -> Selector {
         Selector::CoordinatorOf(format!("{NAMED}application {name}"))
     }

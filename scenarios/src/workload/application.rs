@@ -20,7 +20,7 @@ const DRAIN_MIN: Duration = Duration::from_secs(4);
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Application {
-    /// Faults select it as "application NAME".
+    /// Faults select it as "application NAME", and its second instance as "application NAME.2".
     pub name: String,
     /// Time from the start of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -35,10 +35,12 @@ pub struct Application {
 }
 
 impl Application {
+    /// One instance, which starts with the workload.
     pub fn new(name: &str) -> Application {
         Application { name: name.into(), starts: None, drain: None, count: 1 }
     }
 
+    /// `drain`, or its default.
     pub fn drain_time(&self) -> Duration {
         self.drain.map_or(DRAIN_DEFAULT, |drain| drain.0)
     }

@@ -45,7 +45,13 @@ pub(crate) fn select(
     };
     let instances = || having(&|role| role == Role::client(&selector.to_string()));
     match selector {
-        _ if selector.named_workload().is_some() => instances(),
+        _ if selector.named_workload().is_some() => match selector.to_string().split_once('.') {
+            Some((workload, number)) => {
+                let all = (1..).zip(having(&|role| role == Role::client(workload)));
+                all.filter(|(own, _)| number.parse() == Ok::<u32, _>(*own)).map(|(_, member)| member).collect()
+            }
+            None => instances(),
+        },
         Selector::LeaderOf(partition) => {
             nodes(view.partition(partition).and_then(|state| state.leader).into_iter().collect())
         }
