@@ -31,12 +31,14 @@ macro_rules! excuses {
         }
 
         impl Excuse {
-            pub const ALL: &'static [Excuse] = &[$($(Excuse::$variant,)+)+];
+            const DECLARED: &'static [Excuse] = &[$($(Excuse::$variant,)+)+];
 
+            /// As reports and `docs/fault-model.md` write it.
             pub fn name(self) -> &'static str {
                 match self { $($(Excuse::$variant => $name,)+)+ }
             }
 
+            /// Where it acts.
             pub fn kind(self) -> ExcuseKind {
                 match self { $($(Excuse::$variant => ExcuseKind::$kind,)+)+ }
             }
@@ -98,7 +100,7 @@ excuses! {
             covers: "that topic from the deletion on, and the survival of its earlier records";
         /// `run_program` sends raw requests, and does not trace its batches.
         ProgramTopic = "program-topic", covers: "the topics that the program creates";
-        /// The requests of your own application are not in the client history.
+        /// Only in the saved runs of earlier releases, which did not record the requests of applications.
         ApplicationTopic = "application-topic", covers: "the client history of a topic that an application writes to";
         /// A group without members loses its offsets after `offsets.retention.minutes`.
         ExpiredOffsets = "expired-offsets",
@@ -176,13 +178,25 @@ excuses! {
         /// meanwhile. Or it retried its first batch after that was deleted, at a replica that had reset its log
         /// since.
         ExpiredProducer = "expired-producer", covers: "one more copy of that record for each retry";
+        /// `trial serve` keeps no traffic after it has resumed from its disks, without a trace, or past its limits.
+        UnrecordedTraffic = "unrecorded-traffic",
+            covers: "the client history of a topic that an external client writes to in such a session";
     }
 }
 
 impl Excuse {
+    /// Those that a run can have.
+    pub const ALL: &'static [Excuse] = &{
+        let mut all = [Excuse::Claims; Excuse::DECLARED.len() - 1];
+        let (before, after) = all.split_at_mut(Excuse::ApplicationTopic as usize);
+        before.copy_from_slice(Excuse::DECLARED.split_at(before.len()).0);
+        after.copy_from_slice(Excuse::DECLARED.split_at(before.len() + 1).1);
+        all
+    };
+
     /// The excuses that the detail of a verdict names.
     pub fn named_in(detail: &str) -> impl Iterator<Item = Excuse> {
-        Excuse::ALL.iter().copied().filter(move |excuse| detail.contains(&format!("excused by {excuse} (")))
+        Excuse::DECLARED.iter().copied().filter(move |excuse| detail.contains(&format!("excused by {excuse} (")))
     }
 }
 
@@ -196,7 +210,9 @@ impl fmt::Display for Excuse {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Excused {
+    /// The excuse that was used.
     pub excuse: Excuse,
+    /// None if it is not about one node.
     pub node: Option<NodeName>,
     /// As `orders/0`, or the name of a whole topic.
     pub partition: Option<String>,
@@ -207,6 +223,7 @@ pub struct Excused {
 }
 
 impl Excused {
+    /// One that was in use between `from` and `to`.
     pub fn new(excuse: Excuse, node: Option<NodeName>, partition: Option<String>, from: Time, to: Time) -> Excused {
         Excused { excuse, node, partition, from, to }
     }

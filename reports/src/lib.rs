@@ -38,7 +38,7 @@ pub use file::{RunError, load, read_head, save};
 pub use findings::{Finding, FindingKind, findings, headline};
 pub use json::json;
 pub use names::Names;
-pub use page::{comparison_page, run_page};
+pub use page::{comparison_page, run_page, run_page_with_log};
 pub use perfetto::perfetto;
 pub use queues::redelivered;
 #[doc(hidden)]

@@ -64,9 +64,19 @@ const LEGEND: &str = "<summary>Legend</summary>\
 
 /// The page of a run. [`Run::scenario`] is only the base of `scenario`.
 pub fn run_page(scenario: &Spec, run: &Run, history: &History) -> String {
+    run_page_with_log(scenario, run, history, &[])
+}
+
+/// The same, with the lines that the user's applications have logged.
+pub fn run_page_with_log(scenario: &Spec, run: &Run, history: &History, log: &[String]) -> String {
     let findings = findings(run, history);
     let view = View::of(run, history, &findings);
-    let body = html! { main { (article(scenario, run, &findings, &view, Layout::Single, LINKS[0])) } };
+    let body = html! {
+        main {
+            (article(scenario, run, &findings, &view, Layout::Single, LINKS[0]))
+            @if !log.is_empty() { details { summary { "Log of the applications" } pre { (log.join("\n")) } } }
+        }
+    };
     document(&run.scenario.title, view.opens_at.map(|event| (LINKS[0], event)), body, &[view])
 }
 

@@ -28,6 +28,8 @@ const ALLOWED: &[(&str, &str)] = &[
          reports trial",
     ),
     ("evidence", "model"),
+    ("examples/mistakes", "campaigns"),
+    ("examples/orders", "campaigns client"),
     ("examples/outbox", "campaigns"),
     ("examples/own-tale", "evidence scenarios trial"),
     ("invariants", "model evidence"),
@@ -53,7 +55,7 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "trial/runner",
         "model protocol host client security server storage evidence sim sim-server scenarios invariants reports \
-         conform",
+         audit conform",
     ),
     ("trial/sim-server", "server sim"),
     ("trial/tracer", ""),
@@ -217,7 +219,7 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
 fn a_crate_that_simulates_its_own_code_builds_no_gateway() {
     let names = dependency_tree(&["--package", "outbox", "--edges", "normal,build,dev"]);
     assert!(names.contains("server"), "the tree is incomplete");
-    for name in ["gateway", "audit", "tracer", "rustls", "owo-colors"] {
+    for name in ["gateway", "tracer", "rustls", "owo-colors"] {
         assert!(!names.contains(name), "examples/outbox depends on {name}");
     }
 }

@@ -101,8 +101,8 @@
 //!     let (config, timeout) = (ProducerConfig::new(config), Duration::from_secs(10));
 //!     let mut producer = TransactionalProducer::begin(host, config, "transfers", timeout).await?;
 //!     // The commit waits for both records, and fails if either does.
-//!     drop(producer.send(&"debits".into(), None, Message::new("alice 5")));
-//!     drop(producer.send(&"credits".into(), None, Message::new("bob 5")));
+//!     drop(producer.send(&"debits".into(), None, Message::new("account 1: 5")));
+//!     drop(producer.send(&"credits".into(), None, Message::new("account 2: 5")));
 //!     let result = producer.commit().await;
 //!     if result == Err(TransactionError::MustAbort) {
 //!         producer.abort().await?;

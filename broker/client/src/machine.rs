@@ -1,8 +1,8 @@
 //! The machine that a client runs on: its network, disk, clocks, tasks and randomness.
 //!
 //! Write a service as a function that is generic over [`Host`]. Pass it a [`RealHost`] in production, and the
-//! simulator's host in tests. A simulation only controls what goes through the host, so use [`Host::sleep`], [`spawn`],
-//! [`timeout`] and [`Host::disk`] instead of their equivalents in tokio and `std`.
+//! simulator's host in tests. A simulation also controls tokio's tasks and timers and the clocks of `std`, but files
+//! must go through [`Host::disk`].
 
 pub use bytes::BytesMut;
 pub use host::real::{RealConnection, RealDisk, RealFile, RealHost, RealListener, RealReader, RealWriter};

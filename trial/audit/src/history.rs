@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use evidence::{Acks, Action, Claims, History, Key, MicroOperation, Offsets, Operation, Outcome, Process, Value};
 use model::Time;
+use protocol::records::Record;
 
 use crate::findings::sequences::conflicts;
 use crate::logs::Logs;
@@ -15,12 +16,31 @@ use crate::names::error_name;
 use crate::traffic::{self, Partition, Read, Send, Traffic, Transaction, TransactionState};
 
 /// Above the values of simulated clients.
-const FIRST_VALUE: i64 = 1 << 52;
+const FIRST_VALUE: i64 = (1 << 52) + 1;
 /// The process that reads the logs at the end.
-const AUDITOR: &str = "final read";
+pub const FINAL_READ: &str = "final read";
+
+/// A record that an external client has sent, and the value that stands for it in the history.
+#[derive(Debug)]
+pub struct Alias {
+    pub key: Key,
+    /// None if neither a response nor a read has shown it.
+    pub offset: Option<i64>,
+    pub record: Record,
+    pub value: i64,
+}
 
 /// `is_shared` tells the topics that simulated clients write to. Their records are left out of the polls.
 pub fn history(traffic: &Traffic, logs: Option<&Logs>, is_shared: &dyn Fn(&str) -> bool) -> History {
+    history_with_aliases(traffic, logs, is_shared).0
+}
+
+/// The same, with what it takes to recognize its records in the polls of simulated clients.
+pub fn history_with_aliases(
+    traffic: &Traffic,
+    logs: Option<&Logs>,
+    is_shared: &dyn Fn(&str) -> bool,
+) -> (History, Vec<Alias>) {
     let (lines, slots, values) = Default::default();
     let mut builder = Builder { traffic, topics: traffic.topics(), lines, slots, values };
     builder.sends();
@@ -33,7 +53,7 @@ pub fn history(traffic: &Traffic, logs: Option<&Logs>, is_shared: &dyn Fn(&str) 
     let acks = if traffic.sends.iter().any(|send| send.acks == 1) { Acks::Leader } else { Acks::All };
     let mut history = History::new(Claims { acks, ..Claims::default() });
     history.merge(builder.lines);
-    history
+    (history, builder.values.aliases)
 }
 
 struct Builder<'a> {
@@ -53,7 +73,8 @@ struct Slots {
 
 #[derive(Default)]
 struct Values<'a> {
-    count: i64,
+    /// In the order of their values.
+    aliases: Vec<Alias>,
     /// By partition, offset and hash.
     placed: BTreeMap<(&'a Partition, i64, u64), i64>,
     /// By partition and hash: records that may have been written at an unknown offset.
@@ -179,7 +200,7 @@ impl<'a> Builder<'a> {
                 let offsets = offsets.iter().map(|(partition, offset)| (key(partition), *offset)).collect();
                 Action::Committed(Offsets { group: group.clone(), offsets })
             });
-        let process = Process::Name(AUDITOR.into());
+        let process = Process::Name(FINAL_READ.into());
         for action in committed.chain([Action::End(ends.collect()), Action::Assign(polled.keys().cloned().collect())]) {
             self.push(&process, logs.at, Outcome::Invoke, action.clone());
             self.push(&process, logs.at, Outcome::Ok, action);
@@ -236,8 +257,9 @@ impl<'a> Values<'a> {
     fn add(&mut self, send: &'a Send, base_offset: Option<i64>) -> Vec<MicroOperation> {
         let key = key(&send.partition);
         let add = |(place, record): (i64, &traffic::Hashed)| {
-            self.count += 1;
-            let (value, offset) = (FIRST_VALUE + self.count, base_offset.map(|base| base.saturating_add(place)));
+            let value = FIRST_VALUE + self.aliases.len() as i64;
+            let offset = base_offset.map(|base| base.saturating_add(place));
+            self.aliases.push(Alias { key: key.clone(), offset, record: record.record.clone(), value });
             match offset {
                 Some(offset) => _ = self.placed.insert((&send.partition, offset, record.hash), value),
                 None => self.in_doubt.entry((&send.partition, record.hash)).or_default().push_back(value),
@@ -258,9 +280,11 @@ impl<'a> Values<'a> {
         let stored = stored
             .flat_map(|(partition, log)| log.records.iter().map(move |(offset, one)| (partition, *offset, one.hash)));
         let unknown: BTreeSet<_> = read.chain(stored).filter(|place| !self.placed.contains_key(place)).collect();
-        for place @ (partition, _, hash) in unknown {
-            let value = self.in_doubt.get_mut(&(partition, hash)).and_then(VecDeque::pop_front);
-            self.placed.extend(value.map(|value| (place, value)));
+        for place @ (partition, offset, hash) in unknown {
+            if let Some(value) = self.in_doubt.get_mut(&(partition, hash)).and_then(VecDeque::pop_front) {
+                self.placed.insert(place, value);
+                self.aliases[(value - FIRST_VALUE) as usize].offset = Some(offset);
+            }
         }
     }
 

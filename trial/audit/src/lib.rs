@@ -65,3 +65,9 @@ pub use released::*;
 pub use tap::{Observed, Origin, Tap};
 pub use traffic::{InjectedFault, Partition, Traffic};
 pub use trigger::Trigger;
+
+/// What only the runner needs.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::history::{Alias, FINAL_READ, history_with_aliases};
+}

@@ -211,6 +211,16 @@ impl Traffic {
         self.clients.iter().any(|client| !client.is_feed)
     }
 
+    /// Whether there was more traffic than is kept, so that it is empty.
+    pub fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// The topics that a client has asked to delete.
+    pub fn deleted_topics(&self) -> &BTreeSet<Arc<str>> {
+        &self.deleted_topics
+    }
+
     /// Whether a client has sent this request.
     pub fn uses(&self, api: Key) -> bool {
         self.exchanges.iter().any(|exchange| exchange.api == api)

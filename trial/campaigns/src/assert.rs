@@ -44,6 +44,12 @@ pub(crate) const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
 ///
 /// # Panics
 /// If the file cannot be read or a run fails. The message ends with an explanation and the replay command.
+///
+/// # Examples
+/// ```
+/// # use campaigns as trial;
+/// trial::assert_scenario("scenarios/orders.toml");
+/// ```
 pub fn assert_scenario(path: impl AsRef<Path>) {
     assert_scenario_seeds(path, 1..=1);
 }
@@ -52,6 +58,12 @@ pub fn assert_scenario(path: impl AsRef<Path>) {
 ///
 /// # Panics
 /// As [`assert_scenario`].
+///
+/// # Examples
+/// ```
+/// # use campaigns as trial;
+/// trial::assert_scenario_seeds("scenarios/orders.toml", 1..=2);
+/// ```
 pub fn assert_scenario_seeds(path: impl AsRef<Path>, seeds: RangeInclusive<u64>) {
     assert_scenario_with(path, seeds, |_| Ok(()));
 }
@@ -60,6 +72,15 @@ pub fn assert_scenario_seeds(path: impl AsRef<Path>, seeds: RangeInclusive<u64>)
 ///
 /// # Panics
 /// As [`assert_scenario`].
+///
+/// # Examples
+/// ```
+/// # use campaigns as trial;
+/// trial::assert_scenario_with("scenarios/orders.toml", 1..=1, |finished| match finished.run.stats.acknowledged {
+///     10 => Ok(()),
+///     count => Err(format!("{count} records were acknowledged")),
+/// });
+/// ```
 pub fn assert_scenario_with(
     path: impl AsRef<Path>,
     seeds: RangeInclusive<u64>,
@@ -96,6 +117,12 @@ pub fn assert_scenario_with(
 ///
 /// # Panics
 /// As [`assert_scenario`].
+///
+/// # Examples
+/// ```
+/// # use campaigns as trial;
+/// trial::assert_random(trial::scenarios::Profile::Network, 1..=1);
+/// ```
 pub fn assert_random(profile: Profile, seeds: RangeInclusive<u64>) {
     Seeds::new(seeds, None).for_each(|seed| {
         let options = Options { source: "random".into(), ..Options::default() };

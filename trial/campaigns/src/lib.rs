@@ -2,6 +2,12 @@
 //!
 //! `trial` re-exports all of this, and adds the gateway for real processes. A crate that needs no gateway builds faster
 //! with `trial = { package = "campaigns", … }`. The hidden modules serve the `trial` binary, and are no API.
+//!
+//! Start with [`Simulation`]. Your code gets a [`Context`], talks to the brokers with [`client`], and may use tokio's
+//! tasks and timers. [`assert_scenario`] runs a scenario file without code of your own. Build with
+//! `--cfg madsim --cfg tokio_unstable`, as the crate that `trial new` creates does.
+
+#![warn(missing_docs)]
 
 mod assert;
 #[doc(hidden)]
@@ -34,17 +40,26 @@ pub mod why;
 pub mod workers;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
-pub use model::Bug;
+pub use model::{Bug, Offset, Time, Timestamp};
 pub use released::*;
 pub use runner::workload::application::{ApplicationResult, Context, Emitted, Observed};
-pub use runner::{Finished, StepFault};
+pub use runner::{Finished, Reason, StepFault};
 pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_spec};
 pub use simulation::{Explore, FailedRun, Simulation};
-pub use {client, scenarios};
+pub use {client, evidence, scenarios};
 
 /// The types and traits behind a [`Context`].
 pub mod machine {
+    pub use client::machine::*;
     pub use host::{Disk, File, Host};
     pub use runner::workload::application::{TcpListener, TcpStream};
-    pub use sim::{SimDisk, SimFile, SimHost};
+    pub use sim::{SimConnection, SimDisk, SimFile, SimHost, SimListener, SimReader, SimWriter};
+}
+
+/// The parts of a [`Finished`] run. Its trace and history are in [`evidence`].
+pub mod results {
+    pub use invariants::{Clue, Clues, Outcome, StateChange, Verdict, Violation};
+    pub use reports::{CoordinatorStates, Run, Stats};
+    pub use runner::{BranchResults, Fork, Placements, Records};
+    pub use sim::{Randomness, Recording, Tally};
 }

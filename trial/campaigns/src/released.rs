@@ -9,8 +9,11 @@ use crate::{Failure, Seen, ShrinkLimits, shrink_spec};
 /// [`Shrunk`](crate::Shrunk) for a [`Scenario`].
 #[derive(Clone, Debug)]
 pub struct Small {
+    /// Its `seed` is the one that fails.
     pub scenario: Scenario,
+    /// The invariant or expectation that fails.
     pub reason: Reason,
+    /// How many runs the search took.
     pub runs: u32,
 }
 

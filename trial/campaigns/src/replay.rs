@@ -4,7 +4,7 @@ use std::path::Path;
 
 use invariants::Clue;
 use model::Bug;
-use runner::workload::application::UserCode;
+use runner::workload::application::{ApplicationOptions, UserCode};
 use runner::{Branch, Finished, Fork, Options, Placements, Reason, Runner};
 use scenarios::{Expect, Spec};
 use serde::{Deserialize, Serialize};
@@ -17,11 +17,19 @@ pub struct Replay {
     pub options: Options,
     pub forks: Vec<Fork>,
     pub(crate) code: UserCode,
+    pub(crate) applications: ApplicationOptions,
 }
 
 impl Replay {
     pub fn new(scenario: Spec, seed: u64, options: Options) -> Replay {
-        Replay { scenario, seed, options, forks: Vec::new(), code: UserCode::default() }
+        Replay {
+            scenario,
+            seed,
+            options,
+            forks: Vec::new(),
+            code: UserCode::default(),
+            applications: ApplicationOptions::default(),
+        }
     }
 
     /// Its own forks, and then these.
@@ -30,7 +38,12 @@ impl Replay {
     }
 
     pub fn run(&self, branch: &Branch) -> Finished {
-        Runner::new(&self.scenario).options(&self.options).branch(branch).code(&self.code).run(self.seed)
+        Runner::new(&self.scenario)
+            .options(&self.options)
+            .branch(branch)
+            .code(&self.code)
+            .application_options(&self.applications)
+            .run(self.seed)
     }
 }
 

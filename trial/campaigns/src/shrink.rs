@@ -22,7 +22,9 @@ const OTHER_SEEDS: u64 = 2;
 /// When shrinking stops.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkLimits {
+    /// After this many runs.
     pub runs: u32,
+    /// After this much real time.
     pub time: Duration,
 }
 
@@ -68,7 +70,9 @@ pub struct Seen {
 /// A failed run, with its first reason.
 #[derive(Clone, Debug)]
 pub struct Failure {
+    /// The seed of the run.
     pub seed: u64,
+    /// The invariant or expectation that fails.
     pub reason: Reason,
     detail: String,
     happened: Vec<Happened>,
@@ -92,8 +96,11 @@ impl Failure {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Shrunk {
+    /// Its `seed` is the one that fails.
     pub scenario: Spec,
+    /// The invariant or expectation that fails.
     pub reason: Reason,
+    /// How many runs the search took.
     pub runs: u32,
 }
 
@@ -101,6 +108,9 @@ pub struct Shrunk {
 ///
 /// # Errors
 /// The first that `run` gives.
+///
+/// # Examples
+/// [`FailedRun::shrink`](crate::FailedRun::shrink) calls it for a [`Simulation`](crate::Simulation).
 pub fn shrink_spec<E>(
     scenario: Spec,
     failure: Failure,

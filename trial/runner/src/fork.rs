@@ -13,7 +13,7 @@ use std::str::FromStr;
 
 use model::{Bug, Time};
 use serde::{Deserialize, Serialize};
-use sim::Randomness;
+use sim::{Randomness, Survivors};
 
 /// One change to a run. An `event` is an index of the trace, and the change follows that event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -32,20 +32,81 @@ pub enum Fork {
 /// A fault that hits the node which takes a step, just before the step takes effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StepFault {
+    /// The process is killed, and its written bytes stay.
     Crash,
+    /// The machine stops, and may lose what is not synced.
     PowerLoss,
     /// The write or sync returns an I/O error.
     DiskError,
     /// The message is not delivered, and its connection is reset.
     LostMessage,
-    /// The node is partitioned from all others.
+    /// The node is partitioned from all others. An application is also paused, and cut off from the other applications.
     Isolation,
+}
+
+/// A form of a [`StepFault`] that is placed only in the user's applications.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Variant {
+    Plain,
+    Keeps(Survivors),
+    /// It outlasts the usual timeouts, as the next two do.
+    Long,
+    Pause,
+    /// The instance is cut off from other applications, and still reaches the brokers.
+    Split,
+}
+
+/// `Fork` and `StepFault` are released and cannot grow. So the top byte of a step holds a position in this list, from 1.
+const VARIANTS: [(&str, StepFault, Variant); 7] = [
+    ("none-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::None)),
+    ("all-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::All)),
+    ("names-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::Names)),
+    ("long crash", StepFault::Crash, Variant::Long),
+    ("long isolation", StepFault::Isolation, Variant::Long),
+    ("pause", StepFault::Isolation, Variant::Pause),
+    ("split", StepFault::Isolation, Variant::Split),
+];
+const VARIANT_SHIFT: u32 = 56;
+
+/// A [`Fork::Step`], decoded.
+#[derive(Clone, Copy)]
+pub(crate) struct Placed {
+    pub(crate) step: u64,
+    pub(crate) name: &'static str,
+    pub(crate) fault: StepFault,
+    pub(crate) variant: Variant,
+}
+
+impl Variant {
+    pub(crate) fn is_long(self) -> bool {
+        matches!(self, Variant::Long | Variant::Pause | Variant::Split)
+    }
+}
+
+impl Fork {
+    pub(crate) fn placed(&self) -> Option<Placed> {
+        let &Fork::Step { step, fault } = self else { return None };
+        let variant = VARIANTS.get(((step >> VARIANT_SHIFT) as usize).wrapping_sub(1));
+        Some(match variant.filter(|(_, own, _)| *own == fault) {
+            Some(&(name, _, variant)) => Placed { step: step % (1 << VARIANT_SHIFT), name, fault, variant },
+            None => Placed { step, name: fault.name(), fault, variant: Variant::Plain },
+        })
+    }
+
+    /// The forks of this step whose variant is `wanted`.
+    pub(crate) fn variants(step: u64, wanted: impl Fn(Placed) -> bool) -> impl Iterator<Item = Fork> {
+        let all = (1..)
+            .zip(VARIANTS)
+            .map(move |(place, (_, fault, _))| Fork::Step { step: step | place << VARIANT_SHIFT, fault });
+        all.filter(move |fork| fork.placed().is_some_and(&wanted))
+    }
 }
 
 /// The forks of a run, and what to observe in it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Branch {
+    /// In any order.
     pub forks: Vec<Fork>,
     /// Ends the run at its first event after this time.
     pub until: Option<Time>,
@@ -64,15 +125,18 @@ pub struct Branch {
 }
 
 impl Branch {
+    /// Only these forks.
     pub fn of(forks: Vec<Fork>) -> Branch {
         Branch { forks, ..Branch::default() }
     }
 }
 
 impl StepFault {
+    /// Every kind.
     pub const ALL: [StepFault; 5] =
         [StepFault::Crash, StepFault::PowerLoss, StepFault::DiskError, StepFault::LostMessage, StepFault::Isolation];
 
+    /// As a fork writes it.
     pub fn name(self) -> &'static str {
         match self {
             StepFault::Crash => "crash",
@@ -102,7 +166,11 @@ impl FromStr for Fork {
         let number = |text: &str| text.parse::<u64>().map_err(|_| format!("{text:?} is not a number; {}", usage()));
         let (place, change) = text.split_once(':').ok_or_else(usage)?;
         let event = match *place.split_whitespace().collect::<Vec<_>>() {
-            ["step", step] => return Ok(Fork::Step { step: number(step)?, fault: change.trim().parse()? }),
+            ["step", step] => {
+                let (step, name) = (number(step)?, change.trim());
+                let variant = Fork::variants(step, |placed| placed.name == name).next();
+                return variant.map_or_else(|| Ok(Fork::Step { step, fault: name.parse()? }), Ok);
+            }
             ["event", event] | [event] => number(event)?,
             _ => return Err(usage()),
         };
@@ -131,7 +199,9 @@ impl fmt::Display for Fork {
             }
             Fork::NoMoreFaults { event } => write!(f, "event {event}: no more faults"),
             Fork::Fault { event, words } => write!(f, "event {event}: {words}"),
-            Fork::Step { step, fault } => write!(f, "step {step}: {}", fault.name()),
+            Fork::Step { .. } => {
+                self.placed().map_or(Ok(()), |Placed { step, name, .. }| write!(f, "step {step}: {name}"))
+            }
         }
     }
 }
@@ -162,6 +232,8 @@ mod tests {
             "event 12: no more faults",
             "event 12: slow { of = \"broker 1\", latency = \"200ms\" } for 5s",
             "step 77: power loss",
+            "step 77: names-kept power loss",
+            "step 77: pause",
         ] {
             assert_eq!(text.parse::<Fork>().unwrap().to_string(), text);
         }

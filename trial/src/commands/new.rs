@@ -13,9 +13,9 @@ const PACKAGE: &str = env!("CARGO_PKG_NAME");
 
 const LIBRARY: &str = "//! Your code goes here. `tests/outbox.rs` shows how to run it in a simulation.\n";
 
-const CONFIG: &str = r#"# The simulator is built on madsim, which needs this flag.
+const CONFIG: &str = r#"# The simulator needs the first flag. With the second, the seed decides `tokio::select!`.
 [build]
-rustflags = ["--cfg", "madsim"]
+rustflags = ["--cfg", "madsim", "--cfg", "tokio_unstable"]
 "#;
 
 const SCENARIO: &str = r#"title   = "The leader loses power while orders come in"
@@ -84,7 +84,7 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
          # The simulator alone. For real clients and processes, see docs/own-repository.md.\n\
          trial = {{ {source} }}\n\
          serde = {{ version = \"1\", features = [\"derive\"] }}\n\
-         tokio = {{ version = \"1\", features = [\"io-util\", \"macros\"] }}\n\n\
+         tokio = {{ version = \"1\", features = [\"io-util\", \"macros\", \"rt\", \"sync\", \"time\"] }}\n\n\
          # Simulated clusters are slow without optimization.\n[profile.test]\nopt-level = 1\n\n[workspace]\n"
     );
     for (file, text) in [

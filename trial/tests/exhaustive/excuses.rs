@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use evidence::{Excuse, ExcuseKind};
+use evidence::{Action, Excuse, ExcuseKind, MicroOperation};
 use runner::Runner;
+use runner::driver;
 use scenarios::{Profile, Spec, catalogue, with_exclusions};
 use trial::Options;
 
@@ -152,8 +153,17 @@ fn every_excuse_applies_somewhere() {
             used.extend(excuses.into_iter().map(|one| one.excuse));
         }
     }
-    let own_code = trial::Simulation::new(scenario(producers)).application("writer", crate::own_code::write_order);
-    used.extend(own_code.run(1).unwrap().branch.excuses.into_iter().map(|one| one.excuse));
+    // As `trial serve` without a tap: the scenario's consumer reads a record that is in no history.
+    let served = scenario(r#"cluster.duration = "2s""#);
+    let clients = driver::Clients::External { epoch: sim::WORLD_EPOCH };
+    let untapped = driver::simulate_on(None, &served, 1, &Options::default(), clients, async |simulation| {
+        let (recorder, now, key) = (&simulation.recorder, simulation.world.now(), evidence::Key::new("orders", 0));
+        let (process, polled) = (recorder.process(), MicroOperation::Polled([(key, vec![(0, 7.into())])].into()));
+        recorder.invoke(now, process, Action::Poll(vec![MicroOperation::Poll]));
+        recorder.ok(now, process, Action::Poll(vec![polled]));
+        Ok(())
+    });
+    used.extend(untapped.branch.excuses.into_iter().map(|one| one.excuse));
     // Other tests show that these are needed.
     used.extend(crate::ledger::explained().into_iter().map(|(excuse, _)| excuse));
     // These need a history without a trace, or a rare race. The tests of `invariants` have both.

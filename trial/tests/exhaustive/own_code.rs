@@ -9,19 +9,19 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use trial::machine::Disk;
 use trial::{ApplicationResult, Context, Observed, Simulation};
 
-const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
 fn parse(more: &str) -> Result<Spec, scenarios::ScenarioError> {
     let start = "title = 'Own code'\nteaches = 'Nothing.'\ncluster.duration = '4s'\ntopics = [{ name = 'orders' }]";
     Spec::parse("own.toml", &format!("{start}\n{more}\n[[applications]]\nname = 'billing'"))
 }
 
-fn simulation(more: &str) -> Simulation {
+pub(crate) fn simulation(more: &str) -> Simulation {
     Simulation::new(parse(more).unwrap())
 }
 
 #[track_caller]
-fn assert_fails(simulation: Simulation, parts: &[&str]) {
+pub(crate) fn assert_fails(simulation: Simulation, parts: &[&str]) {
     let message = simulation.run(1).map(drop).unwrap_err().to_string();
     assert!(parts.iter().all(|part| message.contains(part)), "{message}");
 }
@@ -93,13 +93,10 @@ fn a_group_of_applications_reads_what_the_scenario_writes_under_random_faults() 
             out_of_range: client::OutOfRange::Earliest,
             ..ConsumerConfig::new(context.client_config())
         };
-        // A JoinGroup whose connection dies silently waits for the poll interval, which must fit into the drain.
-        let group =
-            GroupConfig { session_timeout: 6 * SECOND, poll_interval_max: 10 * SECOND, ..GroupConfig::new("readers") };
+        let group = GroupConfig::new("readers");
         let mut consumer = GroupConsumer::new(context.host().clone(), config, group, &["orders".into()]);
         loop {
             let batches = consumer.poll(SECOND).await?;
-            consumer.take_changes();
             batches.iter().flat_map(|batch| &batch.records).for_each(|record| context.emit(record.offset.0));
         }
     };
@@ -219,6 +216,7 @@ fn an_application_that_does_not_work_never_passes() {
 fn an_impossible_fault_of_an_application_is_refused() {
     for (fault, message) in [
         ("crash = 'application biling'", "there is no application biling"),
+        ("crash = 'application billing.2'", "there is no application billing.2"),
         ("bit_rot = { of = 'application billing' }", "needs the log directories"),
         ("roll = { of = 'application billing' }", "not a broker"),
     ] {

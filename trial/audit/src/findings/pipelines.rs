@@ -99,6 +99,14 @@ impl<'a> Matched<'a> {
     }
 }
 
+impl Pipeline {
+    /// False if the run has given it nothing to judge: no input, or none that passed its filter.
+    pub fn has_input(&self, traffic: &Traffic, logs: &Logs) -> bool {
+        let has_records = |topic: &String| !logs.committed_records(traffic, topic).is_empty();
+        self.outputs.iter().any(has_records) || 0 < *self.times.start() && has_records(&self.input)
+    }
+}
+
 fn by_id<'a>(
     records: impl IntoIterator<Item = <Records<'a> as IntoIterator>::Item>,
     id: &Id,

@@ -6,8 +6,14 @@ use sim::digest::{Kind, Record};
 
 use crate::replay::Replay;
 
-pub(super) const REMEDY: &str = "Look for state that outlives a run (a static, or a value that a closure captured), \
-    and for real files or sockets";
+pub(super) fn remedy() -> String {
+    let flag = "`tokio::select!` without `biased;` and `tokio::sync::watch` choose at random in this build. Add \
+        \"--cfg\", \"tokio_unstable\" to the rustflags in .cargo/config.toml, so that the seed decides.\n";
+    let causes = "Look for state that outlives a run (a static, or a value that a closure captured), real files, threads \
+        of a global pool, task ids and addresses. The seed also does not reach `getrandom` 0.2 (`rand` 0.8), `fastrand`, \
+        `ahash` and `foldhash` (`hashbrown`): seed them with `Context::random`, or use the maps of `std`";
+    [if cfg!(tokio_unstable) { "" } else { flag }, causes].concat()
+}
 
 pub(super) fn record(replay: &Replay) -> Finished {
     let mut replay = replay.clone();
@@ -20,7 +26,7 @@ pub(super) fn difference(one: &Finished, other: &Finished) -> Option<String> {
     let (first, second) = (one.recording.as_ref()?, other.recording.as_ref()?);
     let Some(mut difference) = first.first_difference(second) else {
         let (verdict, _) = one.run.verdicts.iter().zip(&other.run.verdicts).find(|(a, b)| a.outcome != b.outcome)?;
-        return Some(format!("the invariant {:?} is not deterministic. {REMEDY}", verdict.promise));
+        return Some(format!("the invariant {:?} is not deterministic. {}", verdict.promise, remedy()));
     };
     let index = difference.index as usize;
     let application =
@@ -40,7 +46,7 @@ pub(super) fn difference(one: &Finished, other: &Finished) -> Option<String> {
         let entry = noted.and_then(|record| finished.run.entry(record.numbers[1]));
         *side = entry.and_then(describe).or(side.take());
     }
-    Some(format!("{subject} is not deterministic: with one seed, {difference}\n{REMEDY}"))
+    Some(format!("{subject} is not deterministic: with one seed, {difference}\n{}", remedy()))
 }
 
 fn describe(entry: &Entry) -> Option<String> {

@@ -2,13 +2,14 @@
 
 use std::convert::Infallible;
 use std::fmt;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use evidence::What;
 use runner::{Branch, Finished, Fork};
 
-use super::{determinism, threads};
-use crate::assert::{SHRINK_DEFAULT, explain, seen};
+use super::{determinism, log, threads};
+use crate::assert::{SHRINK_DEFAULT, explain, seen, test_command};
 use crate::replay::Replay;
 use crate::shrink::{Failure, ShrinkLimits, shrink_spec};
 use crate::why::Inquiry;
@@ -16,17 +17,34 @@ use crate::why::Inquiry;
 /// Enough to tell a failure in most forks from one in few.
 const FORKS_PER_EVENT: u64 = 6;
 const FAULTS_SHOWN_MAX: usize = 10;
+const LOG_LINES_SHOWN_MAX: usize = 12;
 
 /// A run that violated an invariant, missed an expectation, or was not deterministic.
+///
+/// ```
+/// # use campaigns as trial;
+/// let simulation = trial::Simulation::from_file("scenarios/orders.toml").plant(trial::Bug::AckWrongOffset);
+/// let failed = simulation.run(1).unwrap_err().shrink();
+/// assert!(failed.to_string().contains("The shrunk scenario"));
+/// assert!(failed.report().contains("<html"));
+/// ```
 pub struct FailedRun {
     replay: Box<Replay>,
     finished: Box<Finished>,
     /// Why the run cannot be repeated. Its verdicts then mean little.
     obstacle: Option<String>,
     is_shrunk: bool,
+    /// The seed before any shrinking, and the command that repeats the test with it.
+    origin: Box<(u64, String)>,
+    log: OnceLock<Vec<String>>,
 }
 
 impl FailedRun {
+    fn new(replay: Replay, finished: Finished, obstacle: Option<String>) -> FailedRun {
+        let (origin, log) = (Box::new((replay.seed, test_command(replay.seed))), OnceLock::new());
+        FailedRun { replay: replay.into(), finished: finished.into(), obstacle, is_shrunk: false, origin, log }
+    }
+
     /// Runs it twice. `call` tells the user how to repeat it.
     pub(super) fn check(replay: Replay, call: String) -> Result<Finished, FailedRun> {
         let first = determinism::record(&replay);
@@ -41,12 +59,13 @@ impl FailedRun {
         if obstacle.is_none() && first.is_as_expected() {
             return Ok(first);
         }
-        Err(FailedRun { replay: replay.into(), finished: first.into(), obstacle, is_shrunk: false })
+        Err(FailedRun::new(replay, first, obstacle))
     }
 
     pub(super) fn unrepeatable(replay: Replay, passed: Finished) -> FailedRun {
-        let obstacle = format!("a run is not deterministic: it failed once, and then passed. {}", determinism::REMEDY);
-        FailedRun { replay: replay.into(), finished: passed.into(), obstacle: Some(obstacle), is_shrunk: false }
+        let obstacle =
+            format!("a run is not deterministic: it failed once, and then passed. {}", determinism::remedy());
+        FailedRun::new(replay, passed, Some(obstacle))
     }
 
     /// Its scenario, seed, verdicts and trace.
@@ -59,9 +78,16 @@ impl FailedRun {
         self.replay.forks.iter().map(Fork::to_string).collect()
     }
 
-    /// The run as one HTML page.
+    /// What the applications have logged with `tracing`, from level `DEBUG` up: the last 50,000 events. The first call
+    /// repeats the run.
+    pub fn log(&self) -> &[String] {
+        let has_applications = !self.replay.code.applications.is_empty();
+        self.log.get_or_init(|| if has_applications { log::capture(&self.replay) } else { Vec::new() })
+    }
+
+    /// The run as one HTML page, with its [log](Self::log).
     pub fn report(&self) -> String {
-        reports::run_page(&self.finished.scenario, &self.finished.run, &self.finished.history)
+        reports::run_page_with_log(&self.finished.scenario, &self.finished.run, &self.finished.history, self.log())
     }
 
     /// The same failure in the smallest scenario that is found within `TRIAL_SHRINK`, by default ten seconds. A run
@@ -82,7 +108,7 @@ impl FailedRun {
         });
         let seed = shrunk.scenario.seed.unwrap_or(self.replay.seed);
         match FailedRun::check(with(shrunk.scenario, seed), self.finished.run.replay.clone()) {
-            Err(smaller) => FailedRun { is_shrunk: true, ..smaller },
+            Err(smaller) => FailedRun { is_shrunk: true, origin: self.origin, ..smaller },
             Ok(_) => self,
         }
     }
@@ -120,7 +146,22 @@ impl fmt::Display for FailedRun {
         if let more @ 1.. = faults.count() {
             writeln!(f, "          and {more} more")?;
         }
+        let (earlier, last) = self.log().split_at(self.log().len().saturating_sub(LOG_LINES_SHOWN_MAX));
+        if !earlier.is_empty() {
+            writeln!(
+                f,
+                "  log     the last {} of {} lines; .log() and .report() have all",
+                last.len(),
+                self.log().len()
+            )?;
+        }
+        last.iter().try_for_each(|line| writeln!(f, "  log     {line}"))?;
+        let (seed, command) = &*self.origin;
+        writeln!(f, "  seed    {seed}")?;
         writeln!(f, "  replay  {}", run.replay)?;
+        if *command != run.replay {
+            writeln!(f, "  test    {command}")?;
+        }
         if self.is_shrunk {
             write!(f, "\nThe shrunk scenario, for .run({}):\n\n{}", run.seed, scenario.to_toml())?;
         }

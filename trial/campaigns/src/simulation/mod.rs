@@ -2,6 +2,7 @@
 
 mod determinism;
 mod failed;
+mod log;
 mod threads;
 
 use std::ops::RangeInclusive;
@@ -9,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use model::Bug;
-use runner::workload::application::{ApplicationResult, Context, Observed, UserCode};
+use runner::workload::application::{ApplicationOptions, ApplicationResult, Context, Observed, UserCode};
 use runner::{Finished, Fork, Options, StepFault};
 use scenarios::{Application, INVARIANTS, Spec};
 
@@ -20,16 +21,55 @@ use crate::explore::{Coverage, explore};
 use crate::replay::{Replay, without_expectations};
 use crate::shard::Shard;
 
-/// A scenario with your own applications and invariants. `docs/own-code.md` has an example.
+/// A scenario with your own applications and invariants. `docs/own-code.md` is the manual.
 ///
 /// Each search returns a [`FailedRun`] for its first failure, which prints well from `unwrap` or from a test that
 /// returns it. Each also runs one seed twice, and fails if the two runs differ.
+///
+/// ```
+/// use std::time::Duration;
+///
+/// use trial::client::Message;
+/// use trial::scenarios::Spec;
+/// use trial::{ApplicationResult, Context, Explore, Simulation, StepFault};
+/// # use campaigns as trial;
+///
+/// /// It confirms an order before the brokers have it.
+/// async fn shop(context: Context) -> ApplicationResult {
+///     let (producer, order) = (context.producer(), context.random().to_string());
+///     let sent = tokio::spawn(producer.send(&"orders".into(), None, Message::new(order.clone())));
+///     context.emit(order);
+///     tokio::time::timeout(Duration::from_secs(5), sent).await???;
+///     Ok(())
+/// }
+///
+/// let text = "
+///     title = 'One order'
+///     teaches = 'A confirmed order must be stored.'
+///     cluster.duration = '1s'
+///     topics = [{ name = 'orders' }]
+///     applications = [{ name = 'shop' }]";
+/// let simulation = Simulation::new(Spec::parse("shop.toml", text)?)
+///     .application("shop", shop)
+///     .invariant("orders are stored", |run| {
+///         let is_complete = run.events::<String>().count() == run.records("orders").count();
+///         if is_complete { Ok(()) } else { Err("an order is lost".into()) }
+///     });
+///
+/// // Without a fault nothing is lost. A crash at the right step loses the order, and can be replayed.
+/// assert_eq!(simulation.run(1)?.run.stats.acknowledged, 1);
+/// let failed = simulation.explore_with(1, Explore::default().faults(&[StepFault::Crash])).unwrap_err();
+/// assert!(failed.to_string().contains("an order is lost"));
+/// assert!(simulation.replay(1, &failed.forks()).is_err());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone)]
 #[must_use = "nothing runs before `run`, `fuzz` or `explore` is called"]
 pub struct Simulation {
     scenario: Spec,
     source: String,
     code: UserCode,
+    applications: ApplicationOptions,
     plant: Option<Bug>,
 }
 
@@ -67,10 +107,19 @@ impl Explore {
 }
 
 impl Simulation {
+    /// A simulation of this scenario, without applications or invariants of your own.
     pub fn new(scenario: impl Into<Spec>) -> Simulation {
-        Simulation { scenario: scenario.into(), source: "simulation".into(), code: UserCode::default(), plant: None }
+        Simulation {
+            scenario: scenario.into(),
+            source: "simulation".into(),
+            code: UserCode::default(),
+            applications: ApplicationOptions::default(),
+            plant: None,
+        }
     }
 
+    /// The same from a scenario file. In `cargo test` a relative path starts at the folder of the crate.
+    ///
     /// # Panics
     /// If the file is not a valid scenario. The message has the place and the remedy.
     pub fn from_file(path: impl AsRef<Path>) -> Simulation {
@@ -112,6 +161,51 @@ impl Simulation {
         self
     }
 
+    /// Declares that the applications turn the records of one topic into those of another, so that missing, duplicate
+    /// and unexpected outputs fail a run. The text is that of `trial test --expect`, such as
+    /// `"orders -> invoices: exactly-once by value"` or `"orders -> invoices: at-least-once"`, which matches by key.
+    ///
+    /// ```
+    /// # use campaigns as trial;
+    /// use std::time::Duration;
+    ///
+    /// use trial::client::{ConsumerConfig, GroupConfig, GroupConsumer, Message};
+    ///
+    /// async fn billing(context: trial::Context) -> trial::ApplicationResult {
+    ///     let (producer, config) = (context.producer(), ConsumerConfig::new(context.client_config()));
+    ///     let group = GroupConfig::new("billing");
+    ///     let mut consumer = GroupConsumer::new(context.host().clone(), config, group, &["orders".into()]);
+    ///     loop {
+    ///         for order in consumer.poll(Duration::from_secs(1)).await?.into_iter().flat_map(|batch| batch.records) {
+    ///             let invoice = Message::new(order.record.value.unwrap_or_default());
+    ///             producer.send(&"invoices".into(), None, invoice).await?;
+    ///         }
+    ///     }
+    /// }
+    ///
+    /// let simulation = trial::Simulation::from_file("scenarios/orders.toml").application("billing", billing);
+    /// simulation.pipeline("orders -> invoices: at-least-once by value").run(1).unwrap();
+    /// ```
+    ///
+    /// # Panics
+    /// If the text cannot be parsed.
+    pub fn pipeline(mut self, text: &str) -> Simulation {
+        self.applications
+            .checks
+            .pipelines
+            .push(text.parse().unwrap_or_else(|error| panic!("invalid pipeline: {error}")));
+        self
+    }
+
+    /// Accepts a finding about the applications' requests, such as `"retry-duplicate"` if duplicates are harmless.
+    ///
+    /// # Panics
+    /// If there is no such finding. The message lists them.
+    pub fn allow(mut self, finding: &str) -> Simulation {
+        self.applications.allow(finding).unwrap_or_else(|error| panic!("{error}"));
+        self
+    }
+
     /// Plants a bug in every broker, to see whether your invariants notice it. `docs/bugs.md` lists the bugs.
     pub fn plant(self, bug: Bug) -> Simulation {
         Simulation { plant: Some(bug), ..self }
@@ -135,7 +229,8 @@ impl Simulation {
     pub fn replay(&self, seed: u64, forks: &[impl AsRef<str>]) -> Result<Finished, FailedRun> {
         let texts: Vec<&str> = forks.iter().map(AsRef::as_ref).collect();
         let parse = |text: &&str| text.parse().unwrap_or_else(|error| panic!("invalid fork {text:?}: {error}"));
-        let replay = Replay { forks: texts.iter().map(parse).collect(), ..self.searched(seed) };
+        let mut replay = Replay { forks: texts.iter().map(parse).collect(), ..self.searched(seed) };
+        replay.applications.may_lack_input = !texts.is_empty();
         let call = if texts.is_empty() { format!(".run({seed})") } else { format!(".replay({seed}, &{texts:?})") };
         FailedRun::check(replay, call)
     }
@@ -143,12 +238,22 @@ impl Simulation {
     /// Runs each seed with random faults of the applications, the clients, the brokers and the network, and shrinks the
     /// first failure. `TRIAL_SEED`, `TRIAL_SEEDS`, `TRIAL_BUDGET` and `TRIAL_SHRINK` apply.
     ///
+    /// ```
+    /// # use campaigns as trial;
+    /// trial::Simulation::from_file("scenarios/orders.toml").fuzz(1..=2).unwrap();
+    /// ```
+    ///
     /// # Errors
     /// As [`run`](Self::run).
     pub fn fuzz(&self, seeds: RangeInclusive<u64>) -> Result<(), FailedRun> {
         let scenario = without_expectations(self.scenario.clone());
         for (index, seed) in Seeds::new(seeds, None).enumerate() {
-            let replay = self.replay_of(scenario.with_random_faults(seed), seed);
+            if index == 0 && !self.applications.checks.is_empty() {
+                // Without added faults each pipeline must have input, or every seed would pass unchecked.
+                FailedRun::check(self.searched(seed), format!(".run({seed})"))?;
+            }
+            let mut replay = self.replay_of(scenario.with_random_faults(seed), seed);
+            replay.applications.may_lack_input = true;
             let first = report_if_slow(seed, || determinism::record(&replay));
             if index == 0 || !first.is_as_expected() {
                 FailedRun::confirm(replay, first, test_command(seed)).map_err(FailedRun::shrink)?;
@@ -158,7 +263,7 @@ impl Simulation {
     }
 
     /// Runs the scenario once for every fault at every write, sync and message of the applications, or of all nodes if
-    /// there are no applications. Returns the number of those runs.
+    /// there are no applications. Returns the number of those runs. [`Simulation`] has an example.
     ///
     /// # Errors
     /// As [`run`](Self::run).
@@ -177,8 +282,9 @@ impl Simulation {
     /// # Panics
     /// As [`explore`](Self::explore).
     pub fn explore_with(&self, seed: u64, options: Explore) -> Result<usize, FailedRun> {
-        let replay = self.searched(seed);
+        let mut replay = self.searched(seed);
         FailedRun::check(replay.clone(), format!(".run({seed})"))?;
+        replay.applications.may_lack_input = true;
         let only_applications = !options.has_all_nodes && !self.scenario.applications.is_empty();
         let mut runs =
             Exploration { replay: &replay, only_applications, recoveries: Default::default(), failure: None };
@@ -198,6 +304,10 @@ impl Simulation {
 
     fn replay_of(&self, scenario: Spec, seed: u64) -> Replay {
         let options = Options { source: self.source.clone(), plant: self.plant, ..Options::default() };
-        Replay { code: self.code.clone(), ..Replay::new(scenario, seed, options) }
+        Replay {
+            code: self.code.clone(),
+            applications: self.applications.clone(),
+            ..Replay::new(scenario, seed, options)
+        }
     }
 }

@@ -32,7 +32,6 @@ mod control;
 mod director;
 mod faults;
 mod feed;
-mod final_read;
 pub(crate) mod network;
 mod plan;
 mod recording;

@@ -17,13 +17,14 @@ use super::stored::resume;
 use super::traffic::access;
 use super::traffic::gateway::{self, Link};
 use super::traffic::wire::{Event, Wire};
-use super::{Command, Gate, Output, Plan, control, final_read};
+use super::{Command, Gate, Output, Plan, control};
 use runner::Finished;
 use runner::cluster;
 use runner::driver::drive::Workload;
 use runner::driver::{Clients, Options, Simulation, recover, setup, simulate_on};
 use runner::nodes::Role;
 use runner::real::RealCluster;
+use runner::workload::final_logs;
 
 /// Replaces the scenario's duration: in practice a session lasts until it is stopped.
 pub(super) const SESSION_MAX: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -198,13 +199,13 @@ async fn judge(
         }
         let context = workload.context.clone();
         recover::recover(simulation, workload).await;
-        logs = final_read::read(&simulation.world, &context, &traffic, topics.clone()).await;
+        logs = final_logs::read(&simulation.world, &context, &traffic, topics.clone()).await;
         if logs.is_none() {
             simulation.miss("the topics of the external clients could not be read after the faults ended".into());
         }
     }
     let is_shared = |topic: &str| has_clients && scenario.topic(topic).is_some();
-    simulation.add_external_clients(audit::history(&traffic, logs.as_ref(), &is_shared), &topics);
+    simulation.add_traffic(&traffic, logs.as_ref(), &is_shared, &topics);
     if let Some(logs) = &mut logs {
         before_expiry.into_iter().rev().for_each(|earlier| logs.restore_expired(earlier));
     }

@@ -38,7 +38,7 @@ pub struct Workload {
 impl Workload {
     /// Starts the clients and the changes, and schedules the faults. This is the scenario's time zero.
     pub fn start(simulation: &mut Simulation, cluster: ReadyCluster) -> Workload {
-        let Simulation { world, scenario, recorder, monitor, progress, triggers, code, .. } = simulation;
+        let Simulation { world, scenario, recorder, monitor, progress, triggers, code, applications, .. } = simulation;
         let ReadyCluster { mut nodes, bootstrap, topics } = cluster;
         let (start, end) = (world.now(), world.now() + scenario.length());
         world.count_points_anew();
@@ -77,6 +77,7 @@ impl Workload {
             written: Written::new(scenario),
             surges,
             streams: StreamsGroups::new(scenario),
+            applications: applications.clone(),
             compacted: Arc::new(scenarios::internal::topics_with(scenario, "cleanup.policy", "compact")),
             session_timeout: cluster::session_timeout(scenario),
         };

@@ -11,6 +11,7 @@ use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
 use scenarios::{Reach, Scenario, Spec};
 
+use super::external::apply_aliases;
 use super::monitor::Observations;
 use super::{Clients, Options, Progress};
 use crate::results::records::Records;
@@ -38,6 +39,8 @@ pub(super) fn judge(
         last_reader,
         records,
         external,
+        logs: _,
+        findings,
         mut branch,
         heaps,
     } = progress;
@@ -55,21 +58,34 @@ pub(super) fn judge(
     for (key, from, to) in invariants.holes() {
         history.holes.entry(key).or_default().push((from, to));
     }
-    for (backup, restored) in restores {
-        omit(Excuse::RolledBackDisk, &mut history, &mut notes, |history| history.forget_rolled_back(backup, restored));
-    }
-    history.claims = invariants.claims();
-    let has_others = !scenario.applications.is_empty() || matches!(clients, Clients::External { .. });
-    let of_applications = if has_others { history.topics_of_others() } else { BTreeSet::new() };
-    for topic in &of_applications {
-        omit(Excuse::ApplicationTopic, &mut history, &mut notes, |history| history.forget_topic(topic));
-    }
-    let mut before_deletions = Vec::new();
-    for (at, topic) in lost_topics(scenario) {
-        let deleted = workload.map_or(Time::ZERO, |(start, _)| start + at);
-        before_deletions.extend(violations_before(deleted, &history, &notes, &invariants));
-        omit(Excuse::DeletedTopic, &mut history, &mut notes, |history| history.forget_topic(topic));
-    }
+    let aliases = external.as_ref().and_then(|external| external.aliases.as_ref());
+    aliases.into_iter().for_each(|aliases| apply_aliases(&mut history, aliases));
+    let is_unrecorded = aliases.is_none() && matches!(clients, Clients::External { .. });
+    let unrecorded = if is_unrecorded { history.topics_of_others() } else { BTreeSet::new() };
+    let deleted = external.iter().flat_map(|external| &external.deleted_topics);
+    let unjudged: Vec<(Excuse, String)> = (unrecorded.into_iter().map(|topic| (Excuse::UnrecordedTraffic, topic)))
+        .chain(deleted.map(|topic| (Excuse::DeletedTopic, topic.to_string())))
+        .collect();
+    // Removes what cannot be judged, and returns the violations in deleted topics.
+    let trim = |history: &mut History, notes: &mut Vec<Note>, invariants: &Watch| {
+        for &(backup, restored) in &restores {
+            omit(Excuse::RolledBackDisk, history, notes, |history| history.forget_rolled_back(backup, restored));
+        }
+        history.claims = invariants.claims();
+        for (excuse, topic) in &unjudged {
+            omit(*excuse, history, notes, |history| history.forget_topic(topic));
+        }
+        let mut before_deletions = Vec::new();
+        for (at, topic) in lost_topics(scenario) {
+            let deleted = workload.map_or(Time::ZERO, |(start, _)| start + at);
+            before_deletions.extend(violations_before(deleted, history, notes, invariants));
+            omit(Excuse::DeletedTopic, history, notes, |history| history.forget_topic(topic));
+        }
+        before_deletions
+    };
+    let external = external.map(|external| external.history).filter(|external| !external.operations.is_empty());
+    let to_merge = external.map(|external| (external, (history.clone(), notes.clone())));
+    let mut before_deletions = trim(&mut history, &mut notes, &invariants);
     let mut table = tabulate(&invariants, &history, &notes, &mut missed);
     let mut figures = totals(&table);
 
@@ -92,10 +108,13 @@ pub(super) fn judge(
     }));
 
     // Only now, because the scenario's expectations are about its own clients.
-    if let Some(external) = external.filter(|external| !external.operations.is_empty()) {
+    if let Some((external, untrimmed)) = to_merge {
+        (history, notes) = untrimmed;
         invariants.lower_acks(external.claims.acks);
-        history.claims = invariants.claims();
         history.merge(external.operations);
+        let process = evidence::Process::Name(audit::internal::FINAL_READ.into());
+        notes.push(Note::Process { process, client: tasks::AUDITOR.into() });
+        before_deletions = trim(&mut history, &mut notes, &invariants);
         table = tabulate(&invariants, &history, &notes, &mut missed);
         figures = totals(&table);
     }
@@ -108,12 +127,12 @@ pub(super) fn judge(
         }
     }
     if let Clients::Simulated(_, code) = clients {
-        verdicts.extend(code.judge(&outcome.entries, records.as_ref()));
+        verdicts.extend(code.judge(&outcome.entries, records.as_ref()).chain(findings));
     }
     let forgotten =
         |excuse, topic: &str| Excused::new(excuse, None, Some(topic.into()), Time::ZERO, outcome.world_time);
     excuses.extend(lost_topics(scenario).map(|(_, topic)| forgotten(Excuse::DeletedTopic, topic)));
-    excuses.extend(of_applications.iter().map(|topic| forgotten(Excuse::ApplicationTopic, topic)));
+    excuses.extend(unjudged.iter().map(|(excuse, topic)| forgotten(*excuse, topic)));
     branch.excuses = excuses;
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {

@@ -11,6 +11,7 @@
 
 mod degraded;
 pub mod drive;
+mod external;
 mod forks;
 pub(crate) mod goals;
 mod heap;
@@ -19,14 +20,13 @@ mod monitor;
 pub mod recover;
 pub mod setup;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use client::TopicInfo;
-use evidence::{Annotation, Entry, History, Recorder};
+use evidence::{Annotation, Entry, Recorder};
 use futures_util::future::OptionFuture;
-use invariants::Clue;
+use invariants::{Clue, Verdict};
 use model::{Bug, Planted, Time, Timestamp};
 use reports::Run;
 use scenarios::{Setting, Spec};
@@ -44,7 +44,7 @@ use crate::results::branch::BranchResults;
 use crate::results::reach::Reached;
 use crate::results::{Finished, bounds, final_read};
 use crate::view::ClusterView;
-use crate::workload::application::UserCode;
+use crate::workload::application::{self, ApplicationOptions, UserCode};
 use crate::workload::clients::Readers;
 use crate::workload::tasks::FinalRecords;
 use crate::{cluster, old};
@@ -76,6 +76,7 @@ pub struct Runner<'a> {
     options: Options,
     branch: Branch,
     code: UserCode,
+    applications: ApplicationOptions,
     real: Option<RealCluster>,
 }
 
@@ -86,6 +87,7 @@ impl<'a> Runner<'a> {
             options: Options::default(),
             branch: Branch::default(),
             code: UserCode::default(),
+            applications: ApplicationOptions::default(),
             real: None,
         }
     }
@@ -104,6 +106,10 @@ impl<'a> Runner<'a> {
         Runner { code: code.clone(), ..self }
     }
 
+    pub fn application_options(self, options: &ApplicationOptions) -> Self {
+        Runner { applications: options.clone(), ..self }
+    }
+
     /// On real processes, in real time. [`real::check`] must have accepted the scenario.
     pub fn on(self, cluster: RealCluster) -> Self {
         Runner { real: Some(cluster), ..self }
@@ -112,7 +118,11 @@ impl<'a> Runner<'a> {
     /// The run has a thread of its own.
     pub fn run(self, seed: u64) -> Finished {
         let clients = Clients::Simulated(&self.branch, &self.code);
-        simulate_on(self.real, self.scenario, seed, &self.options, clients, all_steps)
+        let applications = self.applications;
+        simulate_on(self.real, self.scenario, seed, &self.options, clients, async move |simulation| {
+            simulation.applications.options = applications.into();
+            all_steps(simulation).await
+        })
     }
 }
 
@@ -143,6 +153,7 @@ pub struct Simulation {
     forks: Forks,
     triggers: Triggers,
     code: UserCode,
+    applications: application::Shared,
     real: Option<RealCluster>,
     progress: Progress,
 }
@@ -163,8 +174,12 @@ struct Progress {
     last_reader: Option<u64>,
     /// What it read, for the user's invariants.
     records: Option<FinalRecords>,
-    /// What external clients did, if it is known.
-    external: Option<History>,
+    /// What external clients or applications did, if it is known.
+    external: Option<external::External>,
+    /// The final state of the topics and groups of the applications.
+    logs: Option<audit::Logs>,
+    /// Their mistakes.
+    findings: Vec<Verdict>,
     branch: BranchResults,
     heaps: sim::Heaps,
 }
@@ -213,7 +228,8 @@ pub fn simulate_on(
             world.note(Annotation::RealCluster { broker: real.profile.name.clone(), left_out }.into());
         }
         forks.watch_states(&world);
-        Simulation { world, scenario, recorder, monitor, forks, triggers, code, real, progress: Progress::default() }
+        let (applications, progress) = Default::default();
+        Simulation { world, scenario, recorder, monitor, forks, triggers, code, applications, real, progress }
             .execute(steps)
     });
     let outcome = result.unwrap_or_else(|failure| salvage(failure, new_monitor()));
@@ -247,13 +263,6 @@ impl Simulation {
         }
     }
 
-    /// Adds the history of external clients, which have used these topics, to what is judged.
-    pub fn add_external_clients(&mut self, history: History, topics: &BTreeSet<Arc<str>>) {
-        let used = self.monitor.topics().into_iter().filter(|(name, _)| topics.contains(name.as_str()));
-        used.for_each(|(name, id)| self.monitor.name_topic(&name, id));
-        self.progress.external = Some(history);
-    }
-
     /// Runs `steps` until they finish, an invariant is violated, or the time limit passes.
     async fn execute(
         mut self,
@@ -271,6 +280,7 @@ impl Simulation {
             }
         };
         self.progress.missed.extend(result.err());
+        self.judge_applications();
         let unmet_conditions = std::mem::take(&mut self.progress.branch.unmet_conditions);
         let unmet = unmet_conditions.iter().map(|condition| format!("a fault never began; it waited for: {condition}"));
         self.progress.missed.extend(unmet);

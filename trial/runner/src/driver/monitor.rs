@@ -119,6 +119,7 @@ impl Monitor {
             What::NodeStopped { error: Some(error) } => {
                 // No fault excuses a panic.
                 let is_excused = !error.starts_with(sim::PANICKED)
+                    && !error.starts_with(sim::UNSUPPORTED)
                     && (*is_disturbed && NodeName::is_of_application(&entry.node.0)
                         || observations.invariants.excuses_stop(&entry.node));
                 let stop = format!("{} stopped unexpectedly: {error}", entry.node);

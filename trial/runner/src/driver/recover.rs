@@ -45,7 +45,7 @@ const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The share of a run's time limit that is set aside for this step.
 pub(super) fn duration_max(scenario: &Spec) -> Duration {
     let readings = 1 + scenario.workers.len() as u32;
-    let drain = crate::workload::application::drain_time(scenario);
+    let drain = crate::workload::application::finishing_max(scenario);
     let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 2 * convergence_max(scenario) };
     operator::FINISHING_MAX
         + settling_time(scenario).map_or(Duration::ZERO, |wait| wait + SETTLING_MAX)
@@ -91,6 +91,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
     simulation.world.sleep(if has_groups { IDLE_WITH_GROUPS } else { IDLE }).await;
     read_everything(simulation, &mut workload).await;
+    simulation.read_logs_of_applications(&workload.context).await;
 
     if simulation.real.is_some() {
         return;

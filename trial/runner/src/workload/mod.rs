@@ -8,6 +8,7 @@ pub mod changes;
 pub(crate) mod clients;
 pub mod consumer;
 pub(crate) mod extremes;
+pub mod final_logs;
 pub(crate) mod job;
 pub(crate) mod log_dir_moves;
 mod member;
@@ -90,6 +91,7 @@ pub struct WorkloadContext {
     pub(crate) written: written::Written,
     pub(crate) surges: surges::Surges,
     pub(crate) streams: streams::StreamsGroups,
+    pub(crate) applications: application::Shared,
 }
 
 impl WorkloadContext {
@@ -209,7 +211,7 @@ pub(crate) fn polled(batches: &[Polled]) -> MicroOperation {
     MicroOperation::Polled(records)
 }
 
-fn value_of(record: &Record) -> Value {
+pub(crate) fn value_of(record: &Record) -> Value {
     let number = || record.headers.iter().find(|header| header.key == producer::NUMBER)?.value.as_ref();
     let bytes = record.value.as_ref().or_else(number);
     let text = String::from_utf8_lossy(bytes.map_or(&[], |bytes| &bytes[..]));

@@ -7,11 +7,12 @@
 use std::time::Duration;
 
 use runner::workload::WorkloadContext;
+use runner::workload::final_logs;
 use sim::World;
 
+use crate::serve::Signal;
 use crate::serve::traffic::gateway::Link;
 use crate::serve::traffic::wire::Wire;
-use crate::serve::{Signal, final_read};
 
 /// Offsets expire only once their group is empty. This is longer than the default session and transaction timeouts.
 const BEFORE_SKIP: Duration = Duration::from_secs(90);
@@ -43,7 +44,7 @@ pub(super) fn begin(
             world.sleep(BEFORE_SKIP - feeding).await;
             // The records that are about to expire are still needed for the verdict.
             let read =
-                wire.lock().tap.traffic().map(|traffic| final_read::read(&world, &context, traffic, traffic.topics()));
+                wire.lock().tap.traffic().map(|traffic| final_logs::read(&world, &context, traffic, traffic.topics()));
             let logs = futures_util::future::OptionFuture::from(read).await.flatten();
             wire.lock().before_expiry.extend(logs);
             link.skip(&world, skipped);

@@ -5,7 +5,7 @@
 mod states;
 mod steps;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -49,6 +49,8 @@ struct State {
     messages: BTreeSet<u64>,
     /// What followed the last step fault, as fingerprints. Empty before the first.
     recovery: BTreeSet<u64>,
+    /// How often each application has taken each kind of step, by fingerprint.
+    occurrences: BTreeMap<u64, u32>,
     planted_checks: u64,
     states: StateLog,
 }

@@ -4,24 +4,31 @@
 //! sync fails once, and a server that gives up because of it is restarted. A message of any node is lost, with its
 //! connection. A server is isolated for long enough to lose its session. The workload lasts until the cluster has had
 //! time to recover, so that a second fault can hit the recovery. The user's applications count as servers.
+//!
+//! Applications also get each [`Variant`]. Their timeouts are unknown, so the long ones last over a minute, in which
+//! the applications' workload goes on. No second fault is placed after one of those.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 use std::time::Duration;
 
 use evidence::What;
 use sim::digest::fingerprint;
-use sim::{Links, NodeIndex, Step, StepResult};
+use sim::{Links, NodeIndex, Step, StepResult, Survivors};
 
 use super::{Forks, State};
 use crate::driver::Simulation;
 use crate::driver::drive::Workload;
 use crate::driver::monitor::Monitor;
 use crate::faults::{restart_after_disk_error, start_if_allowed};
-use crate::fork::{Fork, StepFault};
+use crate::fork::{Fork, Placed, StepFault, Variant};
 use crate::nodes::Nodes;
 
 const DOWN: Duration = Duration::from_secs(1);
 const ISOLATED: Duration = Duration::from_secs(10);
+const LONG: Duration = Duration::from_secs(75);
+/// A long run is slow, so long faults other than the pause are placed only at the first few steps of each kind.
+const LONG_REPEATS_MAX: u32 = 3;
 /// How long the workload continues after a fault has ended.
 const RECOVERY: Duration = Duration::from_secs(5);
 /// How often a server that may not start yet is checked.
@@ -30,6 +37,7 @@ const START_POLL: Duration = Duration::from_millis(100);
 /// A fault that has hit, and is yet to be traced and ended.
 pub(super) struct Hit {
     fault: StepFault,
+    variant: Variant,
     /// None for a client.
     server: Option<usize>,
     partition: Option<sim::Fault>,
@@ -54,18 +62,18 @@ impl Forks {
                 |&member: &usize| nodes.node(member).index() == node && nodes.is_up(member) && !nodes.is_held(member);
             let server = with_disks.iter().copied().find(is_server);
             let is_listed = !branch.only_applications || server.is_some_and(|member| nodes.is_application(member));
-            if !is_listed && !branch.forks.iter().any(|fork| matches!(*fork, Fork::Step { step, .. } if step == number))
+            if !is_listed && !branch.forks.iter().any(|fork| fork.placed().is_some_and(|placed| placed.step == number))
             {
                 return StepResult::Proceed;
             }
-            let Some(fault) = forks.0.state.lock().take_step(number, node, server, step) else {
+            let Some(placed) = forks.0.state.lock().take_step(number, (node, server), step, &nodes) else {
                 return StepResult::Proceed;
             };
             // Outside the lock, since a crash is a trace event.
-            let hit = Hit::inject(fault, node, server, step, &nodes, &monitor);
+            let hit = Hit::inject(placed, node, server, step, &nodes, &monitor);
             forks.0.state.lock().hits.push(hit);
             forks.0.due.notify_one();
-            if matches!(fault, StepFault::DiskError | StepFault::LostMessage) {
+            if matches!(placed.fault, StepFault::DiskError | StepFault::LostMessage) {
                 StepResult::Fail
             } else {
                 StepResult::Proceed
@@ -76,7 +84,13 @@ impl Forks {
 
 impl State {
     /// The fault that is placed at this step, if any.
-    fn take_step(&mut self, number: u64, node: NodeIndex, server: Option<usize>, step: Step<'_>) -> Option<StepFault> {
+    fn take_step(
+        &mut self,
+        number: u64,
+        (node, server): (NodeIndex, Option<usize>),
+        step: Step<'_>,
+        nodes: &Nodes,
+    ) -> Option<Placed> {
         if !self.is_workload_running {
             return None;
         }
@@ -87,13 +101,20 @@ impl State {
             (StepFault::Isolation, Step::Send { to, .. }) => server.is_some() && to != node,
             (StepFault::DiskError | StepFault::LostMessage | StepFault::Isolation, _) => false,
         };
-        let is_here = |fork: &mut Fork| matches!(*fork, Fork::Step { step, .. } if step == number);
+        let is_here = |fork: &mut Fork| fork.placed().is_some_and(|placed| placed.step == number);
         let here = self.branch.forks.extract_if(.., is_here).next();
-        if let Some(fork @ Fork::Step { fault, .. }) = &here {
-            if applies(fault) {
-                self.recovery = BTreeSet::from([fingerprint(&(fault, node))]);
+        let application = server.filter(|&member| nodes.is_application(member));
+        let can_hit = |placed: Placed| match placed.variant {
+            Variant::Plain => applies(&placed.fault),
+            Variant::Pause => application.is_some(),
+            Variant::Keeps(_) | Variant::Long | Variant::Split => application.is_some() && applies(&placed.fault),
+        };
+        if let Some((fork, placed)) = here.as_ref().and_then(|fork| Some((fork, fork.placed()?))) {
+            if can_hit(placed) {
+                self.recovery = BTreeSet::from([fingerprint(&(placed.name, node))]);
                 self.messages.clear();
-                return Some(*fault);
+                self.branch.list_placements &= !placed.variant.is_long();
+                return Some(placed);
             }
             self.fail(fork, "this kind of fault cannot hit that step");
         }
@@ -111,14 +132,32 @@ impl State {
             }
             let faults = StepFault::ALL.into_iter().filter(applies);
             placements.forks.extend(faults.map(|fault| Fork::Step { step: number, fault }));
+            let disk = nodes.node(application?).disk();
+            let (has_writes, has_names) = (disk.has_unsynced_writes(), disk.has_unsynced_names());
+            let peer = if let Step::Send { to, .. } = step { Some(to) } else { None };
+            let occurrences = self.occurrences.entry(fingerprint(&(node, discriminant(&step), peer))).or_default();
+            *occurrences += 1;
+            let is_early = *occurrences <= LONG_REPEATS_MAX;
+            let matters = |placed: Placed| match placed.variant {
+                Variant::Keeps(Survivors::Names) => has_writes && has_names,
+                Variant::Keeps(_) => has_writes || has_names,
+                Variant::Split => is_early && peer.is_some_and(|peer| applications(nodes).contains(&peer)),
+                Variant::Long => is_early,
+                Variant::Pause | Variant::Plain => true,
+            };
+            placements.forks.extend(Fork::variants(number, |placed| can_hit(placed) && matters(placed)));
         }
         None
     }
 }
 
+fn applications(nodes: &Nodes) -> Vec<NodeIndex> {
+    nodes.indexes(&Vec::from_iter((0..nodes.roles().len()).filter(|&member| nodes.is_application(member))))
+}
+
 impl Hit {
     fn inject(
-        fault: StepFault,
+        Placed { name: fault_name, fault, variant, .. }: Placed,
         node: NodeIndex,
         server: Option<usize>,
         step: Step<'_>,
@@ -132,36 +171,51 @@ impl Hit {
             Step::Sync { path } => format!("a sync of {path}"),
             Step::Send { to, length } => format!("a message of {length} bytes to {}", name(to)),
         };
-        let description = format!("{} at {action}: {}", fault.name(), name(node));
+        let description = format!("{fault_name} at {action}: {}", name(node));
         monitor.expect_fault();
         let mut partition = None;
         match (fault, server) {
             (StepFault::Crash, Some(server)) => nodes.node(server).crash(),
-            (StepFault::PowerLoss, Some(server)) => nodes.node(server).power_loss(),
+            (StepFault::PowerLoss, Some(server)) => match variant {
+                Variant::Keeps(survivors) => nodes.node(server).power_loss_with(survivors),
+                _ => nodes.node(server).power_loss(),
+            },
+            (StepFault::Isolation, Some(server)) if variant == Variant::Pause => nodes.node(server).pause(),
             (StepFault::DiskError, _) => monitor.expect_disk_error(name(node)),
             (StepFault::Isolation, _) => {
-                let others: Vec<NodeIndex> = all.iter().map(sim::Node::index).collect();
+                let others = if variant == Variant::Split {
+                    applications(nodes)
+                } else {
+                    all.iter().map(sim::Node::index).collect()
+                };
                 partition = Some(nodes.world.network().partition(&Links::both_ways(&[node], &others)));
             }
             (StepFault::Crash | StepFault::PowerLoss | StepFault::LostMessage, _) => {}
         }
-        Hit { fault, server, partition, description }
+        Hit { fault, variant, server, partition, description }
     }
 
     /// Traces the fault, and ends it in due time.
     pub(super) fn follow_up(self, simulation: &Simulation, workload: &mut Workload) {
-        let Hit { fault, server, partition, description } = self;
+        let Hit { fault, variant, server, partition, description } = self;
         let lasts = match fault {
+            _ if variant.is_long() => LONG,
             StepFault::Crash | StepFault::PowerLoss | StepFault::DiskError => DOWN,
             StepFault::LostMessage => Duration::ZERO,
             StepFault::Isolation => ISOLATED,
         };
         let (id, nodes, monitor) = (workload.faults.take_id(), workload.nodes.clone(), simulation.monitor.clone());
         simulation.world.note(What::FaultBegan { id, text: description });
-        workload.last_until(simulation.world.now() + lasts + RECOVERY);
+        let end = simulation.world.now() + lasts + RECOVERY;
+        workload.last_until(end);
+        if variant.is_long() {
+            let planned = &mut *simulation.applications.workload_ends.lock();
+            *planned = end.max(*planned);
+        }
         simulation.world.spawn(async move {
             nodes.world.sleep(lasts).await;
             partition.into_iter().for_each(|partition| nodes.world.network().lift(partition));
+            server.into_iter().filter(|_| variant == Variant::Pause).for_each(|server| nodes.node(server).resume());
             let is_over = |server: usize| match fault {
                 StepFault::Crash | StepFault::PowerLoss => {
                     nodes.is_running(server) || start_if_allowed(server, &nodes, &monitor.view())

@@ -1,14 +1,17 @@
 //! What an application can use of its simulated machine.
 
+use std::cell::RefCell;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClientConfig, Producer, ProducerConfig};
 use evidence::{Annotation, NodeName};
 use host::Host;
 use model::{Endpoint, Time};
+use parking_lot::Mutex;
 use serde::Serialize;
-use sim::{SimDisk, SimHost};
+use sim::{ProcessId, SimDisk, SimHost};
 
 use super::observed::kind_of;
 use super::{TcpListener, TcpStream};
@@ -18,12 +21,37 @@ use super::{TcpListener, TcpStream};
 pub struct Context {
     client: ClientConfig,
     host: SimHost,
-    workload_ends: Time,
+    workload_ends: Arc<Mutex<Time>>,
+}
+
+thread_local! {
+    /// The running applications of the run on this thread.
+    static RUNNING: RefCell<Vec<(Option<ProcessId>, Context)>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Ends [`Context::make_current`].
+pub(super) struct Current(Option<ProcessId>);
+
+impl Drop for Current {
+    fn drop(&mut self) {
+        RUNNING.with_borrow_mut(|running| running.retain(|(process, _)| *process != self.0));
+    }
 }
 
 impl Context {
-    pub(super) fn new(client: ClientConfig, host: SimHost, workload_ends: Time) -> Context {
+    pub(super) fn new(client: ClientConfig, host: SimHost, workload_ends: Arc<Mutex<Time>>) -> Context {
         Context { client, host, workload_ends }
+    }
+
+    pub(super) fn make_current(&self) -> Current {
+        RUNNING.with_borrow_mut(|running| running.push((ProcessId::current(), self.clone())));
+        Current(ProcessId::current())
+    }
+
+    /// The context of the calling task, for code that is not given one. None outside a simulated application.
+    pub fn current() -> Option<Context> {
+        let process = ProcessId::current();
+        RUNNING.with_borrow(|running| running.iter().find(|(own, _)| *own == process).map(|(_, own)| own.clone()))
     }
 
     /// `billing`, or `billing.2` for the second of several instances.
@@ -53,13 +81,16 @@ impl Context {
 
     /// Whether the scenario's time is up. Code that generates load should then stop, so that the rest can drain.
     pub fn is_workload_over(&self) -> bool {
-        self.workload_ends <= self.host.world_time()
+        *self.workload_ends.lock() <= self.host.world_time()
     }
 
+    /// As `tokio::time::sleep`, but exact to the microsecond.
     pub async fn sleep(&self, duration: Duration) {
         self.host.sleep(duration).await;
     }
 
+    /// As `tokio::time::timeout`.
+    ///
     /// # Errors
     /// `TimedOut` if `future` takes longer than `limit`.
     pub async fn timeout<T>(&self, limit: Duration, future: impl Future<Output = T> + Send) -> io::Result<T> {
@@ -76,6 +107,8 @@ impl Context {
         self.host.entropy()
     }
 
+    /// Accepts connections from other applications.
+    ///
     /// # Errors
     /// `AddrInUse` if the port is taken.
     pub async fn listen(&self, port: u16) -> io::Result<TcpListener> {

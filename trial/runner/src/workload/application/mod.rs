@@ -5,8 +5,10 @@
 //! the drain. An application that returns `Ok` is done.
 
 mod context;
+pub(crate) mod findings;
 mod net;
 mod observed;
+mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,15 +18,18 @@ use futures_util::future::BoxFuture;
 use model::Time;
 use parking_lot::Mutex;
 use scenarios::Spec;
-use sim::{SimHost, World};
+use sim::{Guest, SimHost, World};
 
 pub use self::context::Context;
 pub use self::net::{TcpListener, TcpStream};
 pub use self::observed::{Emitted, Observed};
+use self::wire::Wire;
 use super::clients::{Finishing, Kind, Stage, Starter, Unfinished};
 use super::{WorkloadContext, sleep_until};
 
 const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// The longest wait for a dead process's session or transaction to expire: Kafka's `transaction.max.timeout.ms`.
+const TIMEOUTS_MAX: Duration = Duration::from_secs(900);
 
 /// What an application returns.
 pub type ApplicationResult<T = ()> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -39,6 +44,28 @@ pub struct UserCode {
     pub invariants: Vec<(&'static str, Arc<Check>)>,
 }
 
+/// How the applications are observed and judged.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct ApplicationOptions {
+    pub checks: audit::Checks,
+    /// Added faults may have kept all input from a pipeline.
+    pub may_lack_input: bool,
+    /// Findings that do not fail the run.
+    allowed: Vec<&'static str>,
+    /// Gets the `tracing` events of the applications.
+    pub subscriber: Option<tracing::Dispatch>,
+}
+
+/// What the applications of a run share with its driver.
+#[derive(Clone, Default)]
+pub(crate) struct Shared {
+    pub(crate) options: Arc<ApplicationOptions>,
+    pub(crate) wire: Wire,
+    /// A long fault can postpone it.
+    pub(crate) workload_ends: Arc<Mutex<Time>>,
+}
+
 impl UserCode {
     pub(crate) fn check_covers(&self, scenario: &Spec) -> Result<(), String> {
         let mut names = scenario.applications.iter().map(|application| &application.name);
@@ -48,8 +75,13 @@ impl UserCode {
 }
 
 /// All applications drain for the same time, since one may need another.
-pub(crate) fn drain_time(scenario: &Spec) -> Duration {
+fn drain_time(scenario: &Spec) -> Duration {
     scenario.applications.iter().map(scenarios::Application::drain_time).max().unwrap_or_default()
+}
+
+/// How long it can take to stop the applications and to read their topics.
+pub(crate) fn finishing_max(scenario: &Spec) -> Duration {
+    if scenario.applications.is_empty() { Duration::ZERO } else { drain_time(scenario) + 3 * TIMEOUTS_MAX }
 }
 
 /// The node and the state of each instance.
@@ -68,7 +100,6 @@ struct ApplicationTask {
     world: World,
     context: WorkloadContext,
     from: Time,
-    workload_ends: Time,
     state: Arc<Mutex<State>>,
 }
 
@@ -77,6 +108,10 @@ impl Kind for Applications {
 
     fn start(starter: &mut Starter<'_>) -> Applications {
         let mut instances = Vec::new();
+        if !starter.scenario.applications.is_empty() || !starter.context.applications.options.checks.is_empty() {
+            starter.context.applications.wire.begin();
+            *starter.context.applications.workload_ends.lock() = starter.workload_ends();
+        }
         for instance in starter.instances("application") {
             let state: Arc<Mutex<State>> = Arc::default();
             let task = ApplicationTask {
@@ -84,7 +119,7 @@ impl Kind for Applications {
                 world: starter.nodes.world.clone(),
                 context: starter.context.clone(),
                 from: instance.from,
-                workload_ends: starter.workload_ends(),
+
                 state: state.clone(),
             };
             instances.push((starter.launch(instance, move |host| task.clone().run(host)), state));
@@ -93,9 +128,14 @@ impl Kind for Applications {
     }
 
     async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
-        let drain = drain_time(run.scenario);
-        let settled = run.nodes.world.now() + drain / 2;
-        run.wait_until(|| self.0.iter().all(|(_, state)| state.lock().is_done), drain).await;
+        let (world, wire) = (&run.nodes.world, &run.context.applications.wire);
+        let (recovered, drain) = (world.now(), drain_time(run.scenario));
+        let are_done = || self.0.iter().all(|(_, state)| state.lock().is_done);
+        // Until a dead member's session or a rebalance has ended, its group can do nothing.
+        let is_held_up = |traffic: &_| world.now() <= audit::timeouts_end(traffic, recovered, world.now());
+        run.wait_until(|| are_done() || wire.with_traffic(is_held_up) != Some(true), TIMEOUTS_MAX).await;
+        let settled = world.now() + drain / 2;
+        run.wait_until(are_done, drain).await;
         let mut result = Ok(());
         for (member, state) in self.0 {
             let State { is_done, last_error } =
@@ -107,21 +147,44 @@ impl Kind for Applications {
                 result = result.and(Err(Unfinished(sentence, None)));
             }
         }
+        if let Some(timeout) = wire.with_traffic(audit::Traffic::open_transaction_timeout).flatten() {
+            // It hides the records behind it from the final read.
+            world.sleep(timeout.min(TIMEOUTS_MAX)).await;
+        }
         result
+    }
+}
+
+/// Tells the wire that a process has ended without finishing its work.
+struct DeathNotice(Option<(Wire, SimHost)>);
+
+impl Drop for DeathNotice {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|(wire, host)| wire.note_death(host.name(), host.world_time()));
     }
 }
 
 impl ApplicationTask {
     async fn run(self, host: SimHost) -> Result<(), String> {
-        let ApplicationTask { main, world, context, from, workload_ends, state } = self;
+        let ApplicationTask { main, world, context, from, state } = self;
         sleep_until(&host, from).await;
         let node = world.node(host.name());
-        let result = main(Context::new(context.client(&host), host, workload_ends)).await;
+        let Shared { options, wire, workload_ends } = context.applications.clone();
+        let mut guest = Guest::default();
+        guest.subscriber = options.subscriber.clone();
+        guest.tap = Some(Box::new(wire.of_new_process(&world)));
+        let mut notice = DeathNotice(Some((wire, host.clone())));
+        let own = Context::new(context.client(&host), host.clone(), workload_ends);
+        let _current = own.make_current();
+        let result = guest.run(&host, Box::pin(async move { main(own).await })).await;
         let result = result.map_err(|error| error.to_string());
         match &result {
             // A fault has killed it in the middle of this poll, and will restart it.
             _ if !node.is_running() => {}
-            Ok(()) => state.lock().is_done = true,
+            Ok(()) => {
+                state.lock().is_done = true;
+                notice.0.take();
+            }
             Err(error) => {
                 state.lock().last_error = Some((world.now(), error.clone()));
                 let delay = world.sleep(RESTART_DELAY);

@@ -21,6 +21,7 @@ pub struct Observed<'a> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Emitted<T> {
+    /// What was passed to [`Context::emit`](super::Context::emit).
     pub event: T,
     /// The instance that emitted it, such as `billing` or `billing.2`.
     pub application: String,

@@ -1,4 +1,4 @@
-//! Reads what the cluster holds of the topics and groups that external clients have used.
+//! Reads what the cluster holds of the topics and groups that external clients or applications have used.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use client::{
 use host::Host;
 use sim::{SimHost, World};
 
-use runner::workload::consumer::has_read;
-use runner::workload::{WorkloadContext, tasks};
+use super::consumer::has_read;
+use super::{WorkloadContext, tasks};
 
 const READING_MAX: Duration = Duration::from_secs(300);
 const BACKOFF: Duration = Duration::from_millis(200);
 
 /// None if the cluster does not serve them.
-pub(super) fn read(
+pub fn read(
     world: &World,
     context: &WorkloadContext,
     traffic: &Traffic,

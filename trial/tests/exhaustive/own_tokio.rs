@@ -1,0 +1,144 @@
+//! tokio and the standard library in the user's applications.
+#![allow(clippy::disallowed_methods, reason = "users' code has them")]
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use evidence::Annotation;
+use serde::de::DeserializeOwned;
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{interval, sleep, timeout};
+use trial::machine::Host;
+use trial::{Context, Simulation};
+
+use crate::own_code::{SECOND, assert_fails, simulation};
+
+/// The events of a run that passes.
+pub(crate) fn emitted<T: DeserializeOwned>(simulation: &Simulation, seed: u64) -> Vec<T> {
+    let entries = simulation.run(seed).unwrap().run.entries;
+    let event = |annotation| match annotation {
+        Annotation::Emitted { json, .. } => serde_json::from_str(&json).ok(),
+        _ => None,
+    };
+    entries.iter().filter_map(|entry| event(entry.what.annotation()?)).collect()
+}
+
+#[test]
+fn all_clocks_agree_and_a_clock_fault_moves_only_the_wall_clock() {
+    let measure = |context: Context| async move {
+        let host = context.host();
+        let began = (Instant::now(), tokio::time::Instant::now(), host.now(), SystemTime::now());
+        context.sleep(SECOND).await;
+        timeout(SECOND, std::future::pending::<()>()).await.unwrap_err();
+        assert_eq!(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64, host.wall_clock().0);
+        let spans = [began.0.elapsed(), began.1.elapsed(), host.now().since(began.2), began.3.elapsed().unwrap()];
+        context.emit(spans.map(|span| span.as_millis() / 10));
+    };
+    let fault =
+        "quiet.within = '5s'\nfaults = [{ at = '500ms', clock = { of = 'application billing', offset = '+7s' } }]";
+    let simulation = simulation(fault).application("billing", move |context| async move {
+        Ok(tokio::join!(tokio::spawn(measure(context.clone())), measure(context)).0?)
+    });
+    assert_eq!(emitted::<[u64; 4]>(&simulation, 1), [[200, 200, 200, 900]; 2]);
+}
+
+#[test]
+fn the_seed_decides_select_and_the_order_of_tasks() {
+    let simulation = simulation("").application("billing", |context| async move {
+        let (lock, mut tasks, mut branches) =
+            (Arc::new(tokio::sync::Mutex::new(Vec::new())), JoinSet::new(), Vec::new());
+        for number in 0..12 {
+            let lock = lock.clone();
+            tasks.spawn(async move {
+                sleep(SECOND).await;
+                lock.lock().await.push(number)
+            });
+            branches.push(tokio::select! { () = async {} => 0, () = async {} => 1 });
+        }
+        tasks.join_all().await;
+        context.emit((lock.lock().await.clone(), branches));
+        Ok(())
+    });
+    let (orders, branches): (BTreeSet<Vec<u8>>, BTreeSet<Vec<u8>>) =
+        (1..=4).flat_map(|seed| emitted(&simulation, seed)).unzip();
+    assert_eq!((orders.len(), branches.len()), (4, 4));
+}
+
+#[test]
+fn tasks_pause_and_die_with_their_machine() {
+    struct SpawnsWhenDropped(Context);
+    impl Drop for SpawnsWhenDropped {
+        fn drop(&mut self) {
+            let context = self.0.clone();
+            tokio::spawn(async move { context.emit(99) });
+        }
+    }
+    let faults = "quiet.within = '5s'\nfaults = [{ at = '500ms', pause = 'application billing', for = '1700ms' },
+        { at = '2500ms', crash = 'application billing', for = '1s' }]";
+    let simulation = simulation(faults).application("billing", |context| async move {
+        let _guard = SpawnsWhenDropped(context);
+        let ticks = tokio::spawn(async {
+            let (began, mut interval) = (Instant::now(), interval(SECOND));
+            for _ in 0..4 {
+                interval.tick().await;
+                Context::current().unwrap().emit((began.elapsed().as_millis() + 50) / 100);
+            }
+        });
+        Ok(ticks.await?)
+    });
+    assert_eq!(emitted::<u64>(&simulation, 1), [0, 22, 22, 0, 10, 20, 30]);
+}
+
+#[test]
+fn time_passes_for_a_task_that_yields_in_a_loop() {
+    let spins = |wait: Duration| {
+        simulation("").application("billing", move |_| async move {
+            let task = tokio::spawn(sleep(wait));
+            while !task.is_finished() {
+                yield_now().await;
+            }
+            Ok(())
+        })
+    };
+    spins(SECOND / 100).run(1).unwrap();
+    assert_fails(spins(100 * SECOND), &["a busy loop"]);
+}
+
+#[test]
+fn a_panic_in_a_detached_task_fails_the_run_and_shows_the_log() {
+    let simulation = simulation("").application("billing", |_| async {
+        tokio::spawn(async {
+            tracing::info_span!("request", id = 7).in_scope(|| tracing::warn!("<b>no stock"));
+            panic!("a bug");
+        });
+        std::future::pending().await
+    });
+    assert!(simulation.run(1).unwrap_err().report().contains("&lt;b&gt;no stock"));
+    assert_fails(simulation, &["own_tokio.rs", "a bug", " s billing  WARN request{id=7}", "seed    1", "cargo test"]);
+}
+
+#[test]
+fn what_cannot_be_simulated_is_named() {
+    let directory = tempfile::tempdir().unwrap();
+    let calling = |call: fn(&std::path::Path)| {
+        let path = directory.path().join("state");
+        simulation("").application("billing", move |_| {
+            call(&path);
+            std::future::pending()
+        })
+    };
+    assert_fails(calling(|_| drop(std::thread::spawn(|| ()))), &["cannot simulate threads"]);
+    assert_fails(calling(|_| drop(tokio::task::spawn_blocking(|| ()))), &["cannot simulate threads"]);
+    assert_fails(calling(|_| drop(tokio::spawn(tokio::net::UdpSocket::bind("127.0.0.1:0")))), &["real sockets"]);
+    assert_fails(calling(|_| tokio::runtime::Handle::current().block_on(async {})), &["a second tokio runtime"]);
+    if cfg!(all(target_os = "linux", target_env = "gnu")) {
+        assert_fails(
+            calling(|_| drop(std::net::TcpListener::bind("127.0.0.1:0"))),
+            &["real sockets", "Context::listen"],
+        );
+        assert_fails(calling(|_| std::thread::sleep(SECOND)), &["Use `tokio::time::sleep`"]);
+        calling(|path| std::fs::write(path, "a log").unwrap()).run(1).unwrap();
+        assert_fails(calling(|path| std::fs::write(path, std::fs::read(path).unwrap()).unwrap()), &["real files"]);
+    }
+}
