@@ -69,11 +69,17 @@ pub enum Clue {
 pub struct StateChange {
     /// The last trace event before it.
     pub event: u64,
+    /// When the change happened.
     pub time: Time,
+    /// The node whose state changed.
     pub node: NodeName,
+    /// The partition that the state belongs to.
     pub partition: PartitionId,
+    /// What changed.
     pub field: StateField,
+    /// The old value; `None` if absent.
     pub from: Option<String>,
+    /// The new value; `None` if absent.
     pub to: Option<String>,
 }
 

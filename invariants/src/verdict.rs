@@ -10,9 +10,11 @@ use serde::Serialize;
 pub enum Outcome {
     /// The run gave no evidence.
     Unknown,
+    /// The invariant held.
     Kept,
     /// It did not hold, but the claims allow that.
     Allowed,
+    /// The invariant was violated.
     Broken,
 }
 
@@ -21,6 +23,7 @@ pub enum Outcome {
 pub struct Verdict {
     /// The invariant's name: `acknowledged records survive`.
     pub promise: &'static str,
+    /// Whether the invariant held.
     pub outcome: Outcome,
     /// A human-readable explanation; may be empty.
     pub detail: String,
@@ -32,7 +35,9 @@ pub struct Verdict {
 /// The entry just observed has violated an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Violation {
+    /// The invariant's name.
     pub promise: &'static str,
+    /// A human-readable explanation.
     pub why: String,
     /// Index of the trace entry.
     pub at: u64,

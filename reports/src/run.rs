@@ -12,14 +12,17 @@ use serde::{Deserialize, Serialize};
 /// What a run was, and what came of it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
+    /// The cluster, workload and faults that were run.
     pub scenario: Scenario,
     /// Where the scenario came from: a path of the catalogue, a file's name.
     pub source: String,
+    /// Determines the simulation's random choices.
     pub seed: u64,
     /// Of every event of the world, as the run prints it.
     pub digest: String,
     /// The command that shows this run again.
     pub replay: String,
+    /// The result for each invariant.
     pub verdicts: Vec<Verdict>,
     /// The trace, in order.
     pub entries: Vec<Entry>,
@@ -31,6 +34,7 @@ pub struct Run {
     pub points: BTreeMap<&'static str, u64>,
     /// Expectations that were missed, a sentence each; besides those on `reached` and on promises, which are seen here.
     pub missed: Vec<String>,
+    /// Summary counts for reports.
     pub stats: Stats,
 }
 

@@ -77,6 +77,16 @@ pub use words::{
 };
 pub use workload::*;
 
+/// The types of the fields of a node's [`Config`].
+pub mod node {
+    pub use config::groups::GroupConfig;
+    pub use config::listeners::Listener;
+    pub use config::security::{ListenerSecurity, SaslMechanism, SecurityConfig, SettingError};
+    pub use config::shares::ShareConfig;
+    pub use config::transactions::TransactionConfig;
+    pub use config::{FlushPolicy, LogFormat, LogLevel, ReplicaSelector, Voter};
+}
+
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]
 pub mod internal {

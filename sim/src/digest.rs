@@ -239,6 +239,7 @@ pub fn fingerprint(what: &(impl Hash + ?Sized)) -> u64 {
 pub struct Recording {
     /// Names of the nodes, by index.
     pub nodes: Vec<String>,
+    /// The simulator events, in order.
     pub records: Vec<Record>,
 }
 

@@ -32,9 +32,11 @@ thread_local! {
 }
 
 impl Randomness {
+    /// Every source of randomness.
     pub const ALL: [Randomness; 4] =
         [Randomness::Network, Randomness::Disk, Randomness::Scheduling, Randomness::Scenario];
 
+    /// The variant's name in lowercase.
     pub fn name(self) -> &'static str {
         match self {
             Randomness::Network => "network",

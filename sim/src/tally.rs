@@ -15,8 +15,11 @@ pub struct Tally {
     pub waits: u64,
     /// Writes to connections, by the node that made them.
     pub messages: BTreeMap<String, u64>,
+    /// Read operations on all disks.
     pub disk_reads: u64,
+    /// Write operations on all disks.
     pub disk_writes: u64,
+    /// Sync operations on all disks.
     pub disk_syncs: u64,
     /// Trace events reported by brokers.
     pub witnessed: u64,

@@ -22,8 +22,10 @@ pub const STORED_BYTES_MAX: usize = i32::MAX as usize;
 /// Why bytes cannot be decompressed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecompressError {
+    /// The codec rejected the data, with this message.
     #[error("cannot decompress the records: {0}")]
     Codec(String),
+    /// The output would exceed `max` bytes.
     #[error("the decompressed records exceed the limit of {max} bytes")]
     Bomb { max: usize },
 }
@@ -31,16 +33,21 @@ pub enum DecompressError {
 /// How the records of a batch are compressed, by the number that its attributes carry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Compression {
+    /// `compression.type=none`.
     #[default]
     None = 0,
+    /// `compression.type=gzip`.
     Gzip = 1,
+    /// `compression.type=snappy`.
     Snappy = 2,
+    /// `compression.type=lz4`.
     Lz4 = 3,
     /// KIP-110.
     Zstd = 4,
 }
 
 impl Compression {
+    /// Every codec, ordered by its number.
     pub const ALL: [Compression; 5] =
         [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
 

@@ -13,6 +13,7 @@ use crate::problem::{Problem, Severity};
 use crate::table::{INT_MAX, LONG_MAX};
 
 impl Config {
+    /// The settings that have no field of their own in `Config`.
     pub fn added(&self) -> &AddedSettings {
         &self.topic_defaults.added
     }

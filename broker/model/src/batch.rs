@@ -27,19 +27,29 @@ const DELETE_HORIZON: i16 = 1 << 6;
 /// The fields of a batch header, as the bytes say them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchHeader {
+    /// Offset of the first record.
     pub base_offset: Offset,
     /// Bytes of the whole batch, header included.
     pub size: usize,
+    /// Epoch of the leader that appended the batch.
     pub leader_epoch: LeaderEpoch,
+    /// CRC-32C of everything from the attributes on.
     pub crc: u32,
+    /// Bit field with the codec, the timestamp type and flags.
     pub attributes: i16,
+    /// The last offset, relative to `base_offset`.
     pub last_offset_delta: i32,
+    /// What the records' timestamp deltas are relative to.
     pub base_timestamp: Timestamp,
+    /// The largest record timestamp.
     pub max_timestamp: Timestamp,
     /// -1 without idempotence.
     pub producer_id: i64,
+    /// -1 without idempotence.
     pub producer_epoch: i16,
+    /// Sequence number of the first record.
     pub base_sequence: i32,
+    /// Compaction can leave fewer records than offsets.
     pub record_count: i32,
 }
 
@@ -122,6 +132,7 @@ impl BatchHeader {
         Ok(header)
     }
 
+    /// The last offset that the batch covers.
     pub fn last_offset(&self) -> Offset {
         self.base_offset.plus(i64::from(self.last_offset_delta))
     }
@@ -136,14 +147,17 @@ impl BatchHeader {
         self.attributes & COMPRESSION_MASK
     }
 
+    /// True if the broker set the timestamps.
     pub fn has_log_append_time(&self) -> bool {
         self.attributes & LOG_APPEND_TIME != 0
     }
 
+    /// True if the batch belongs to a transaction.
     pub fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL != 0
     }
 
+    /// True for control records, such as transaction markers.
     pub fn is_control(&self) -> bool {
         self.attributes & CONTROL != 0
     }

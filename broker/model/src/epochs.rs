@@ -7,7 +7,9 @@ use crate::{LeaderEpoch, Offset};
 /// An epoch and the offset of its first record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochStart {
+    /// The epoch that begins at `start`.
     pub epoch: LeaderEpoch,
+    /// Offset of the first record.
     pub start: Offset,
 }
 
@@ -25,6 +27,7 @@ impl Epochs {
         epochs
     }
 
+    /// The epochs, oldest first.
     pub fn entries(&self) -> &[EpochStart] {
         &self.0
     }

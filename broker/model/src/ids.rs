@@ -83,6 +83,7 @@ impl LeaderEpoch {
 }
 
 impl PartitionEpoch {
+    /// This epoch plus one.
     pub fn next(self) -> PartitionEpoch {
         PartitionEpoch(self.0 + 1)
     }

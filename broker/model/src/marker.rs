@@ -14,9 +14,11 @@ const ATTRIBUTES: i16 = 0b11_0000;
 /// A transaction is decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Marker {
+    /// The owner of the transaction.
     pub producer: ProducerId,
     /// What the producer writes under an earlier one is refused from now on.
     pub epoch: i16,
+    /// False for an abort.
     pub is_commit: bool,
     /// The leader epoch of the coordinator that decided: one that was deposed decides nothing any more.
     pub coordinator_epoch: i32,

@@ -22,11 +22,13 @@ pub const PRODUCER_BATCHES_KEPT: usize = 5;
 /// Who wrote a batch, and the batch's place among all that it wrote to the partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerStamp {
+    /// The ID assigned by InitProducerId.
     pub id: ProducerId,
     /// A later one of the same producer puts an end to the one before.
     pub epoch: i16,
     /// Of the first record. After the largest number comes zero.
     pub first_sequence: i32,
+    /// Sequence number of the last record.
     pub last_sequence: i32,
     /// The latest of its records.
     pub timestamp: Timestamp,
@@ -44,10 +46,13 @@ pub enum Admission {
 /// Why a batch may not be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum SequenceError {
+    /// The sequence number is not the expected one.
     #[error("out of order sequence number for producer {producer}: got {asked}, expected {expected}")]
     OutOfOrder { producer: ProducerId, epoch: i16, expected: i32, asked: i32 },
+    /// The producer is fenced by a newer epoch.
     #[error("producer {producer} is fenced: epoch {asked} is older than {current}")]
     InvalidProducerEpoch { producer: ProducerId, current: i16, asked: i16 },
+    /// The producer has no state here and did not start at sequence 0.
     #[error(
         "unknown producer {producer} sent sequence number {asked} instead of 0; its earlier records may have been \
          deleted (log start offset {log_start})"
@@ -94,6 +99,7 @@ impl<'b, C> Decode<'b, C> for Producers {
 /// The latest epoch of one producer.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Producer {
+    /// The latest producer epoch seen.
     #[n(0)]
     pub epoch: i16,
     /// Its last batches, oldest first; never none.
@@ -107,12 +113,16 @@ pub struct Producer {
 /// A batch of a producer that is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct ProducerBatch {
+    /// Sequence number of the first record.
     #[n(0)]
     pub first_sequence: i32,
+    /// Sequence number of the last record.
     #[n(1)]
     pub last_sequence: i32,
+    /// Offset of the first record.
     #[n(2)]
     pub base: Offset,
+    /// The offset after the last record.
     #[n(3)]
     pub end: Offset,
 }
@@ -195,6 +205,7 @@ impl Producers {
         self.transactions.end(marker, offset);
     }
 
+    /// The partition's transaction state.
     pub fn transactions(&self) -> &Transactions {
         &self.transactions
     }
@@ -271,10 +282,12 @@ impl Producers {
         self.known.contains_key(&id)
     }
 
+    /// The known producers, ordered by ID.
     pub fn iter(&self) -> impl Iterator<Item = (ProducerId, &Producer)> {
         self.known.iter().map(|(&id, producer)| (id, producer))
     }
 
+    /// True if there is no producer or transaction state.
     pub fn is_empty(&self) -> bool {
         self.known.is_empty() && self.transactions.is_empty()
     }

@@ -19,7 +19,9 @@ pub const REMOTE_EPOCHS_MAX: usize = 256;
 /// Identifies one attempt to upload, so that no name is written twice. Only one process leads in an epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UploadId {
+    /// Epoch of the uploading leader.
     pub leader_epoch: LeaderEpoch,
+    /// Distinguishes the uploads of one epoch.
     pub number: u64,
 }
 
@@ -32,14 +34,17 @@ pub struct RemoteLog {
     pub leader_epoch: LeaderEpoch,
     /// Rises by one with each commit; 0 before the first.
     pub version: u64,
+    /// Whether tiering is on for the partition.
     pub is_enabled: bool,
     /// The store has the offsets `start..end`.
     pub start: Offset,
+    /// The offset after the last record.
     pub end: Offset,
     /// No record in it is later.
     pub max_timestamp: Timestamp,
     /// Earlier uploads were discarded when tiering was disabled.
     pub first_upload: UploadId,
+    /// Leader epochs of the remote records.
     pub epochs: Epochs,
 }
 
@@ -47,15 +52,21 @@ pub struct RemoteLog {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RemoteSegment {
+    /// Offset of the first record.
     pub base: Offset,
+    /// The offset after the last record.
     pub end: Offset,
     /// Of its last record. With `end`, it identifies all records up to there.
     pub last_epoch: LeaderEpoch,
+    /// The attempt that wrote the object.
     pub upload: UploadId,
+    /// The largest record timestamp.
     pub max_timestamp: Timestamp,
     /// From when retention counts its age.
     pub written: Timestamp,
+    /// Size of the record batches alone.
     pub record_bytes: u64,
+    /// Size of the whole object.
     pub object_bytes: u64,
 }
 
@@ -74,52 +85,29 @@ pub enum RemoteObject {
 #[non_exhaustive]
 pub enum RemoteEvent {
     /// A replica has learned of this state.
-    Applied {
-        partition: PartitionId,
-        log: RemoteLog,
-    },
+    Applied { partition: PartitionId, log: RemoteLog },
     /// The leader is about to commit `to` as the start. `local_bytes` are after it and not uploaded.
-    Expiring {
-        partition: PartitionId,
-        to: Offset,
-        reason: LogStartReason,
-        local_bytes: u64,
-    },
+    Expiring { partition: PartitionId, to: Offset, reason: LogStartReason, local_bytes: u64 },
     /// The replica began to delete the records below `to` before it learned that the partition is tiered.
-    DeletionUnderWay {
-        partition: PartitionId,
-        to: Offset,
-    },
+    DeletionUnderWay { partition: PartitionId, to: Offset },
     /// An elected replica discards a log that lacks the end of the remote log, and continues there.
-    ContinuesAfterRemoteLog {
-        partition: PartitionId,
-        to: Offset,
-    },
+    ContinuesAfterRemoteLog { partition: PartitionId, to: Offset },
     /// A follower with an empty log begins to store its leader's state of these producers.
-    AdoptsProducers {
-        partition: PartitionId,
-        producers: Vec<ProducerId>,
-    },
+    AdoptsProducers { partition: PartitionId, producers: Vec<ProducerId> },
     /// From the simulated store.
-    Stored {
-        name: String,
-    },
-    Deleted {
-        name: String,
-    },
+    Stored { name: String },
+    /// An object was removed from the store.
+    Deleted { name: String },
     /// From the simulator: brokers have had time to finish their uploads and deletions.
     Settled,
     /// From the simulated store: the last segment of a listing that a node has received.
-    Listed {
-        name: String,
-    },
+    Listed { name: String },
     /// From the simulated store: a node that has seen a running clone asks to delete this segment.
-    DeletesBesideClone {
-        name: String,
-    },
+    DeletesBesideClone { name: String },
 }
 
 impl RemoteLog {
+    /// True if it covers no offsets.
     pub fn is_empty(&self) -> bool {
         self.end <= self.start
     }
@@ -185,6 +173,7 @@ impl TryFrom<String> for RemoteLog {
 }
 
 impl RemoteLog {
+    /// Reads the text form; `None` if it is malformed.
     pub fn parse(text: &str) -> Option<RemoteLog> {
         let words = &mut text.split(' ');
         let epoch_start = |word: &str| {

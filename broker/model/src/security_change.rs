@@ -6,23 +6,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Acl, QuotaEntity, QuotaKey, Rate, ScramMechanism};
 
+/// A change to ACLs, SCRAM credentials or quotas.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SecurityChange {
+    /// An ACL was created.
     AclAdded(Acl),
+    /// An ACL was deleted.
     AclRemoved(Acl),
     /// Without `iterations`, the credential was deleted.
-    Credential {
-        user: String,
-        mechanism: ScramMechanism,
-        iterations: Option<i32>,
-    },
+    Credential { user: String, mechanism: ScramMechanism, iterations: Option<i32> },
     /// Without `rate`, the quota was removed.
-    Quota {
-        entity: QuotaEntity,
-        key: QuotaKey,
-        rate: Option<Rate>,
-    },
+    Quota { entity: QuotaEntity, key: QuotaKey, rate: Option<Rate> },
 }
 
 impl fmt::Display for SecurityChange {

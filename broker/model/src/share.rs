@@ -40,18 +40,22 @@ impl AcknowledgeType {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DeliveryState {
+    /// Can be delivered to a member.
     Available = 0,
+    /// Accepted by a member.
     Acknowledged = 2,
     /// Rejected, delivered too often, aborted, or not a record at all.
     Archived = 4,
 }
 
 impl DeliveryState {
+    /// The state with this Kafka number, if any.
     pub fn from_code(code: i8) -> Option<DeliveryState> {
         use DeliveryState::*;
         [Available, Acknowledged, Archived].into_iter().find(|state| *state as i8 == code)
     }
 
+    /// True if the record will not be delivered again.
     pub fn is_finished(self) -> bool {
         self != DeliveryState::Available
     }
@@ -60,7 +64,9 @@ impl DeliveryState {
 /// Consecutive offsets in the same state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StateBatch {
+    /// The records covered.
     pub offsets: Range<Offset>,
+    /// Applies to every offset in the range.
     pub state: DeliveryState,
     /// The deliveries that have ended.
     pub delivery_count: i16,
@@ -100,52 +106,34 @@ impl fmt::Display for ShareProgress {
 /// What the leader of a partition did for a share group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ShareEvent {
+    /// The share group's ID.
     pub group: String,
+    /// Epoch of the reporting leader.
     pub leader_epoch: LeaderEpoch,
     /// Rises when the group's offsets are reset or deleted.
     pub state_epoch: i32,
     /// On the leader's own clock, which times the locks.
     pub now: Time,
+    /// What happened.
     pub step: ShareStep,
 }
 
+/// A change in the state of a share partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ShareStep {
     /// The leader continues from this state, without any locks.
-    Loaded {
-        progress: ShareProgress,
-        delivery_limit: i16,
-    },
+    Loaded { progress: ShareProgress, delivery_limit: i16 },
     /// The share coordinator has committed this state.
-    Stored {
-        progress: ShareProgress,
-    },
-    Acquired {
-        member: String,
-        offsets: Range<Offset>,
-        delivery_count: i16,
-        until: Time,
-        read_committed: bool,
-    },
+    Stored { progress: ShareProgress },
+    /// Records were locked for a member.
+    Acquired { member: String, offsets: Range<Offset>, delivery_count: i16, until: Time, read_committed: bool },
     /// The leader has applied an acknowledgement. `until` is the end of a renewed lock.
-    Acknowledged {
-        member: String,
-        offsets: Range<Offset>,
-        kind: AcknowledgeType,
-        until: Time,
-    },
+    Acknowledged { member: String, offsets: Range<Offset>, kind: AcknowledgeType, until: Time },
     /// The leader tells the member that its acknowledgement has succeeded.
-    Confirmed {
-        offsets: Range<Offset>,
-        kind: AcknowledgeType,
-    },
-    LockExpired {
-        offsets: Range<Offset>,
-    },
+    Confirmed { offsets: Range<Offset>, kind: AcknowledgeType },
+    /// The acquisition lock on these records timed out.
+    LockExpired { offsets: Range<Offset> },
     /// The member's share session has ended while it held these records.
-    SessionClosed {
-        member: String,
-        offsets: Range<Offset>,
-    },
+    SessionClosed { member: String, offsets: Range<Offset> },
 }

@@ -22,8 +22,11 @@ pub struct StateField {
 /// A field that has one value in memory and another after a replay of the log. `None` is an absent field.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StateDifference {
+    /// The field that differs.
     pub field: StateField,
+    /// The value that the node holds.
     pub in_memory: Option<String>,
+    /// The value after the replay.
     pub in_log: Option<String>,
     /// The last batch that changed the field from the value in memory to another.
     pub diverged_at: Option<Offset>,

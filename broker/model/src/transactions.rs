@@ -34,6 +34,7 @@ pub struct Open {
     /// Of its first record.
     #[n(0)]
     pub first: Offset,
+    /// Timestamp at which the transaction began in this partition.
     #[n(1)]
     pub since: Timestamp,
     /// The producer epoch of its last batch. Snapshots of earlier releases lack it, and these releases ignore it.
@@ -44,11 +45,13 @@ pub struct Open {
 /// A transaction that is over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Ended {
+    /// The owner of the transaction.
     #[n(0)]
     pub producer: ProducerId,
     /// Of its first record.
     #[n(1)]
     pub first: Offset,
+    /// Offset of its commit or abort marker.
     #[n(2)]
     pub marker: Offset,
 }
@@ -56,8 +59,10 @@ pub struct Ended {
 /// What is known of a producer's last marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct LastMarker {
+    /// Epoch of the coordinator that sent the marker.
     #[n(0)]
     pub coordinator_epoch: i32,
+    /// Where the marker is in the log.
     #[n(1)]
     pub offset: Offset,
 }
@@ -123,14 +128,17 @@ impl Transactions {
             + self.markers.len() * size_of::<(ProducerId, LastMarker)>())
     }
 
+    /// The producer's ongoing transaction, if any.
     pub fn open(&self, producer: ProducerId) -> Option<Open> {
         self.open.get(&producer).copied()
     }
 
+    /// The producer's latest commit or abort marker, if known.
     pub fn last_marker(&self, producer: ProducerId) -> Option<LastMarker> {
         self.markers.get(&producer).copied()
     }
 
+    /// True if there are no markers and no open or aborted transactions.
     pub fn is_empty(&self) -> bool {
         self.open.is_empty() && self.markers.is_empty() && self.aborted.iter().next().is_none()
     }

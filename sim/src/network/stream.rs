@@ -47,14 +47,17 @@ pub enum Transfer {
     Received,
 }
 
+/// One end of a simulated TCP connection.
 pub struct SimConnection {
     reader: SimReader,
     writer: SimWriter,
     peer: Arc<str>,
 }
 
+/// The read half of a simulated connection.
 pub struct SimReader(Socket);
 
+/// The write half of a simulated connection.
 pub struct SimWriter {
     socket: Socket,
     is_shut: bool,

@@ -29,6 +29,7 @@ impl Traffic {
         self.faults.len() - 1
     }
 
+    /// Records that the fault at `index` ended, unless it ended earlier.
     pub fn end_fault(&mut self, index: usize, now: Time) {
         self.fault_ends.entry(index).and_modify(|ends| *ends = Some(ends.map_or(now, |ends| ends.min(now))));
     }

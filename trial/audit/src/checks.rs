@@ -7,10 +7,12 @@ use crate::expectation::{Expectation, Guarantee, Pipeline};
 use crate::logs::Logs;
 use crate::traffic::Traffic;
 
+/// What the user has declared about the application's results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Checks {
+    /// Expected relations between input and output topics.
     pub pipelines: Vec<Pipeline>,
     /// They are judged only after [`Checks::take_baselines`].
     pub comparisons: Vec<Comparison>,
@@ -20,6 +22,7 @@ pub struct Checks {
 }
 
 impl Checks {
+    /// True if nothing is declared.
     pub fn is_empty(&self) -> bool {
         self.pipelines.is_empty() && self.comparisons.is_empty() && !self.has_command
     }

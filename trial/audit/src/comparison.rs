@@ -26,6 +26,7 @@ const INTERNAL_SUFFIXES: [&str; 4] =
 /// The same for Quix Streams.
 const INTERNAL_PREFIXES: [&str; 2] = ["changelog__", "repartition__"];
 
+/// Compares output with that of a run without faults: `totals: last-value`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Comparison {

@@ -11,14 +11,17 @@ use crate::traffic::Traffic;
 const WORK: [Key; 6] =
     [Key::Produce, Key::AddPartitionsToTxn, Key::AddOffsetsToTxn, Key::EndTxn, Key::ShareFetch, Key::ShareAcknowledge];
 
+/// An application's requests from one commit to the next.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Cycle {
     /// In their order. Without two commits there is no cycle, and it has one request of each kind.
     pub steps: Vec<Step>,
+    /// True if a full cycle between two commits was observed.
     pub has_commits: bool,
 }
 
+/// One request of a processing cycle.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Step {

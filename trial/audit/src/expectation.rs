@@ -15,9 +15,13 @@ const EXAMPLE: &str = "write 'orders -> invoices: exactly-once' or 'at-least-onc
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Expectation {
+    /// The topic that the application reads.
     pub input: String,
+    /// The topic that the application writes.
     pub output: String,
+    /// Whether duplicates are allowed.
     pub guarantee: Guarantee,
+    /// How an output is paired with its input.
     pub matching: Matching,
 }
 
@@ -35,16 +39,21 @@ pub struct Pipeline {
     pub(crate) output_id: Id,
 }
 
+/// The delivery semantics expected of a pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarantee {
+    /// No output may be missing; duplicates are allowed.
     AtLeastOnce,
+    /// No output may be missing or duplicated.
     ExactlyOnce,
 }
 
 /// What an output record has in common with its input record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Matching {
+    /// The record key.
     Key,
+    /// The value of the header with this name.
     Header(String),
     /// A field of a JSON value. Dots separate the names of nested objects.
     Field(String),

@@ -28,12 +28,17 @@ const FIELDS: [&str; 10] = [
 
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
+/// A record to produce, read from JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct InputRecord {
+    /// `None` is a null key.
     pub key: Option<Bytes>,
+    /// `None` is a tombstone.
     pub value: Option<Bytes>,
+    /// Empty if the input has none.
     pub headers: Vec<RecordHeader>,
+    /// The target partition, if specified.
     pub partition: Option<i32>,
     /// Milliseconds since 1970.
     pub timestamp: Option<i64>,

@@ -60,6 +60,7 @@ pub use names::{error_by_name, error_name};
 pub use progress::{
     Mark, Usage, has_duplicate, is_complete, is_drained, is_idle, is_quiet, last_progress, timeouts_end,
 };
+pub use protocol::wire::Key;
 pub use refusal::{REFUSABLE, batch_identities, refuse};
 pub use released::*;
 pub use tap::{Observed, Origin, Tap};

@@ -11,8 +11,10 @@ use crate::traffic::{Hashed, Partition, Traffic};
 /// The records of a topic, by partition and offset.
 pub(crate) type Records<'a> = BTreeMap<(&'a Partition, i64), &'a Hashed>;
 
+/// What the cluster holds at the end of a session.
 #[derive(Debug, Default)]
 pub struct Logs {
+    /// The final log of each partition.
     pub partitions: BTreeMap<Partition, Log>,
     /// The committed offsets of each group, and the start offsets of each share group.
     pub committed: BTreeMap<Arc<str>, BTreeMap<Partition, i64>>,
@@ -31,6 +33,7 @@ pub struct Log {
 }
 
 impl Log {
+    /// An uncompacted log that spans `offsets`.
     pub fn new(offsets: std::ops::Range<i64>, records: impl IntoIterator<Item = StoredRecord>) -> Log {
         let records = records.into_iter().map(|stored| (stored.offset.0, Hashed::new(stored.record))).collect();
         Log { offsets, is_compacted: false, records, expired_unread: Vec::new() }

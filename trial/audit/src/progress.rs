@@ -32,6 +32,7 @@ pub struct Mark {
 }
 
 impl Mark {
+    /// Captures the end offsets seen so far.
     pub fn new(traffic: &Traffic, now: Time) -> Mark {
         Mark { at: now, ends: traffic.positions.ends.clone() }
     }
@@ -64,7 +65,9 @@ pub struct Usage {
     pub written: Vec<(Partition, usize)>,
     /// The partitions that it fetches from and that have records, with the number of their offsets.
     pub read: Vec<(Partition, usize)>,
+    /// The application commits offsets or uses a share group.
     pub commits: bool,
+    /// Some producer uses transactions.
     pub has_transactions: bool,
     /// Some producer waits for its responses.
     pub has_acks: bool,
@@ -75,6 +78,7 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// Summarizes the traffic so far.
     pub fn of(traffic: &Traffic, now: Time) -> Usage {
         let positions = &traffic.positions;
         let is_kept = |(partition, _): &(Partition, usize)| !traffic.deleted_topics.contains(&partition.topic);

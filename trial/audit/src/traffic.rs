@@ -17,9 +17,12 @@ use crate::positions::Positions;
 use crate::progress::Mark;
 use crate::shares::Shares;
 
+/// A topic partition, identified by topic name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Partition {
+    /// The topic's name.
     pub topic: Arc<str>,
+    /// The partition number, from 0.
     pub index: i32,
 }
 
@@ -40,6 +43,7 @@ pub struct Traffic {
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
     pub(crate) deleted_groups: BTreeSet<Arc<str>>,
+    /// The session's faults. Findings refer to them by index.
     pub faults: Vec<InjectedFault>,
     /// By the index of a fault; none while it lasts. A fault without an entry took no time.
     pub(crate) fault_ends: BTreeMap<usize, Option<Time>>,
@@ -55,12 +59,14 @@ pub struct Traffic {
     pub(crate) is_truncated: bool,
 }
 
+/// A fault that took effect during a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InjectedFault {
     /// As `trial fault` takes it.
     pub words: String,
     /// When it was injected, or armed if it waited for a request.
     pub armed: Time,
+    /// When it took effect.
     pub began: Time,
     /// It ends a process of the application.
     pub ends_process: bool,
@@ -361,6 +367,7 @@ impl Hashed {
 }
 
 impl Partition {
+    /// Partition `index` of `topic`.
     pub fn new(topic: impl Into<Arc<str>>, index: i32) -> Partition {
         Partition { topic: topic.into(), index }
     }

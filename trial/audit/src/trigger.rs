@@ -12,6 +12,7 @@ const EXAMPLE: &str = "for example: the next EndTxn, the 100th Produce to orders
 /// The requests whose topics the tap knows.
 const WITH_TOPICS: [Key; 4] = [Key::Produce, Key::Fetch, Key::OffsetCommit, Key::TxnOffsetCommit];
 
+/// Selects a request by the application's progress: `the 100th Produce to orders`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trigger {
     /// None: any commit that changes an offset, in a transaction or not.

@@ -61,5 +61,6 @@ pub mod results {
     pub use invariants::{Clue, Clues, Outcome, StateChange, Verdict, Violation};
     pub use reports::{CoordinatorStates, Run, Stats};
     pub use runner::{BranchResults, Fork, Placements, Records};
-    pub use sim::{Randomness, Recording, Tally};
+    pub use sim::digest::{Difference, Kind, Record};
+    pub use sim::{NodeIndex, Randomness, Recording, Tally};
 }

@@ -24,31 +24,50 @@ use crate::traffic::{Send, Traffic};
 /// The records that a finding names. It counts the others.
 const EXAMPLES_MAX: usize = 5;
 
+/// The category of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(into = "&'static str")]
 #[non_exhaustive]
 pub enum Kind {
+    /// A sent record never reached the log and was not sent again.
     LostSend,
+    /// A record acknowledged with `acks=1` was lost in a leader change.
     LostAfterAck,
+    /// A retry without idempotence wrote a record twice.
     RetryDuplicate,
+    /// A retry without idempotence wrote a record after a later one.
     RetryReordering,
+    /// The group committed past an input that has too few outputs.
     MissingOutput,
+    /// An input of an exactly-once pipeline has too many committed outputs.
     DuplicateOutput,
+    /// A consumer moved past records that were never fetched.
     SkippedRecords,
+    /// A consumer kept fetching a partition that it no longer owned.
     ReadAfterRevocation,
+    /// A running process neither committed nor aborted a transaction.
     OpenTransaction,
+    /// Input was left unprocessed or uncommitted.
     Stall,
+    /// A share group finished an input that has no output.
     UnprocessedJob,
+    /// A share consumer acknowledged a record after its lock expired.
     ExpiredLock,
+    /// An output has no committed input.
     UnexpectedOutput,
+    /// The output differs from that of the run without faults.
     DifferentOutput,
+    /// The user's check command failed.
     FailedCheck,
+    /// The client gave two batches the same sequence number.
     ReusedSequence,
 }
 
+/// A problem in the application, with examples and a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Finding {
+    /// The category of the problem.
     pub kind: Kind,
     /// A sentence without its full stop.
     pub what: String,
@@ -70,7 +89,9 @@ pub struct Finding {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Audit {
+    /// The client activity that was audited.
     pub traffic: Traffic,
+    /// The problems found in the application.
     pub findings: Vec<Finding>,
     /// What the test was asked to do or to check and did not, a sentence each.
     pub missed: Vec<String>,
@@ -166,6 +187,7 @@ impl Audit {
         self.findings.push(Finding { kind, what, examples: output, count, fault: None, fix: kind.fix(), at });
     }
 
+    /// True if there are no findings and no check was missed.
     pub fn has_passed(&self) -> bool {
         self.findings.is_empty() && self.missed.is_empty()
     }

@@ -7,13 +7,17 @@ use page::escape;
 
 use super::printable;
 
+/// One `<testcase>` of a JUnit report.
 pub struct TestCase {
+    /// The title that CI shows.
     pub name: String,
+    /// How long the case ran.
     pub time: Duration,
     /// None if it passed. The first line is the message.
     pub failure: Option<String>,
 }
 
+/// Renders one test suite as JUnit XML.
 pub fn junit(suite: &str, cases: &[TestCase]) -> String {
     let failures = cases.iter().filter(|case| case.failure.is_some()).count();
     let seconds: f64 = cases.iter().map(|case| case.time.as_secs_f64()).sum();

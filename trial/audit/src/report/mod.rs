@@ -50,6 +50,7 @@ pub fn summary(audit: &Audit) -> String {
     format!("{clients}, {} acknowledged, {fetched} fetched, {faults}", counted(acknowledged, "record"))
 }
 
+/// The audit as a machine-readable report.
 pub fn json(audit: &Audit) -> Value {
     let findings = audit.findings.iter().map(|finding| {
         let mut value = json!(finding);

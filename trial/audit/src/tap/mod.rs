@@ -33,16 +33,20 @@ pub(crate) const PRODUCED_BYTES_MAX: usize = 2 << 30;
 /// Where a connection comes from, and where it leads.
 #[derive(Clone, Copy, Debug)]
 pub struct Origin {
+    /// Identifies the connection within the session.
     pub connection: u32,
     /// The process of the application; zero if it is not known.
     pub process: u32,
+    /// The broker that it leads to.
     pub broker: u32,
 }
 
 /// What a [`Trigger`](crate::Trigger) needs to know of a request or its response.
 #[derive(Clone, Debug)]
 pub struct Observed {
+    /// The request type.
     pub api: Key,
+    /// False for a Produce with `acks=0`.
     pub expects_response: bool,
     pub(crate) topics: Vec<Arc<str>>,
     /// It commits an offset other than the group's last one.
@@ -51,6 +55,7 @@ pub struct Observed {
     pub(crate) is_empty_fetch: bool,
 }
 
+/// Decodes the frames that pass the gateway, ignoring malformed ones.
 #[derive(Default)]
 pub struct Tap {
     /// None if it is not kept.
@@ -102,10 +107,12 @@ impl Tap {
         Tap { traffic: Some(Traffic::default()), ..Tap::default() }
     }
 
+    /// What was observed so far; `None` if it is not kept.
     pub fn traffic(&self) -> Option<&Traffic> {
         self.traffic.as_ref()
     }
 
+    /// Mutable access to the traffic, if it is kept.
     pub fn traffic_mut(&mut self) -> Option<&mut Traffic> {
         self.traffic.as_mut()
     }

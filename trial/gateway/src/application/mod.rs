@@ -58,6 +58,11 @@ use runner::files;
 
 /// Runs the test that a TOML file describes, as `trial test FILE` does.
 ///
+/// ```no_run
+/// # use gateway as trial;
+/// trial::assert_application("tests/orders.toml");
+/// ```
+///
 /// # Panics
 /// With the findings and the place of the recording if a seed fails, and if the file is not valid.
 #[track_caller]
@@ -67,6 +72,7 @@ pub fn assert_application(file: impl AsRef<Path>) {
     assert!(results.has_passed(), "the application failed:\n{}", results.failures());
 }
 
+/// Runs an application under faults, as `trial test` does.
 pub struct Test {
     options: Options,
     is_interrupted: AtomicBool,
@@ -80,7 +86,9 @@ pub struct Test {
 pub enum Message<'a> {
     /// The lines about a run that has ended.
     Run(&'a str),
+    /// A status update.
     Progress(&'a str),
+    /// A problem that does not stop the test.
     Warning(&'a str),
 }
 
@@ -107,6 +115,7 @@ struct Case {
 }
 
 impl Test {
+    /// Prepares a test without starting anything.
     pub fn new(options: Options) -> Test {
         Test { options, is_interrupted: AtomicBool::new(false), running: RwLock::new(()) }
     }

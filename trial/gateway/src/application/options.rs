@@ -16,7 +16,9 @@ use crate::real::On;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
 
+/// The most seeds that one test may run.
 pub const SEEDS_MAX: u64 = 1_000_000;
+/// The most runs that may execute at once.
 pub const JOBS_MAX: u64 = 64;
 /// Of all services together.
 pub const COPIES_MAX: u32 = 64;
@@ -25,35 +27,55 @@ pub const COPIES_MAX: u32 = 64;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Options {
+    /// The programs that make up the application.
     pub services: Vec<Service>,
+    /// Environment variables for all commands.
     pub env: Vec<Variable>,
+    /// The input that the test produces.
     pub feeds: Vec<FeedSpec>,
+    /// Expected relations between input and output topics.
     pub expectations: Vec<Pipeline>,
+    /// Outputs to compare with a run without faults.
     pub comparisons: Vec<Comparison>,
+    /// A shell command to run before the application starts.
     pub setup: Option<String>,
+    /// A shell command that verifies the results of a run.
     pub check: Option<String>,
     /// None: `standard`, or `none` if there are `faults`.
     pub profile: Option<FaultProfile>,
+    /// Faults specified by the user.
     pub faults: Vec<ScheduledFault>,
     /// Also generate the faults that last for minutes or days. They need simulated time.
     pub has_long_faults: bool,
     /// Instead of these faults, place one at each request of a processing cycle.
     pub explores: bool,
+    /// The application's clock. Default: real time.
     pub time: TimeMode,
     /// In simulated time, repeat the seeds that pass too.
     pub runs_twice: bool,
+    /// Minimum duration of the feed and the faults. Default: 40 s.
     pub lasts: Duration,
+    /// Time allowed for catching up after the faults. Default: 70 s.
     pub drain: Duration,
+    /// The first seed. Default: 1.
     pub seed: u64,
+    /// The number of runs. Default: 1.
     pub seeds: u64,
+    /// How many runs execute at once. Default: 1.
     pub jobs: u64,
+    /// A scenario that replaces the default cluster and topics.
     pub scenario: Option<String>,
+    /// Overrides for the scenario, as with `--set`.
     pub settings: Vec<Setting>,
+    /// A fixed bootstrap address. Default: a free port.
     pub listen: Option<SocketAddr>,
+    /// TLS and SASL for clients. Default: plaintext.
     pub security: Option<Security>,
     /// None: the cluster is simulated.
     pub on: Option<On>,
+    /// Time budget for shrinking a failure. Default: 60 s.
     pub shrink_for: Duration,
+    /// The directory for results. Default: `runs/test`.
     pub out: PathBuf,
     /// How the commands in the results call `trial`.
     pub program: String,
@@ -67,10 +89,13 @@ pub struct Options {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Service {
+    /// Identifies the service in the results.
     pub name: String,
     /// The program and its arguments.
     pub command: Vec<OsString>,
+    /// How many processes run at once.
     pub copies: u32,
+    /// Environment variables for this service only.
     pub env: Vec<Variable>,
 }
 

@@ -186,6 +186,7 @@ impl Results {
         Ok(Results { runs, exploration, junit })
     }
 
+    /// True if no run failed.
     pub fn has_passed(&self) -> bool {
         self.failed().is_none()
     }

@@ -16,6 +16,7 @@ use crate::serve::Plan;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TimeMode {
+    /// The application runs on the system clock.
     #[default]
     Real,
     /// It skips the time in which every thread waits. Where that cannot work, the test says why and uses real time.

@@ -75,6 +75,7 @@ pub struct Description {
 }
 
 impl On {
+    /// Selects a broker as `--on` does, without overrides.
     pub fn new(broker: impl Into<String>) -> On {
         On { broker: broker.into(), ..On::default() }
     }
@@ -113,6 +114,7 @@ impl Broker {
         Ok(Broker { on: on.clone(), description, home })
     }
 
+    /// The name, flags and timing that the runner needs.
     pub fn profile(&self) -> Profile {
         let Description { name, start_time, failure_detection, .. } = &self.description;
         let flags = self.on.flags().into_iter().map(|(flag, value)| format!("{flag} {}", quoted(value)));

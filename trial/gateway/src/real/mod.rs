@@ -39,6 +39,8 @@ use runner::real::RealCluster;
 use runner::{Finished, Options, Runner};
 use scenarios::Spec;
 
+pub use runner::real::Profile;
+
 #[doc(hidden)]
 pub use self::broker::Description;
 pub use self::broker::{Broker, On, Property};

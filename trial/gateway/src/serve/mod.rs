@@ -47,7 +47,10 @@ use bytes::Bytes;
 use model::Timestamp;
 use scenarios::Span;
 use serde::{Deserialize, Serialize};
-use sim::{Knock, Node};
+
+pub use security::Protocol;
+pub use security::jwt::{Keys, ScopeRules};
+pub use sim::{Knock, Node};
 
 pub use self::feed::contents::FeedContents;
 pub(crate) use self::feed::contents::Source;
@@ -83,32 +86,17 @@ pub(crate) const SERIAL_BITS: u32 = 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// A client connected to a port: `door` 0 leads to any broker, any other to the broker with that id.
-    Opened {
-        connection: u32,
-        door: u32,
-    },
-    Bytes {
-        connection: u32,
-        bytes: Bytes,
-    },
+    Opened { connection: u32, door: u32 },
+    /// Data received from a client.
+    Bytes { connection: u32, bytes: Bytes },
     /// The client says no more, and listens on.
-    Finished {
-        connection: u32,
-    },
+    Finished { connection: u32 },
     /// The client is gone.
-    Gone {
-        connection: u32,
-    },
+    Gone { connection: u32 },
     /// The client took so much of what was sent to it.
-    Taken {
-        connection: u32,
-        length: u32,
-    },
+    Taken { connection: u32, length: u32 },
     /// A command for the simulation.
-    Asked {
-        number: u32,
-        command: Command,
-    },
+    Asked { number: u32, command: Command },
 }
 
 impl Input {
@@ -119,30 +107,18 @@ impl Input {
 /// What the simulation sends to the outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    Bytes {
-        connection: u32,
-        bytes: Bytes,
-    },
+    /// Data to write to a client.
+    Bytes { connection: u32, bytes: Bytes },
     /// The broker took so much of what the client sent.
-    Taken {
-        connection: u32,
-        length: u32,
-    },
+    Taken { connection: u32, length: u32 },
     /// The broker says no more.
-    Finished {
-        connection: u32,
-    },
+    Finished { connection: u32 },
     /// The connection is gone: reset, or refused from the beginning.
-    Reset {
-        connection: u32,
-    },
+    Reset { connection: u32 },
     /// How each port responds to a connection attempt during the next tick.
     Doors(Vec<Knock>),
     /// The answer to a command, as JSON.
-    Answered {
-        number: u32,
-        answer: Result<String, String>,
-    },
+    Answered { number: u32, answer: Result<String, String> },
 }
 
 /// A command for a running simulation.
@@ -150,17 +126,13 @@ pub enum Output {
 #[serde(rename_all = "snake_case")]
 pub enum Command {
     /// A fault begins now, in the words of scenario files: `crash leader of orders/0`.
-    Fault {
-        fault: String,
-        lasts: Option<Span>,
-    },
+    Fault { fault: String, lasts: Option<Span> },
     /// Every fault ends.
     Heal,
+    /// Requests the cluster's current state.
     Status,
     /// The session resumes after a pause. `now` is the current real time.
-    GoOn {
-        now: Timestamp,
-    },
+    GoOn { now: Timestamp },
     /// The run ends.
     Stop,
 }
@@ -170,6 +142,7 @@ pub trait Outside: Send {
     /// The input that has arrived by this tick. Blocks until the tick is due.
     fn until(&mut self, tick: u64) -> Vec<Input>;
 
+    /// Delivers output that the simulation produced at `tick`.
     fn send(&mut self, tick: u64, output: Output);
 
     /// Called once, before the first tick, with the date of the cluster.
@@ -191,6 +164,7 @@ pub trait Outside: Send {
 pub struct Gate {
     /// Where clients find each broker, by number.
     pub brokers: Vec<SocketAddr>,
+    /// The source of input and destination of output: live clients or a replay.
     pub outside: Box<dyn Outside>,
     /// Whether the faults are healed and the recovery is checked at the end.
     pub is_checked: bool,

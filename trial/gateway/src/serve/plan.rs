@@ -17,6 +17,7 @@ const FEED_PER_SECOND_MAX: u32 = 10_000;
 /// The partitions of a topic that a test creates.
 const PARTITIONS: u32 = 3;
 
+/// What a session does besides serving a scenario. Recordings store it for replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -25,7 +26,9 @@ pub struct Plan {
     pub advertised_host: Option<String>,
     /// Findings about the application count in the verdict.
     pub is_audited: bool,
+    /// Pipelines to check, with one output per input.
     pub expectations: Vec<Expectation>,
+    /// Set if the session drives an application test.
     pub test: Option<TestPlan>,
     /// The users of external clients. If there are any, the session needs a [`Terminator`](super::Terminator).
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -54,10 +57,15 @@ pub struct Plan {
 /// The course of `trial test`: wait for the application, feed it under faults, heal, and let it drain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestPlan {
+    /// Minimum duration of the feed and the faults.
     pub lasts: Span,
+    /// Time allowed for catching up after the faults.
     pub drain_max: Span,
+    /// Which faults are generated.
     pub profile: FaultProfile,
+    /// Faults specified by the user.
     pub faults: Vec<ScheduledFault>,
+    /// The input that the test produces.
     pub feeds: Vec<Feed>,
     /// How many processes of the application run at once.
     pub copies: u32,
@@ -67,24 +75,33 @@ pub struct TestPlan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FaultProfile {
+    /// Broker, request and application faults.
     Standard,
+    /// Leaders crash, move, are isolated or get a slow network.
     Brokers,
+    /// Requests fail, arrive late or lose their responses.
     Requests,
+    /// The application is killed, restarted and paused.
     Application,
+    /// No generated faults.
     None,
 }
 
 /// `at 5s: crash leader of orders/0 for 2s`. Without `at`, it is injected or armed when the test begins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledFault {
+    /// Delay from the start of the test.
     pub at: Span,
+    /// The fault, in the syntax of `trial fault`.
     pub words: String,
 }
 
 /// `orders: 20/s`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feed {
+    /// The topic to produce to.
     pub topic: String,
+    /// How fast records are produced.
     pub rate: Rate,
 }
 
@@ -92,19 +109,12 @@ pub struct Feed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Signal {
-    Kill {
-        copy: Option<u32>,
-        down: Duration,
-    },
+    /// Ends the process without a clean shutdown.
+    Kill { copy: Option<u32>, down: Duration },
     /// Stop it gracefully, and start it again.
-    Restart {
-        copy: Option<u32>,
-        down: Duration,
-    },
-    Pause {
-        copy: Option<u32>,
-        lasts: Duration,
-    },
+    Restart { copy: Option<u32>, down: Duration },
+    /// Suspends the process temporarily.
+    Pause { copy: Option<u32>, lasts: Duration },
     /// A fault of any kind has begun.
     Faulted,
     /// Every fault has ended: resume and start all copies.
@@ -112,15 +122,11 @@ pub enum Signal {
     /// Stop the application, and then the session.
     Stop,
     /// The application's wall clock jumps. Only in simulated time, as the next two.
-    JumpClock {
-        milliseconds: i64,
-    },
+    JumpClock { milliseconds: i64 },
     /// The application's machine goes to sleep.
     Suspend,
     /// It wakes up. The cluster's date has skipped so much time meanwhile.
-    Wake {
-        skipped: Duration,
-    },
+    Wake { skipped: Duration },
 }
 
 impl Signal {

@@ -52,6 +52,14 @@ pub(crate) struct Venue {
 ///
 /// `expectations` declare pipelines, such as `"orders -> invoices: exactly-once"`; their topics are created.
 ///
+/// ```
+/// # use gateway as trial;
+/// trial::with_cluster(&[], |cluster| {
+///     // A real test passes this address to its Kafka client as `bootstrap.servers`.
+///     std::net::TcpStream::connect(cluster.address()).unwrap();
+/// });
+/// ```
+///
 /// # Panics
 /// With the findings if there are any, if the cluster violated an invariant, or if an expectation is not valid.
 #[track_caller]
@@ -169,6 +177,7 @@ impl Served {
         &self.hand
     }
 
+    /// Reports whether the simulation keeps up with real time.
     pub fn pace(&self) -> &Pace {
         &self.pace
     }
@@ -178,10 +187,12 @@ impl Served {
         &self.signals
     }
 
+    /// Maps connections to the application's processes.
     pub fn processes(&self) -> &Processes {
         &self.processes
     }
 
+    /// True until the session's thread ends.
     pub fn is_running(&self) -> bool {
         self.session.as_ref().is_some_and(|session| !session.is_finished())
     }

@@ -17,6 +17,7 @@ pub struct BranchResults {
     pub errors: Vec<String>,
     /// `until` ended the run, so the checks that need a finished run may fail for that reason.
     pub was_cut_short: bool,
+    /// Where one more fault could be injected.
     pub placements: Placements,
     /// A hash of the last step fault, the node that it hit, and the kinds of events that each node had after it.
     pub recovery: u64,
@@ -41,10 +42,13 @@ pub struct BranchResults {
 /// Where one more fault can be placed in a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Placements {
+    /// The candidate faults, each at its step.
     pub forks: Vec<Fork>,
     /// The steps that these forks are at.
     pub writes: u64,
+    /// The number of disk syncs with forks.
     pub syncs: u64,
+    /// The number of messages with forks.
     pub messages: u64,
     /// Messages without forks, because the same was sent before and no node's state has changed since.
     pub repeated_messages: u64,

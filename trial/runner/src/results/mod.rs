@@ -29,6 +29,7 @@ pub struct Finished {
     pub scenario: Spec,
     /// All that reports show: digest, verdicts, what was reached, the trace.
     pub run: Run,
+    /// The clients' operations and their results.
     pub history: History,
     /// The violation that ended the run.
     pub violation: Option<Violation>,
@@ -36,6 +37,7 @@ pub struct Finished {
     pub tally: Tally,
     /// Every simulator event, if `Options::record` was set.
     pub recording: Option<Recording>,
+    /// The results of forking the run.
     pub branch: BranchResults,
     /// The history processes of each consumer or consumer group.
     pub(crate) consumers: Vec<BTreeSet<u64>>,

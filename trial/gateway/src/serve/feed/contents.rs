@@ -8,6 +8,7 @@ const PLACEHOLDERS: &str = "write {{number}}, {{number % 10}} or {{random 1..100
 /// The records of a template that are tried before a run.
 const TRIED: u64 = 1_000;
 
+/// What a feed writes: numbered records, or those of a template or a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FeedContents {

@@ -44,6 +44,7 @@ pub(crate) struct Frontend {
 pub struct Pace(Arc<AtomicU64>);
 
 impl Pace {
+    /// How far the simulation lags real time.
     pub fn behind(&self) -> Duration {
         Duration::from_millis(self.0.load(Ordering::Relaxed))
     }

@@ -22,12 +22,16 @@ use crate::serve::{Command, Input, Output, Outside, Signal, Terminator};
 /// Why a session cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
+    /// The address could not be bound.
     #[error("cannot listen at {address}: {error}")]
     Listen { address: SocketAddr, error: io::Error },
+    /// A thread could not be started.
     #[error("cannot start a thread: {0}")]
     Thread(io::Error),
+    /// A listening socket could not be used.
     #[error("cannot use a listening socket: {0}")]
     Door(io::Error),
+    /// The recording could not be used.
     #[error(transparent)]
     Recording(#[from] RecordingError),
 }

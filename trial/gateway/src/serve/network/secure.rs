@@ -21,6 +21,7 @@ const MECHANISM: Mechanism = Mechanism::Scram(ScramMechanism::Sha512);
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Security {
+    /// The `security.protocol` that clients must use.
     pub protocol: Protocol,
     /// Each is `NAME=PASSWORD`.
     pub users: Vec<String>,
@@ -28,10 +29,12 @@ pub struct Security {
     pub client_files: PathBuf,
     /// The keys that sign OAUTHBEARER tokens. Without them, unsigned tokens are accepted.
     pub jwks: Option<PathBuf>,
+    /// Accepted `aud` claims of OAUTHBEARER tokens.
     pub audiences: Vec<String>,
 }
 
 impl Security {
+    /// Uses `trial-clients` for client files, and no JWKS.
     pub fn new(protocol: Protocol, users: Vec<String>) -> Security {
         Security { protocol, users, client_files: "trial-clients".into(), jwks: None, audiences: Vec::new() }
     }

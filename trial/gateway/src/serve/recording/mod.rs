@@ -39,10 +39,13 @@ pub struct Header {
     trial_recording: u32,
     /// The scenario file's text, and what it is called.
     pub scenario: String,
+    /// The name that the scenario was loaded under.
     pub source: String,
+    /// Determines the simulation's random choices.
     pub seed: u64,
     /// Where clients found each broker.
     pub brokers: Vec<SocketAddr>,
+    /// Whether faults are healed and recovery is checked at the end.
     pub is_checked: bool,
     /// What the clients took for the time when the run began.
     pub epoch: Timestamp,
@@ -52,11 +55,13 @@ pub struct Header {
     /// If the session started on stored disks: how many bytes of their file describe that start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) disks_bytes: Option<u64>,
+    /// What the session did besides serving the scenario.
     #[serde(default)]
     pub plan: Plan,
 }
 
 impl Header {
+    /// Describes a session that is about to be recorded.
     pub fn new(
         scenario: String,
         source: String,
@@ -83,31 +88,43 @@ impl Header {
 /// Why a recording cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordingError {
+    /// A file operation failed.
     #[error("{path}: {error}")]
     Disk { path: PathBuf, error: io::Error },
+    /// The file is not a recording of `trial serve`.
     #[error("{path} is not a recording of `trial serve`")]
     Foreign { path: PathBuf },
+    /// This release cannot read the recording's format.
     #[error(
         "{path} has format {found}, but this release reads formats 1 to {VERSION}; \
          replay it with the release that wrote it"
     )]
     OtherVersion { path: PathBuf, found: u32 },
+    /// The recording is corrupt at byte `position`.
     #[error("{path} is damaged at byte {position}; restore it, or discard the rest with `truncate -s {position}`")]
     Damaged { path: PathBuf, position: usize },
+    /// Another `trial serve` is using the directory.
     #[error("another `trial serve` is using {path}; stop it, or choose another directory")]
     InUse { path: PathBuf },
+    /// The directory holds a stored cluster, which needs `--data`.
     #[error("{path} holds a stored cluster; resume it with --data, or choose another directory")]
     Kept { path: PathBuf },
+    /// The directory was written by `--record` and can only be replayed.
     #[error("{path} was written by --record and can only be replayed; choose another directory for --data")]
     NotKept { path: PathBuf },
+    /// The stored disks have the format of a later release.
     #[error("{path} has format {found}, which a later release wrote; serve it with that release")]
     LaterDisks { path: PathBuf, found: u32 },
+    /// The stored disks are corrupt before their first complete state.
     #[error("{path} is damaged at byte {position}, before its first complete state; restore it from a backup")]
     DamagedDisks { path: PathBuf, position: usize },
+    /// The recording reached its size limit.
     #[error("{path} has reached its limit of {bytes_max} bytes; use --record DIR to record a whole session")]
     TooLong { path: PathBuf, bytes_max: u64 },
+    /// The recording of the last session is no longer there.
     #[error("{path} no longer has a recording of its last session; use --record DIR to keep one")]
     NoSession { path: PathBuf },
+    /// The stored cluster could not be migrated and is unchanged.
     #[error("{path} cannot be migrated and is unchanged: {reason}; the release that wrote it can still serve it")]
     Migration { path: PathBuf, reason: String },
 }
@@ -137,6 +154,7 @@ impl Sent {
 /// A recording that is read.
 #[derive(Debug)]
 pub struct Recorded {
+    /// How the session was set up.
     pub header: Header,
     pub(super) inputs: VecDeque<(u64, Input)>,
     pub(super) sent: VecDeque<(u64, Sent)>,

@@ -29,12 +29,14 @@ pub struct Replay {
 pub struct Difference(Arc<Mutex<Option<String>>>);
 
 impl Difference {
+    /// Describes how the replay diverged, if it did.
     pub fn told(&self) -> Option<String> {
         self.0.lock().clone()
     }
 }
 
 impl Replay {
+    /// Starts at the first recorded input.
     pub fn new(recorded: Recorded) -> Replay {
         let (is_whole, last) = (recorded.digest.is_some(), recorded.last_tick());
         let (difference, images) = Default::default();
@@ -61,6 +63,7 @@ impl Replay {
         }
     }
 
+    /// A handle that reports any divergence from the recording.
     pub fn difference(&self) -> Difference {
         self.difference.clone()
     }
