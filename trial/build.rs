@@ -9,7 +9,7 @@ fn main() {
     for line in [
         "trial needs the compiler flag `--cfg madsim`. Add it to .cargo/config.toml in your repository:",
         "    [build]",
-        "    rustflags = [\"--cfg\", \"madsim\"]",
+        "    rustflags = [\"--cfg\", \"madsim\", \"--cfg\", \"tokio_unstable\"]",
         "RUSTFLAGS overrides that file: unset it, or add --cfg madsim to it.",
         "To install the binary: RUSTFLAGS=\"--cfg madsim\" cargo install …",
     ] {
