@@ -154,7 +154,7 @@ fn every_excuse_applies_somewhere() {
         }
     }
     // As `trial serve` without a tap: the scenario's consumer reads a record that is in no history.
-    let served = scenario(r#"cluster.duration = "2s""#);
+    let served = scenario(producers);
     let clients = driver::Clients::External { epoch: sim::WORLD_EPOCH };
     let untapped = driver::simulate_on(None, &served, 1, &Options::default(), clients, async |simulation| {
         let (recorder, now, key) = (&simulation.recorder, simulation.world.now(), evidence::Key::new("orders", 0));
