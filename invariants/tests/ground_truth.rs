@@ -145,3 +145,18 @@ fn an_unclean_election_may_pass_over_a_log_whose_directory_failed_at_the_start()
     restarted().state(3, 1, 3, 2, &[3]).keeps();
     restarted().recovers(2, 4).state(3, 1, 3, 2, &[3]).breaks("an elected leader has every committed record");
 }
+
+#[test]
+fn a_late_ack_of_a_deposed_leader_is_no_loss_if_its_successor_has_committed_and_deleted_the_batch() {
+    let is_discarded = |successor: fn(TraceBuilder) -> TraceBuilder| {
+        let appended = TraceBuilder::replicated().appends(1, 1, 4, 12).syncs(1, 6).state(2, 1, 2, 2, &[2]);
+        let committed = successor(appended).goes_by_in(2, 1, 2, &[2], &[2]).syncs(2, 6).commits(2, 2, 6);
+        let asked = committed.says(2, Event::DeletionAsked { partition: P, below: Offset(6) });
+        let mut trace = asked.advances(2, 6, model::LogStartReason::Asked).acks(1, 1, 4, -1);
+        trace.watch.name_topic("orders", P.topic);
+        let table = trace.watch.table_with_notes(&evidence::History::new(trace.watch.claims()), Vec::new()).unwrap();
+        table.notes.iter().any(|note| matches!(note, evidence::internal::Note::Discarded(_)))
+    };
+    assert!(!is_discarded(|trace| trace.appends(2, 1, 4, 12).leads(2, 2, 6)));
+    assert!(is_discarded(|trace| trace.leads(2, 2, 4).appends(2, 2, 4, 13)));
+}

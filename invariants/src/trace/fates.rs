@@ -139,9 +139,12 @@ impl Fates {
                     excuse,
                 }));
                 for batch in replica.log.overlapping(base, end) {
-                    // A deposed leader goes on until it hears of the election.
+                    // A deposed leader goes on until it hears of the election. Its successor may have deleted the batch.
                     let mut later = log.leaders.range(epoch.next()..);
-                    let lacking = later.find(|(_, (leader, ..))| holds(world, partition, *leader, batch) != Some(true));
+                    let is_held = |leader| {
+                        holds(world, partition, leader, batch).unwrap_or_else(|| is_committed(world, partition, batch))
+                    };
+                    let lacking = later.find(|(_, (leader, ..))| !is_held(*leader));
                     log.acknowledged.push(Acknowledged {
                         batch: *batch,
                         at: entry.time,
