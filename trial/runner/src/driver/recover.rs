@@ -46,7 +46,7 @@ const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(super) fn duration_max(scenario: &Spec) -> Duration {
     let readings = 1 + scenario.workers.len() as u32;
     let drain = crate::workload::application::finishing_max(scenario);
-    let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 2 * convergence_max(scenario) };
+    let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 3 * convergence_max(scenario) };
     operator::FINISHING_MAX
         + settling_time(scenario).map_or(Duration::ZERO, |wait| wait + SETTLING_MAX)
         + drain
@@ -88,6 +88,10 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
 
     finish_clients(simulation, &mut workload, Stage::Converged, None).await;
+    if !simulation.scenario.applications.is_empty() {
+        let converged = wait_for_convergence(simulation, &workload, &BTreeSet::new()).await;
+        simulation.progress.missed.extend(converged.err());
+    }
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
     simulation.world.sleep(if has_groups { IDLE_WITH_GROUPS } else { IDLE }).await;
     read_everything(simulation, &mut workload).await;
@@ -204,11 +208,14 @@ async fn wait_for_convergence(
     world.note(What::QuietBegan { core: names.clone() });
     let probes: Arc<Mutex<BTreeMap<_, Probed>>> = Arc::default();
     let (mut context, shared) = (workload.context.clone(), probes.clone());
+    // They may write all the time, so the cluster is judged only after they have stopped.
+    let are_applications_running =
+        !scenario.applications.is_empty() && workload.clients.iter().any(|kind| kind.stage == Stage::Converged);
     if !scenario.applications.is_empty() {
         // The user's code would read the probe records.
         context.topics = Arc::default();
         // Without them an idle cluster looks converged although its connections are dead, so it gets its full time.
-        if !scenario.all_faults().is_empty() || !scenario.quiet.leave.is_empty() {
+        if are_applications_running && !(scenario.all_faults().is_empty() && scenario.quiet.leave.is_empty()) {
             world.sleep(convergence_max(scenario)).await;
         }
     }
@@ -234,7 +241,9 @@ async fn wait_for_convergence(
         world.sleep(CONVERGENCE_POLL).await;
     }
     prober.crash();
-    world.note(What::QuietEnded);
+    if !are_applications_running {
+        world.note(What::QuietEnded);
+    }
     if let Some(stall) = stall() {
         return Err(format!("the cluster had not recovered {} s after the faults ended: {stall}", within.as_secs()));
     }
