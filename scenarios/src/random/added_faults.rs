@@ -14,7 +14,7 @@ use crate::fault::{
     NetworkFault, NodeFault, Operation, Slow, When,
 };
 use crate::spec::Spec;
-use crate::words::{ClockOffset, Range, Selector, Span};
+use crate::words::{ClockOffset, PartitionName, Range, Selector, Span};
 
 const FAULTS_MAX: usize = 6;
 /// Longer than the session of a broker or of a group member.
@@ -23,6 +23,8 @@ const LASTS_MS_MAX: u64 = 8_000;
 const LONG_MS_MAX: u64 = 75_000;
 /// How long the workload continues after the fault of an application.
 const AFTERMATH_MS: u64 = 2_000;
+/// Long enough for a broker to lose its session, and its partitions.
+const FAILOVER_MS: std::ops::Range<u64> = 10_000..20_000;
 
 type Kind = (FaultKind, Option<Moment>);
 
@@ -59,18 +61,30 @@ impl Spec {
             // An application may do all its work in the planned time.
             let at = dice.draw(prop_oneof![0..length_ms(self), 0..length_ms(&scenario)]);
             let usual = prop_oneof![10..500_u64, 500..LASTS_MS_MAX];
-            if !others.is_empty() && dice.draw(proptest::bool::weighted(0.3)) {
+            if !others.is_empty() && dice.draw(proptest::bool::weighted(0.25)) {
                 scenario.faults.push(once(dice.draw(select(others.to_vec())), at, dice.draw(usual)));
                 continue;
             }
             let longest = LONG_MS_MAX.max(length_ms(self));
             let lasts = dice.draw(prop_oneof![12 => usual, 2 => LASTS_MS_MAX..longest / 2, 2 => Just(longest)]);
-            let fault = once(self.fault_of_an_application(&mut dice), at, lasts);
-            let end = at + fault.lasts.map_or(0, |_| lasts) + AFTERMATH_MS;
-            scenario.faults.push(fault);
+            let faults = match self.isolation_of_a_leader(&mut dice) {
+                Some(kind) => vec![once(kind, at, dice.draw(FAILOVER_MS))],
+                None => with_crash(once(self.fault_of_an_application(&mut dice), at, lasts), at + lasts, &mut dice),
+            };
+            let end = at + faults[0].lasts.map_or(0, |lasts| lasts.to.as_millis() as u64) + AFTERMATH_MS;
+            scenario.faults.extend(faults);
             scenario.cluster.duration = Some(Span(Duration::from_millis(end).max(scenario.length())));
         }
         scenario
+    }
+
+    /// Now and then. Clients still reach the leader, so what it acknowledges alone is lost.
+    fn isolation_of_a_leader(&self, dice: &mut Dice) -> Option<Kind> {
+        let topic = self.topics.get(dice.draw(0..=12 * self.topics.len())).filter(|topic| 1 < topic.replicas)?;
+        let partition = PartitionName { topic: topic.name.clone(), index: dice.draw(0..topic.partitions) };
+        let split = Selector::LeaderOf(partition);
+        let cut = Cut { split, from: None, direction: Direction::Both, clients: Clients::ReachBoth };
+        Some((FaultKind::Network(NetworkFault::Partition(cut)), None))
     }
 
     fn fault_of_an_application(&self, dice: &mut Dice) -> Kind {
@@ -91,8 +105,9 @@ impl Spec {
             FaultKind::Network(NetworkFault::Partition(cut))
         };
         // Less than the hour by which a broker lets a record's timestamp be ahead.
-        let far = dice.draw(select(&[5, 100, 3_000][..])) * 1_000_000_000;
-        let clock = Clock { of: of.clone(), offset: Some(ClockOffset { from: -far, to: far }), drift: None };
+        let far_ms: i64 = dice.draw(select(&[5_000, 100_000, 3_000_000][..]));
+        let offset = dice.draw(prop_oneof![-far_ms..0, 1..far_ms]) * 1_000_000;
+        let clock = Clock { of: of.clone(), offset: Some(ClockOffset { from: offset, to: offset }), drift: None };
         let latency = Range { from: Duration::from_millis(1), to: Duration::from_millis(dice.draw(20..2_000_u64)) };
         let mut weighted = vec![
             (2, FaultKind::Node(NodeFault::Crash(of.clone()))),
@@ -103,6 +118,7 @@ impl Spec {
             (1, FaultKind::Network(NetworkFault::Reset(Connections { of: of.clone(), to: None }))),
             (2, FaultKind::Network(NetworkFault::Slow(Slow { of: of.clone(), to: None, latency, direction }))),
         ];
+        weighted.extend([(2, cut(Some(Selector::AllNodes))), (3, cut(Some(Selector::RandomBroker)))]);
         if !peers.is_empty() {
             weighted.extend([(1, cut(Some(Selector::AllClients))), (1, cut(Some(dice.draw(select(peers)))))]);
         }
@@ -114,6 +130,17 @@ impl Spec {
         let mut scenario = self.clone();
         scenario.faults.extend(faults);
         scenario
+    }
+}
+
+/// Half of the instances that are cut off also die before the cut `ends_ms`, with whatever they could not send.
+fn with_crash(fault: Fault, ends_ms: u64, dice: &mut Dice) -> Vec<Fault> {
+    match &fault.kind {
+        FaultKind::Network(NetworkFault::Partition(cut)) if dice.draw(proptest::bool::ANY) => {
+            let crash = once((FaultKind::Node(NodeFault::PowerLoss(cut.split.clone())), None), ends_ms - 1, 500);
+            vec![fault, crash]
+        }
+        _ => vec![fault],
     }
 }
 
