@@ -173,6 +173,8 @@ pub enum Survivors {
     None,
     /// Creations, renames and removals, but no contents.
     Names,
+    /// All but the second half of the changed sectors of each file.
+    Half,
 }
 
 impl DiskState {

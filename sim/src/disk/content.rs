@@ -220,6 +220,7 @@ impl Content {
         let (sure, chance) = match (survivors, stream.below(4)) {
             (Survivors::All, _) | (Survivors::Random, 0) => (count, 0.0),
             (Survivors::None | Survivors::Names, _) | (Survivors::Random, 1) => (0, 0.0),
+            (Survivors::Half, _) => (count / 2, 0.0),
             (Survivors::Random, 2) => (stream.below(count + 1), 0.0),
             _ => (0, 0.5),
         };

@@ -376,7 +376,7 @@ impl Names {
         for count in left.values_mut() {
             *count = match survivors {
                 Survivors::Random => stream.below(*count + 1),
-                Survivors::All | Survivors::Names => *count,
+                Survivors::All | Survivors::Half | Survivors::Names => *count,
                 Survivors::None => 0,
             };
         }

@@ -8,17 +8,19 @@ use std::cell::{Cell, RefCell};
 /// Prefix of the error of a process that did what cannot be simulated.
 pub const UNSUPPORTED: &str = "cannot simulate ";
 
-const SOCKETS: &str = "real sockets. Use `Context::listen`, `Context::connect` and `trial::client`";
-const THREADS: &str = "threads, which `std::thread`, `spawn_blocking`, `block_in_place`, `tokio::fs` and name lookups \
-    need. Call the function directly or use `tokio::spawn`, and use `Context::disk` for files and `Context::connect` \
-    for sockets";
+const THREADS: &str = "threads, which `std::thread`, `spawn_blocking`, `block_in_place`, `tokio::fs`, name lookups \
+    and a second runtime need. Call the function directly or use `tokio::spawn`, and use `Context::disk` for files and \
+    `Context::connect` for sockets";
 
 /// A part of a panic's place or message, and its cause.
 const PANICS: [(&str, &str); 7] = [
     ("/std/src/sys/thread/", THREADS),
     ("/std/src/sys/pal/unix/thread.rs", THREADS),
     ("can call blocking only when running on the multi-threaded runtime", THREADS),
-    ("IO is disabled", SOCKETS),
+    (
+        "IO is disabled",
+        "real sockets and signals. Use `Context::listen` and `Context::connect`, and keep signals in `main`",
+    ),
     ("there is no signal driver running", "signals and child processes. Keep them in `main`, outside the tested code"),
     ("Cannot start a runtime from within a runtime", "a second tokio runtime. Await the future instead of `block_on`"),
     (
@@ -60,7 +62,7 @@ mod glibc {
 
     use libc::timespec;
 
-    use super::{FOUND, IS_WATCHING, RefCell, SOCKETS};
+    use super::{FOUND, IS_WATCHING, RefCell};
 
     thread_local! {
         /// Whether this run has read a file in the directory, and whether it has written one.
@@ -89,10 +91,22 @@ mod glibc {
     }
 
     #[unsafe(no_mangle)]
+    unsafe extern "C" fn opendir(path: *const c_char) -> *mut libc::DIR {
+        if IS_WATCHING.get() && !path.is_null() {
+            note_file(&Path::new(&*unsafe { CStr::from_ptr(path) }.to_string_lossy()).join("*"), libc::O_RDONLY);
+        }
+        let flags = libc::O_RDONLY | libc::O_NONBLOCK | libc::O_DIRECTORY | libc::O_CLOEXEC;
+        match unsafe { libc::openat64(libc::AT_FDCWD, path, flags) } {
+            -1 => std::ptr::null_mut(),
+            descriptor => unsafe { libc::fdopendir(descriptor) },
+        }
+    }
+
+    #[unsafe(no_mangle)]
     extern "C" fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int {
         // Datagrams usually carry metrics or logs.
         if IS_WATCHING.get() && kind & !(libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK) == libc::SOCK_STREAM {
-            FOUND.set(Some(SOCKETS.into()));
+            FOUND.set(Some("real sockets. Use `Context::listen`, `Context::connect` and `trial::client`".into()));
             unsafe { *libc::__errno_location() = libc::EACCES };
             return -1;
         }

@@ -57,10 +57,11 @@ pub(crate) enum Variant {
 }
 
 /// `Fork` and `StepFault` are released and cannot grow. So the top byte of a step holds a position in this list, from 1.
-const VARIANTS: [(&str, StepFault, Variant); 7] = [
+const VARIANTS: [(&str, StepFault, Variant); 8] = [
     ("none-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::None)),
     ("all-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::All)),
     ("names-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::Names)),
+    ("half-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::Half)),
     ("long crash", StepFault::Crash, Variant::Long),
     ("long isolation", StepFault::Isolation, Variant::Long),
     ("pause", StepFault::Isolation, Variant::Pause),

@@ -140,6 +140,7 @@ impl State {
             let is_early = *occurrences <= LONG_REPEATS_MAX;
             let matters = |placed: Placed| match placed.variant {
                 Variant::Keeps(Survivors::Names) => has_writes && has_names,
+                Variant::Keeps(Survivors::Half) => has_writes,
                 Variant::Keeps(_) => has_writes || has_names,
                 Variant::Split => is_early && peer.is_some_and(|peer| applications(nodes).contains(&peer)),
                 Variant::Long => is_early,
