@@ -9,9 +9,10 @@ use crate::replay::Replay;
 pub(super) fn remedy() -> String {
     let flag = "`tokio::select!` without `biased;` and `tokio::sync::watch` choose at random in this build. Add \
         \"--cfg\", \"tokio_unstable\" to the rustflags in .cargo/config.toml, so that the seed decides.\n";
-    let causes = "Look for state that outlives a run (a static, or a value that a closure captured), real files, threads \
-        of a global pool, task ids and addresses. The seed also does not reach `getrandom` 0.2 (`rand` 0.8), `fastrand`, \
-        `ahash` and `foldhash` (`hashbrown`): seed them with `Context::random`, or use the maps of `std`";
+    let causes = "Look for state that outlives a run (a static, or a value that a closure captured), real files, \
+        threads of a global pool, task ids and addresses. Initialize lazy statics before the simulation. The seed does \
+        not reach `getrandom` 0.2 (`rand` 0.8), `fastrand`, `ahash`, `foldhash` (`hashbrown`), `Uuid::now_v7`, \
+        `futures::select!` and `StreamMap`: use `Context::random`, the maps of `std` and `tokio::select!`";
     [if cfg!(tokio_unstable) { "" } else { flag }, causes].concat()
 }
 

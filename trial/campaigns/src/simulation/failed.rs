@@ -2,16 +2,16 @@
 
 use std::convert::Infallible;
 use std::fmt;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use evidence::What;
 use runner::{Branch, Finished, Fork};
+use scenarios::Spec;
 
 use super::{determinism, log, threads};
 use crate::assert::{SHRINK_DEFAULT, explain, seen, test_command};
 use crate::replay::Replay;
-use crate::shrink::{Failure, ShrinkLimits, shrink_spec};
+use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_spec};
 use crate::why::Inquiry;
 
 /// Enough to tell a failure in most forks from one in few.
@@ -36,12 +36,14 @@ pub struct FailedRun {
     is_shrunk: bool,
     /// The seed before any shrinking, and the command that repeats the test with it.
     origin: Box<(u64, String)>,
-    log: OnceLock<Vec<String>>,
+    /// Not taken lazily: `println!` holds a lock while it formats, and the application may print too.
+    log: Vec<String>,
 }
 
 impl FailedRun {
     fn new(replay: Replay, finished: Finished, obstacle: Option<String>) -> FailedRun {
-        let (origin, log) = (Box::new((replay.seed, test_command(replay.seed))), OnceLock::new());
+        let (origin, log) =
+            (Box::new((replay.seed, test_command(replay.seed))), log::capture(&replay, &finished.run.digest));
         FailedRun { replay: replay.into(), finished: finished.into(), obstacle, is_shrunk: false, origin, log }
     }
 
@@ -53,7 +55,10 @@ impl FailedRun {
 
     /// The same after the first run.
     pub(super) fn confirm(replay: Replay, mut first: Finished, call: String) -> Result<Finished, FailedRun> {
-        let difference = determinism::difference(&first, &determinism::record(&replay));
+        let second = determinism::record(&replay);
+        // Some of these causes, such as a global subscriber, show only in the second run.
+        let unsupported = second.run.missed.iter().find(|missed| missed.contains(sim::UNSUPPORTED)).cloned();
+        let difference = unsupported.or_else(|| determinism::difference(&first, &second));
         let obstacle = difference.or(first.branch.errors.first().cloned());
         (first.run.replay, first.recording) = (call, None);
         if obstacle.is_none() && first.is_as_expected() {
@@ -78,11 +83,9 @@ impl FailedRun {
         self.replay.forks.iter().map(Fork::to_string).collect()
     }
 
-    /// What the applications have logged with `tracing`, from level `DEBUG` up: the last 50,000 events. The first call
-    /// repeats the run.
+    /// What the applications have logged with `tracing`, from level `DEBUG` up: the last 50,000 events.
     pub fn log(&self) -> &[String] {
-        let has_applications = !self.replay.code.applications.is_empty();
-        self.log.get_or_init(|| if has_applications { log::capture(&self.replay) } else { Vec::new() })
+        &self.log
     }
 
     /// The run as one HTML page, with its [log](Self::log).
@@ -103,8 +106,19 @@ impl FailedRun {
             return self;
         };
         let with = |scenario, seed| Replay { scenario, seed, ..(*self.replay).clone() };
+        let run = |scenario: &Spec, seed| with(scenario.clone(), seed).run(&Branch::default());
+        let passes_without_faults = |scenario: &Spec, seed| {
+            let mut scenario = scenario.clone();
+            scenario.set_faults([]);
+            run(&scenario, seed).is_as_expected()
+        };
+        // An invariant that demands progress would also fail in a scenario that is merely too short.
+        let needs_faults =
+            !self.replay.code.invariants.is_empty() && passes_without_faults(&self.replay.scenario, self.replay.seed);
         let Ok(shrunk) = shrink_spec(self.replay.scenario.clone(), failure, limits, |scenario, seed| {
-            Ok::<_, Infallible>(seen(&with(scenario.clone(), seed).run(&Branch::default()), Ok(())))
+            let seen = seen(&run(scenario, seed), Ok(()));
+            let counts = seen.reasons.is_empty() || !needs_faults || passes_without_faults(scenario, seed);
+            Ok::<_, Infallible>(if counts { seen } else { Seen::default() })
         });
         let seed = shrunk.scenario.seed.unwrap_or(self.replay.seed);
         match FailedRun::check(with(shrunk.scenario, seed), self.finished.run.replay.clone()) {
@@ -123,7 +137,7 @@ impl FailedRun {
         };
         let run_all = |branches: &[Branch]| Ok(threads::run_all(&self.replay, branches).collect());
         match inquiry.fork(&self.replay, FORKS_PER_EVENT, time, run_all) {
-            Ok(_) => inquiry.explanation.text(&original.run),
+            Ok(_) => inquiry.explanation.text(&original.run).replace("raise --for", "give it more"),
             Err(error) => error.to_string(),
         }
     }

@@ -10,7 +10,9 @@ use std::{fmt, io};
 use parking_lot::Mutex;
 use runner::workload::application::Context;
 use tracing::Level;
+use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::layer::SubscriberExt;
 
 use crate::replay::Replay;
 
@@ -20,8 +22,12 @@ const LINES_MAX: usize = 50_000;
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<VecDeque<String>>>);
 
-/// A line for each event of level `DEBUG` or above, with the simulated time and the instance.
-pub(super) fn capture(replay: &Replay) -> Vec<String> {
+/// A line for each event of level `DEBUG` or above, with the simulated time and the instance. `digest` is that of the
+/// failed run.
+pub(super) fn capture(replay: &Replay, digest: &str) -> Vec<String> {
+    if replay.code.applications.is_empty() {
+        return Vec::new();
+    }
     let (lines, mut replay) = (Lines::default(), replay.clone());
     let writer = lines.clone();
     let subscriber = tracing_subscriber::fmt()
@@ -29,11 +35,18 @@ pub(super) fn capture(replay: &Replay) -> Vec<String> {
         .with_max_level(Level::DEBUG)
         .with_timer(origin as fn(&mut Writer<'_>) -> fmt::Result)
         .with_writer(move || writer.clone());
-    replay.applications.subscriber = Some(subscriber.into());
+    let without_madsim = Targets::new().with_default(Level::DEBUG).with_target("madsim", Level::ERROR);
+    replay.applications.subscriber = Some(subscriber.finish().with(without_madsim).into());
     // With only one subscriber, `tracing` would cache that a call site is disabled once another thread has reached it.
     let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
-    replay.run(&replay.branch(&[]));
-    std::mem::take(&mut *lines.0.lock()).into()
+    let is_same = replay.run(&replay.branch(&[])).run.digest == digest;
+    let mut lines = Vec::from(std::mem::take(&mut *lines.0.lock()));
+    if !is_same && !lines.is_empty() {
+        lines.push(
+            "These lines are from a run that differs. Draw no random values in the arguments of a log call.".into(),
+        );
+    }
+    lines
 }
 
 fn origin(writer: &mut Writer<'_>) -> fmt::Result {
