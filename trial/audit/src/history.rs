@@ -32,21 +32,23 @@ pub struct Alias {
 
 /// `is_shared` tells the topics that simulated clients write to. Their records are left out of the polls.
 pub fn history(traffic: &Traffic, logs: Option<&Logs>, is_shared: &dyn Fn(&str) -> bool) -> History {
-    history_with_aliases(traffic, logs, is_shared).0
+    history_with_aliases(traffic, logs, is_shared, |_| None).0
 }
 
-/// The same, with what it takes to recognize its records in the polls of simulated clients.
+/// The same, with what it takes to recognize its records in the polls of simulated clients. `value_of` gives the value
+/// of a record that a simulated client has written, if the traffic has its contents.
 pub fn history_with_aliases(
     traffic: &Traffic,
     logs: Option<&Logs>,
     is_shared: &dyn Fn(&str) -> bool,
+    value_of: fn(&Record) -> Option<Value>,
 ) -> (History, Vec<Alias>) {
     let (lines, slots, values) = Default::default();
     let mut builder = Builder { traffic, topics: traffic.topics(), lines, slots, values };
     builder.sends();
     builder.values.place_doubtful(traffic, logs);
     builder.commits();
-    builder.polls(is_shared);
+    builder.polls(is_shared, value_of);
     if let Some(logs) = logs {
         builder.final_read(traffic, logs, is_shared);
     }
@@ -146,7 +148,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    fn polls(&mut self, is_shared: &dyn Fn(&str) -> bool) {
+    fn polls(&mut self, is_shared: &dyn Fn(&str) -> bool, value_of: fn(&Record) -> Option<Value>) {
         let traffic = self.traffic;
         let is_same_fetch = |one: &Read, other: &Read| {
             (one.connection, one.sent, one.received) == (other.connection, other.sent, other.received)
@@ -156,7 +158,9 @@ impl<'a> Builder<'a> {
         for reads in traffic.reads.chunk_by(is_same_fetch) {
             let (mut polled, mut moved) = (BTreeMap::new(), Vec::new());
             for read in reads.iter().filter(|read| self.topics.contains(&read.partition.topic)) {
-                let records = self.values.read(&read.partition, read.records.iter().copied(), is_shared);
+                let fetched = traffic.fetched_records.as_ref().and_then(|all| all.get(&read.partition));
+                let of_others = |offset, hash| value_of(&fetched?.get(&offset).filter(|one| one.hash == hash)?.record);
+                let records = self.values.read(&read.partition, read.records.iter().copied(), is_shared, of_others);
                 let is_whole = !read.has_undecided && records.len() == read.records.len();
                 if records.is_empty() && is_whole {
                     positions.entry((read.connection, &read.partition)).and_modify(|next: &mut Option<i64>| {
@@ -189,7 +193,7 @@ impl<'a> Builder<'a> {
         let mut polled = BTreeMap::new();
         for (partition, log) in &logs.partitions {
             let records = log.records.iter().map(|(offset, record)| (*offset, record.hash));
-            polled.insert(key(partition), self.values.read(partition, records, is_shared));
+            polled.insert(key(partition), self.values.read(partition, records, is_shared, |_, _| None));
         }
         let shared: Vec<String> = polled.keys().filter(|key| is_shared(key.parts().0)).map(Key::to_string).collect();
         let ends =
@@ -293,11 +297,12 @@ impl<'a> Values<'a> {
         partition: &'a Partition,
         records: impl Iterator<Item = (i64, u64)>,
         is_shared: &dyn Fn(&str) -> bool,
+        of_others: impl Fn(i64, u64) -> Option<Value>,
     ) -> Vec<(i64, Value)> {
         let is_shared = is_shared(&partition.topic);
         let value = |(offset, hash): (i64, u64)| match self.placed.get(&(partition, offset, hash)) {
             Some(value) => Some((offset, (*value).into())),
-            None if is_shared => None,
+            None if is_shared => Some((offset, of_others(offset, hash)?)),
             None => Some((offset, Value::Text(format!("a record with hash {hash:016x} at {offset}").into()))),
         };
         records.filter_map(value).collect()

@@ -77,6 +77,9 @@ impl Logs {
             self.partitions.get(partition).is_some_and(|log| log.is_compacted || *offset < log.offsets.start)
         };
         let mut records = traffic.confirmed_records(topic);
+        for (partition, fetched) in traffic.fetched_records.iter().flatten().filter(|(one, _)| *one.topic == *topic) {
+            records.extend(fetched.iter().map(|(offset, record)| ((partition, *offset), record)));
+        }
         records.retain(|place, _| may_be_removed(place));
         for (partition, log) in self.of_topic(topic) {
             records.extend(log.records.iter().map(|(offset, record)| ((partition, *offset), record)));

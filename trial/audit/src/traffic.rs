@@ -34,6 +34,8 @@ pub struct Traffic {
     pub(crate) exchanges: Vec<Exchange>,
     pub(crate) sends: Vec<Send>,
     pub(crate) reads: Vec<Read>,
+    /// The committed records that were fetched, by offset, if they are kept.
+    pub(crate) fetched_records: Option<BTreeMap<Partition, BTreeMap<i64, Hashed>>>,
     pub(crate) commits: Vec<Commit>,
     pub(crate) assignments: Vec<Assignment>,
     pub(crate) transactions: Vec<Transaction>,
@@ -263,6 +265,11 @@ impl Traffic {
     pub fn groups(&self) -> BTreeSet<Arc<str>> {
         let groups = self.commits.iter().map(|commit| &commit.group);
         groups.filter(|group| !self.deleted_groups.contains(*group)).cloned().collect()
+    }
+
+    /// Whether a client has been a member of this group.
+    pub fn has_member(&self, group: &str) -> bool {
+        self.assignments.iter().any(|assignment| *assignment.group == *group)
     }
 
     /// The share groups that clients have fetched for.

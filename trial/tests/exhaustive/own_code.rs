@@ -224,3 +224,32 @@ fn an_impossible_fault_of_an_application_is_refused() {
         assert!(error.message().contains(message), "{error}");
     }
 }
+
+#[test]
+fn a_slow_crash_loop_fails_the_run() {
+    let simulation = simulation("faults = [{ at = '1s', crash = 'application billing' }]");
+    let locks = simulation.application("billing", |context| async move {
+        if context.disk().create("lock").is_err() {
+            context.sleep(30 * SECOND).await;
+            return Err("a stale lock".into());
+        }
+        std::future::pending().await
+    });
+    assert_fails(locks, &["still fails", "a stale lock"]);
+}
+
+#[test]
+fn shrinking_does_not_end_at_a_scenario_that_is_too_short_for_an_invariant() {
+    let works_once = |context: Context| async move {
+        let is_first = context.disk().create("lock").is_ok();
+        while is_first && !context.is_workload_over() {
+            context.sleep(SECOND / 10).await;
+            context.emit(());
+        }
+        Ok(())
+    };
+    let has_progress = |run: &Observed| run.events::<()>().nth(30).map(drop).ok_or("too few jobs".into());
+    let crashed = simulation("faults = [{ at = '1s', crash = 'application billing' }]");
+    let failed = crashed.application("billing", works_once).invariant("progress", has_progress).run(1).unwrap_err();
+    assert_eq!(failed.shrink().finished().scenario.faults.len(), 1);
+}

@@ -89,3 +89,50 @@ fn exploring_keeps_all_none_and_only_the_names_of_what_is_not_synced() {
         assert!(failed.forks()[0].contains(fault), "{failed}");
     }
 }
+
+#[test]
+fn exploring_tears_a_write_in_place() {
+    let simulation = simulation("").application("billing", |context| async move {
+        let (disk, mut bytes) = (context.disk(), [0; 2_048]);
+        if let Ok(file) = disk.open("state") {
+            file.read_at(0, &mut bytes)?;
+            assert_ne!(bytes[..], [[2; 1_024], [1; 1_024]].concat());
+            return Ok(());
+        }
+        let file = disk.create("state")?;
+        disk.sync_directory("").await?;
+        for version in [1, 2] {
+            file.write_at(0, &[version; 2_048])?;
+            file.sync().await?;
+        }
+        Ok(())
+    });
+    for seed in 1..=3 {
+        simulation.explore_with(seed, Explore::default().faults(&[StepFault::PowerLoss])).unwrap_err();
+    }
+}
+
+#[test]
+fn fuzzing_kills_an_instance_that_could_not_send_and_replaces_a_leader() {
+    let shop = |acks, wait| {
+        let main = move |context: Context| async move {
+            let config = client::ProducerConfig { acks, ..client::ProducerConfig::new(context.client_config()) };
+            let producer = client::Producer::new(context.host().clone(), config);
+            while !context.is_workload_over() {
+                let sent = producer.send(&"orders".into(), None, client::Message::new(context.random().to_string()));
+                let _ignored = context.timeout(wait, sent).await;
+                context.emit(());
+                context.sleep(SECOND / 4).await;
+            }
+            producer.flush().await;
+            Ok(())
+        };
+        simulation("").application("billing", main)
+    };
+    let hasty = shop(client::Acks::All, SECOND / 4).invariant("orders are stored", |run| {
+        (run.events::<()>().count() <= run.records("orders").count()).then_some(()).ok_or("an order is lost".into())
+    });
+    assert!(hasty.fuzz(1..=50).unwrap_err().to_string().contains("an order is lost"));
+    let weak = shop(client::Acks::Leader, 200 * SECOND).allow("retry-duplicate");
+    assert!(weak.fuzz(1..=50).unwrap_err().to_string().contains("lost-after-ack"));
+}

@@ -42,7 +42,7 @@ fn a_loss_with_weak_acks_fails_the_run_unless_it_is_allowed() {
 }
 
 /// Writes each order `times` times to `invoices`.
-fn copier(times: usize) -> Simulation {
+fn copier(more: &str, times: usize) -> Simulation {
     let copy = move |context: Context| async move {
         let (host, producer) = (context.host().clone(), context.producer());
         let topic = client::NewTopic {
@@ -62,13 +62,46 @@ fn copier(times: usize) -> Simulation {
             }
         }
     };
-    simulation("").application("billing", copy).pipeline("orders -> invoices: exactly-once by value")
+    simulation(more).application("billing", copy).pipeline("orders -> invoices: exactly-once by value")
 }
 
 #[test]
 fn a_pipeline_needs_input_and_one_output_for_each() {
-    copier(1).application("shop", write_order).run(1).unwrap();
-    assert_fails(copier(2).application("shop", write_order), &["violated: duplicate-output"]);
-    assert_fails(copier(0).application("shop", write_order), &["1 of the 1 records of orders were not processed"]);
-    assert!(copier(1).fuzz(1..=1).unwrap_err().to_string().contains("orders has no records"));
+    copier("", 1).application("shop", write_order).run(1).unwrap();
+    assert_fails(copier("", 2).application("shop", write_order), &["violated: duplicate-output"]);
+    assert_fails(copier("", 0).application("shop", write_order), &["1 of the 1 records of orders were not processed"]);
+    assert!(copier("", 1).fuzz(1..=1).unwrap_err().to_string().contains("orders has no records"));
+}
+
+#[test]
+fn input_counts_after_it_was_deleted() {
+    let input = "producers = [{ topic = 'orders', rate = '10/s', for = '2s' }]
+        changes = [{ at = '3500ms', delete_records = 'orders' }]";
+    assert_eq!(copier(input, 1).run(1).unwrap().run.stats.consumed, 20);
+    assert_fails(copier(input, 2), &["20 records of orders got more than one output"]);
+}
+
+#[test]
+fn an_application_may_write_until_it_is_killed() {
+    let heartbeats = simulation("quiet.within = '5s'").application("billing", |context| async move {
+        let producer = context.producer();
+        loop {
+            producer.send(&"orders".into(), None, Message::new("alive")).await?;
+        }
+    });
+    heartbeats.run(1).unwrap();
+}
+
+#[test]
+fn an_application_may_join_a_group_of_the_scenario() {
+    let clients = "producers = [{ topic = 'orders' }]\nconsumers = [{ topics = ['orders'], group = 'g' }]
+        faults = [{ at = '1s', pause = 'producer 1', for = '1ms' }]";
+    let member = simulation(clients).application("billing", |context| async move {
+        let (config, group) = (ConsumerConfig::new(context.client_config()), client::GroupConfig::new("g"));
+        let mut consumer = client::GroupConsumer::new(context.host().clone(), config, group, &["orders".into()]);
+        loop {
+            consumer.poll(SECOND).await?;
+        }
+    });
+    member.run(1).unwrap();
 }

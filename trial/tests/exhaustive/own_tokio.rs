@@ -138,6 +138,10 @@ fn what_cannot_be_simulated_is_named() {
             &["real sockets", "Context::listen"],
         );
         assert_fails(calling(|_| std::thread::sleep(SECOND)), &["Use `tokio::time::sleep`"]);
+        assert_fails(
+            calling(|path| drop((std::fs::write(path, ""), path.parent().map(std::fs::read_dir)))),
+            &["real files"],
+        );
         calling(|path| std::fs::write(path, "a log").unwrap()).run(1).unwrap();
         assert_fails(calling(|path| std::fs::write(path, std::fs::read(path).unwrap()).unwrap()), &["real files"]);
     }

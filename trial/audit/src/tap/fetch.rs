@@ -58,11 +58,16 @@ impl Tap {
                     records: Vec::new(),
                     has_undecided: false,
                 };
-                add_records(&mut read, data, request.isolation_level);
+                let mut records = Vec::new();
+                add_records(&mut read, &mut records, data, request.isolation_level);
+                read.records = records.iter().map(|(offset, record)| (*offset, record.hash)).collect();
                 // The first response shows where the consumer began, even without records.
                 if !std::mem::replace(is_reported, true) || !read.offsets.is_empty() {
                     let traffic = self.kept()?;
                     traffic.note_fetch(read.client, &read.partition, read.offsets.clone(), read.received);
+                    if let Some(fetched) = &mut traffic.fetched_records {
+                        fetched.entry(read.partition.clone()).or_default().extend(records);
+                    }
                     traffic.reads.push(read);
                 }
             }
@@ -73,7 +78,7 @@ impl Tap {
 }
 
 /// Leaves out markers and aborted records, as a consumer does.
-fn add_records(read: &mut Read, data: &PartitionData, isolation_level: i8) {
+fn add_records(read: &mut Read, committed: &mut Vec<(i64, Hashed)>, data: &PartitionData, isolation_level: i8) {
     let Some(bytes) = &data.records else { return };
     let aborted = data.aborted_transactions.iter().flatten();
     let mut later: BTreeSet<(i64, i64)> = aborted.map(|one| (one.first_offset, one.producer_id.0)).collect();
@@ -94,7 +99,7 @@ fn add_records(read: &mut Read, data: &PartitionData, isolation_level: i8) {
             let mut records = Vec::new();
             let _whole_batches_decode = batch_records(&header, bytes.slice_ref(batch), &mut records);
             let wanted = records.into_iter().filter(|stored| read.offsets.start <= stored.offset.0);
-            read.records.extend(wanted.map(|stored| (stored.offset.0, Hashed::new(stored.record).hash)));
+            committed.extend(wanted.map(|stored| (stored.offset.0, Hashed::new(stored.record))));
         }
     }
 }

@@ -107,6 +107,12 @@ impl Tap {
         Tap { traffic: Some(Traffic::default()), ..Tap::default() }
     }
 
+    /// The same with the contents of fetched records, for input whose producer the tap does not see.
+    pub fn keeping_fetched_records() -> Tap {
+        let traffic = Traffic { fetched_records: Some(BTreeMap::new()), ..Traffic::default() };
+        Tap { traffic: Some(traffic), ..Tap::default() }
+    }
+
     /// What was observed so far; `None` if it is not kept.
     pub fn traffic(&self) -> Option<&Traffic> {
         self.traffic.as_ref()

@@ -32,7 +32,7 @@ impl Simulation {
         is_shared: &dyn Fn(&str) -> bool,
         topics: &BTreeSet<Arc<str>>,
     ) {
-        let (history, aliases) = history_with_aliases(traffic, logs, is_shared);
+        let (history, aliases) = history_with_aliases(traffic, logs, is_shared, |record| Some(value_of(record)));
         let aliases = (!traffic.is_truncated()).then_some(aliases);
         self.add_external(External { history, aliases, deleted_topics: traffic.deleted_topics().clone() }, topics);
     }
@@ -63,6 +63,8 @@ impl Simulation {
         let has_writers = !self.scenario.old.is_new()
             || self.scenario.workloads().any(|workload| !matches!(workload.kind, "application" | "consumer"));
         self.add_traffic(&traffic, logs.as_ref(), &|_| has_writers, &topics);
+        let mut groups = self.scenario.consumers.iter().filter_map(|consumer| consumer.group.as_deref());
+        self.progress.shared_group = groups.find(|group| traffic.has_member(group)).map(String::from);
         let (verdicts, missed) = findings::judge(traffic, logs, &self.applications.options, &self.scenario);
         self.progress.findings = verdicts;
         self.progress.missed.extend(missed);

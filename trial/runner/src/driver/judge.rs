@@ -41,6 +41,7 @@ pub(super) fn judge(
         external,
         logs: _,
         findings,
+        shared_group,
         mut branch,
         heaps,
     } = progress;
@@ -125,6 +126,11 @@ pub(super) fn judge(
         if let Some(verdict) = verdicts.iter_mut().find(|verdict| verdict.promise == earlier.promise) {
             *verdict = earlier;
         }
+    }
+    let settles = verdicts.iter_mut().find(|one| one.promise == "a group settles, and every partition has an owner");
+    if let Some((verdict, group)) = settles.zip(shared_group) {
+        verdict.outcome = Outcome::Unknown;
+        verdict.detail = format!("the history lacks the assignments of the applications in group {group}");
     }
     if let Clients::Simulated(_, code) = clients {
         verdicts.extend(code.judge(&outcome.entries, records.as_ref()).chain(findings));

@@ -180,6 +180,8 @@ struct Progress {
     logs: Option<audit::Logs>,
     /// Their mistakes.
     findings: Vec<Verdict>,
+    /// A group that has both applications and consumers of the scenario.
+    shared_group: Option<String>,
     branch: BranchResults,
     heaps: sim::Heaps,
 }

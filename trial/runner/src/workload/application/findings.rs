@@ -13,10 +13,13 @@ const JUDGED: [(Kind, &str); 11] = [
     (Kind::RetryDuplicate, "leave `idempotent` on, and let the producer retry instead of sending again"),
     (Kind::RetryReordering, "leave `idempotent` on, or set `in_flight_per_partition_max` to 1"),
     (Kind::SkippedRecords, "use `OutOfRange::Earliest`, and do not seek past unread records"),
-    (Kind::MissingOutput, "set `auto_commit` to `None`, and commit an offset only after its output is acknowledged"),
+    (Kind::MissingOutput, "await the outputs before a commit or an auto-committing poll, and `rewind` after an abort"),
     (Kind::DuplicateOutput, "write outputs and offsets in one transaction, and `rewind` after an abort"),
     (Kind::UnexpectedOutput, "read with `Isolation::ReadCommitted`"),
-    (Kind::UnprocessedJob, "accept a record only after its output is acknowledged"),
+    (
+        Kind::UnprocessedJob,
+        "accept a record after its output is acknowledged, and start the group at the earliest offset",
+    ),
     (Kind::Stall, "keep polling after errors and until the process ends, or raise `drain` under [[applications]]"),
     (Kind::ReusedSequence, "this is a bug of the client; please report it"),
 ];

@@ -2,7 +2,8 @@
 //!
 //! An application starts from its beginning whenever its machine starts. If it returns an error, it is restarted after
 //! a second, as by a service manager. The run fails if that happens before any fault, or still in the second half of
-//! the drain. An application that returns `Ok` is done.
+//! the drain, which lasts until a restarted process has outlived the one that failed. An application that
+//! returns `Ok` is done.
 
 mod context;
 pub(crate) mod findings;
@@ -81,7 +82,7 @@ fn drain_time(scenario: &Spec) -> Duration {
 
 /// How long it can take to stop the applications and to read their topics.
 pub(crate) fn finishing_max(scenario: &Spec) -> Duration {
-    if scenario.applications.is_empty() { Duration::ZERO } else { drain_time(scenario) + 3 * TIMEOUTS_MAX }
+    if scenario.applications.is_empty() { Duration::ZERO } else { drain_time(scenario) + 4 * TIMEOUTS_MAX }
 }
 
 /// The node and the state of each instance.
@@ -92,6 +93,8 @@ struct State {
     /// It is not restarted any more.
     is_done: bool,
     last_error: Option<(Time, String)>,
+    /// By then the next process would have failed in the same way.
+    watched_until: Time,
 }
 
 #[derive(Clone)]
@@ -136,10 +139,14 @@ impl Kind for Applications {
         run.wait_until(|| are_done() || wire.with_traffic(is_held_up) != Some(true), TIMEOUTS_MAX).await;
         let settled = world.now() + drain / 2;
         run.wait_until(are_done, drain).await;
+        let is_decided = |state: &State| {
+            state.is_done || state.watched_until <= world.now() || state.last_error.iter().any(|(at, _)| settled <= *at)
+        };
+        run.wait_until(|| self.0.iter().all(|(_, state)| is_decided(&state.lock())), TIMEOUTS_MAX).await;
         let mut result = Ok(());
         for (member, state) in self.0 {
-            let State { is_done, last_error } =
-                std::mem::replace(&mut *state.lock(), State { is_done: true, last_error: None });
+            let State { is_done, last_error, .. } =
+                std::mem::replace(&mut *state.lock(), State { is_done: true, ..State::default() });
             run.kill(&[member]);
             if let Some((_, error)) = last_error.filter(|(at, _)| !is_done && settled <= *at) {
                 let name = run.nodes.node(member).name();
@@ -168,7 +175,7 @@ impl ApplicationTask {
     async fn run(self, host: SimHost) -> Result<(), String> {
         let ApplicationTask { main, world, context, from, state } = self;
         sleep_until(&host, from).await;
-        let node = world.node(host.name());
+        let (node, started) = (world.node(host.name()), world.now());
         let Shared { options, wire, workload_ends } = context.applications.clone();
         let mut guest = Guest::default();
         guest.subscriber = options.subscriber.clone();
@@ -177,7 +184,7 @@ impl ApplicationTask {
         let own = Context::new(context.client(&host), host.clone(), workload_ends);
         let _current = own.make_current();
         let result = guest.run(&host, Box::pin(async move { main(own).await })).await;
-        let result = result.map_err(|error| error.to_string());
+        let result = result.map_err(|error| with_causes(&*error));
         match &result {
             // A fault has killed it in the middle of this poll, and will restart it.
             _ if !node.is_running() => {}
@@ -187,6 +194,7 @@ impl ApplicationTask {
             }
             Err(error) => {
                 state.lock().last_error = Some((world.now(), error.clone()));
+                state.lock().watched_until = world.now() + world.now().since(started) + 2 * RESTART_DELAY;
                 let delay = world.sleep(RESTART_DELAY);
                 world.spawn(async move {
                     delay.await;
@@ -198,4 +206,9 @@ impl ApplicationTask {
         }
         result
     }
+}
+
+fn with_causes(error: &dyn std::error::Error) -> String {
+    let (text, cause) = (error.to_string(), error.source().map(with_causes).unwrap_or_default());
+    if text.contains(&cause) { text } else { format!("{text}: {cause}") }
 }

@@ -9,6 +9,9 @@ use host::{Connection, Listener, Reader, Writer};
 use sim::{SimConnection, SimListener, SimReader, SimWriter};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+/// One TCP segment on Ethernet, so that code which expects a whole message from one read fails here too.
+const READ_BYTES_MAX: usize = 1_460;
+
 /// A listening socket. Dropping it frees the port.
 pub struct TcpListener(pub(super) SimListener);
 
@@ -43,7 +46,7 @@ impl AsyncRead for TcpStream {
             // The connection keeps the waker, so the future need not outlive this call.
             ready!(pin!(reader.read(received)).poll(context))?;
         }
-        buffer.put_slice(&received.split_to(received.len().min(buffer.remaining())));
+        buffer.put_slice(&received.split_to(received.len().min(buffer.remaining()).min(READ_BYTES_MAX)));
         Poll::Ready(Ok(()))
     }
 }

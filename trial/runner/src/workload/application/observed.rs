@@ -40,7 +40,7 @@ pub(super) fn kind_of<T>() -> &'static str {
 }
 
 impl Observed<'_> {
-    /// The events of type `T`, in the order in which they were emitted.
+    /// The events of type `T`, in the order in which they were emitted. The type must be exact: `emit(5)` is an `i32`.
     ///
     /// # Panics
     /// If `T` cannot read the JSON that it wrote.
@@ -56,7 +56,8 @@ impl Observed<'_> {
         })
     }
 
-    /// What a `read_committed` consumer gets of a topic, each record with its partition.
+    /// What a `read_committed` consumer gets of a topic, each record with its partition. Records that retention or
+    /// compaction has removed are not among them.
     ///
     /// # Panics
     /// If the scenario has no such topic, so that a misspelled name cannot pass for an empty topic.

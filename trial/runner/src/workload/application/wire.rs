@@ -30,7 +30,7 @@ struct Connection {
 
 impl Wire {
     pub(super) fn begin(&self) {
-        self.0.lock().tap = Tap::keeping();
+        self.0.lock().tap = Tap::keeping_fetched_records();
     }
 
     /// Taps the connections of a new process to brokers.
