@@ -66,10 +66,13 @@ impl Spec {
                 continue;
             }
             let longest = LONG_MS_MAX.max(length_ms(self));
-            let lasts = dice.draw(prop_oneof![12 => usual, 2 => LASTS_MS_MAX..longest / 2, 2 => Just(longest)]);
+            let kind = self.fault_of_an_application(&mut dice);
+            // A pause does its harm by outlasting a lease or a session.
+            let short = if matches!(kind.0, FaultKind::Node(NodeFault::Pause(_))) { 3 } else { 14 };
+            let lasts = dice.draw(prop_oneof![short => usual, 2 => LASTS_MS_MAX..longest / 2, 2 => Just(longest)]);
             let faults = match self.isolation_of_a_leader(&mut dice) {
                 Some(kind) => vec![once(kind, at, dice.draw(FAILOVER_MS))],
-                None => with_crash(once(self.fault_of_an_application(&mut dice), at, lasts), at + lasts, &mut dice),
+                None => with_crash(once(kind, at, lasts), at + lasts, &mut dice),
             };
             let end = at + faults[0].lasts.map_or(0, |lasts| lasts.to.as_millis() as u64) + AFTERMATH_MS;
             scenario.faults.extend(faults);
@@ -111,7 +114,7 @@ impl Spec {
         let latency = Range { from: Duration::from_millis(1), to: Duration::from_millis(dice.draw(20..2_000_u64)) };
         let mut weighted = vec![
             (2, FaultKind::Node(NodeFault::Crash(of.clone()))),
-            (3, FaultKind::Node(NodeFault::Pause(of.clone()))),
+            (5, FaultKind::Node(NodeFault::Pause(of.clone()))),
             (1, FaultKind::Node(NodeFault::PowerLoss(of.clone()))),
             (3, FaultKind::Clock(ClockFault::Wrong(clock))),
             (2, cut(Some(Selector::Several(vec![Selector::AllNodes, Selector::AllClients])))),
