@@ -139,7 +139,8 @@ impl Fates {
                     excuse,
                 }));
                 for batch in replica.log.overlapping(base, end) {
-                    // A deposed leader goes on until it hears of the election. Its successor may have deleted the batch.
+                    // A deposed leader goes on until it hears of the election.
+                    // Its successor may have deleted the batch by then.
                     let mut later = log.leaders.range(epoch.next()..);
                     let is_held = |leader| {
                         holds(world, partition, leader, batch).unwrap_or_else(|| is_committed(world, partition, batch))

@@ -56,7 +56,7 @@ pub(crate) enum Variant {
     Split,
 }
 
-/// `Fork` and `StepFault` are released and cannot grow. So the top byte of a step holds a position in this list, from 1.
+/// `Fork` and `StepFault` are released and cannot grow. So the top byte of a step is a position here, from 1.
 const VARIANTS: [(&str, StepFault, Variant); 8] = [
     ("none-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::None)),
     ("all-kept power loss", StepFault::PowerLoss, Variant::Keeps(Survivors::All)),

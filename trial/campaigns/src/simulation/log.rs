@@ -1,7 +1,7 @@
 //! The `tracing` output of the applications.
 //!
-//! It is taken from a repeat of a failed run. So runs that pass pay nothing for it, the test's own subscriber still gets
-//! their events, and text such as an address does not make a run differ from itself.
+//! It is taken from a repeat of a failed run. So runs that pass pay nothing for it, the test's own subscriber still
+//! gets their events, and text such as an address does not make a run differ from itself.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
