@@ -34,6 +34,7 @@ where
     background.spawn(billing::run(host, kafka, instance, invoices.clone()));
     background.spawn(report(invoices));
     loop {
+        // An application needs no `biased;`: in a simulation the seed chooses the branch.
         tokio::select! {
             stream = accept() => drop(tokio::spawn(api::serve_connection(stream?, producer.clone()))),
             Some(ended) = background.join_next() => return ended?,
