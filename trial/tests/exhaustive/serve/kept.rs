@@ -77,6 +77,24 @@ fn fetch(site: &Site, topic: &str, partition: i32) -> fetch_response::PartitionD
     let start = call_any(site, 6, &request, |response| {
         Some(&response.topics[0].partitions[0]).filter(|result| result.error_code == 0).map(|result| result.offset)
     });
+    let mut all = fetch_from(site, topic, partition, start);
+    // A response ends with its segment, and a marker of today rolls a segment whose records are a week old.
+    while let Some((last, _)) = batches(all.records.as_ref().unwrap()).map(Result::unwrap).last()
+        && last.end_offset().0 < all.last_stable_offset
+    {
+        let next = fetch_from(site, topic, partition, last.end_offset().0);
+        all.records = Some([all.records.unwrap(), next.records.unwrap()].concat().into());
+        let aborted = all.aborted_transactions.get_or_insert_default();
+        for one in next.aborted_transactions.into_iter().flatten() {
+            if !aborted.contains(&one) {
+                aborted.push(one);
+            }
+        }
+    }
+    all
+}
+
+fn fetch_from(site: &Site, topic: &str, partition: i32, start: i64) -> fetch_response::PartitionData {
     let asked = fetch_request::FetchPartition::default().with_partition(partition).with_fetch_offset(start);
     let topic = fetch_request::FetchTopic::default().with_topic(topic_name(topic));
     let topic = topic.with_partitions(vec![asked.with_partition_max_bytes(1 << 20)]);
