@@ -37,7 +37,7 @@ const NO_SESSION_EPOCH: i32 = -1;
 
 /// A shorter pause between polls costs no connection.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
-/// A poll spends at most one part in this many of the pause before it on reconnecting.
+/// A poll spends at most one part in this many of the pause before it on catching up.
 const PAUSE_SHARE: u32 = 10;
 
 /// The fetch session with one broker.
@@ -57,10 +57,17 @@ impl<H: Host> Link<H> {
     fn awaits_response(&self) -> bool {
         self.fetch.as_ref().is_some_and(|fetch| fetch.response.is_none())
     }
+
+    /// Whether the broker had to respond by `now`, so that at most the rest of a large response is missing.
+    fn owes_response(&self, now: Time) -> bool {
+        self.fetch.as_ref().is_some_and(|fetch| fetch.response.is_none() && fetch.due <= now)
+    }
 }
 
 struct UnderWay {
     version: i16,
+    /// When the broker responds even without records.
+    due: Time,
     deadline: Time,
     /// The requested positions, to detect a response that a seek has made stale.
     asked: BTreeMap<TopicPartition, Wanted>,
@@ -108,7 +115,8 @@ impl<H: Host> Consumer<H> {
         self.advanced_at = Some(self.host.now());
     }
 
-    /// After a long pause between polls, waits a little for new connections and their first responses.
+    /// After a long pause between polls, waits a little for new connections, their first responses, and the rest of
+    /// responses that are larger than a socket's buffer.
     ///
     /// Otherwise brokers that respond at once would end each poll before the others are done, and the next pause would
     /// cost those their connections again.
@@ -116,7 +124,7 @@ impl<H: Host> Consumer<H> {
         let now = self.host.now();
         let pause = self.advanced_at.map_or(Duration::ZERO, |advanced_at| now.since(advanced_at));
         if PAUSE_MIN <= pause && self.found.is_empty() {
-            self.reconnect(deadline.min(now + pause / PAUSE_SHARE)).await;
+            self.catch_up(deadline.min(now + pause / PAUSE_SHARE)).await;
             self.advanced_at = Some(self.host.now());
         }
         let arrived = self.links.iter_mut().filter_map(|(endpoint, link)| {
@@ -128,10 +136,15 @@ impl<H: Host> Consumer<H> {
     }
 
     /// Only keeps the responses, so that no position moves in a poll that is cancelled meanwhile.
-    async fn reconnect(&mut self, until: Time) {
+    async fn catch_up(&mut self, until: Time) {
+        // A partition whose offset was found during the pause belongs in the next fetch.
+        while let Some(Some(completed)) = self.background.next().now_or_never() {
+            self.finish(completed);
+        }
+        let began = self.host.now();
         let mut lost = self.wanted();
         lost.retain(|endpoint, _| !self.links.contains_key(endpoint));
-        if lost.is_empty() && !self.refresh_needed {
+        if lost.is_empty() && !self.refresh_needed && !self.is_owed_response(began) {
             return;
         }
         self.start_refresh();
@@ -141,7 +154,7 @@ impl<H: Host> Consumer<H> {
             let is_awaited = |endpoint| self.links.get(endpoint).is_some_and(Link::awaits_response);
             if lost.keys().any(is_awaited) {
                 model::reached!("a slow consumer waited for a broker after it had reconnected");
-            } else if self.background.is_empty() {
+            } else if self.background.is_empty() && !self.is_owed_response(began) {
                 return;
             }
             let news = tokio::select! {
@@ -158,6 +171,10 @@ impl<H: Host> Consumer<H> {
                 }
             }
         }
+    }
+
+    fn is_owed_response(&self, now: Time) -> bool {
+        self.links.values().any(|link| link.owes_response(now))
     }
 
     /// The next timer deadline. A retry that fell due after this round `began` may not have been sent, so it counts.
@@ -181,7 +198,8 @@ impl<H: Host> Consumer<H> {
             let sent = send_fetch(&self.host, &self.config, &mut link.node, session, &wanted, rack.as_deref());
             match sent.await {
                 Ok((version, deadline)) => {
-                    link.fetch = Some(UnderWay { version, deadline, asked: wanted, response: None });
+                    let due = self.host.now() + self.config.fetch_wait_max;
+                    link.fetch = Some(UnderWay { version, due, deadline, asked: wanted, response: None });
                     self.links.insert(endpoint, link);
                 }
                 Err(_broken) => wanted.keys().for_each(|partition| self.hold_off(partition)),
