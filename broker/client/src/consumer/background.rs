@@ -102,8 +102,8 @@ impl<H: Host> Consumer<H> {
 
     /// Starts an offset lookup for every symbolic position.
     ///
-    /// Each runs in its own task. It takes several round trips, and would advance by only one in each poll that returns
-    /// the records of other partitions at once. A slow consumer would then never finish it within its timeout.
+    /// Each runs and retries in its own task. It takes several round trips, and would advance by only one in each poll
+    /// that returns the records of other partitions at once. A slow consumer would then wait many polls for it.
     pub(super) fn start_look_ups(&mut self) {
         let now = self.host.now();
         for (partition, assigned) in &self.assigned {
@@ -115,10 +115,13 @@ impl<H: Host> Consumer<H> {
             self.background.looking_up.insert(partition.clone(), sought);
             let (result, received) = oneshot::channel();
             let task = host::spawn(&self.host, async move {
-                let found = match sought {
-                    Sought { word, lost: None } => look_up_once(&cluster, isolation, &partition, word).await,
-                    Sought { word, lost: Some(lost) } => go_on(&cluster, isolation, &partition, lost, word).await,
+                let attempt = || async {
+                    match sought {
+                        Sought { word, lost: None } => look_up_once(&cluster, isolation, &partition, word).await,
+                        Sought { word, lost: Some(lost) } => go_on(&cluster, isolation, &partition, lost, word).await,
+                    }
                 };
+                let found = cluster.retry(attempt).await;
                 let _consumer_is_gone = result.send(BackgroundResult::LookedUp(partition, sought, found));
             });
             let look_up = async move {
