@@ -12,7 +12,7 @@ use miette::bail;
 use parking_lot::Mutex;
 use scenarios::{Setting, Span};
 use trial::application::{
-    COPIES_MAX, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
+    COPIES_MAX, Date, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
 };
 use trial::serve::{FaultProfile, ScheduledFault};
 
@@ -61,6 +61,15 @@ pub(crate) struct Arguments {
     /// In simulated time, also run the seeds that pass a second time, and say whether each repeats
     #[arg(long)]
     twice: bool,
+    /// In simulated time, when the cluster starts, such as 2027-03-28T00:59:30Z [default: now]
+    #[arg(long, value_name = "UTC")]
+    date: Option<Date>,
+    /// In simulated time, the bootstrap port and then that of each broker, if they are free [default: any]
+    #[arg(long, value_name = "PORT,…", value_delimiter = ',')]
+    ports: Vec<u16>,
+    /// In simulated time, repeat a failed run with its costs.json, instead of measuring work and other services again
+    #[arg(long, value_name = "FILE")]
+    costs: Option<PathBuf>,
     /// The number of seeds. None is started after one has failed [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     seeds: Option<u64>,
@@ -168,6 +177,7 @@ impl Arguments {
         }
         options.has_long_faults |= self.long_faults;
         options.runs_twice |= self.twice;
+        (options.date, options.ports, options.costs) = (self.date, self.ports.clone(), self.costs.clone());
         options.time = self.time.unwrap_or(options.time);
         options.feeds.extend_from_slice(&self.feeds);
         options.expectations.extend_from_slice(&self.expectations);

@@ -1,13 +1,9 @@
-//! The system calls that stop at the tracer, and how each of them states its timeout. All others run untouched.
+//! The system calls that stop at the tracer, and how each of them states its timeout.
 
 use std::collections::BTreeMap;
 
 use nix::libc::{self, c_long};
-use seccompiler::SeccompCmpArgLen::{Dword, Qword};
-use seccompiler::SeccompCmpOp::{self, Eq, Gt, Lt, MaskedEq, Ne};
-use seccompiler::{
-    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCondition, SeccompFilter, SeccompRule, TargetArch,
-};
+use seccompiler::{BackendError, BpfProgram, SeccompAction, SeccompFilter, SeccompRule, TargetArch};
 
 use crate::page::Base;
 
@@ -15,7 +11,7 @@ const SYS_IO_PGETEVENTS: c_long = 333;
 const SYS_FUTEX_WAITV: c_long = 449;
 const SYS_FUTEX_WAIT: c_long = 455;
 const FUTEX_LOCK_PI2: i32 = 13;
-const FUTEX_OPERATION: i32 = 0x7f;
+pub(crate) const FUTEX_OPERATION: i32 = 0x7f;
 
 pub(crate) const SENDS: [c_long; 6] =
     [libc::SYS_write, libc::SYS_writev, libc::SYS_sendto, libc::SYS_sendmsg, libc::SYS_sendmmsg, libc::SYS_sendfile];
@@ -100,59 +96,39 @@ impl Timed {
     }
 }
 
-type Condition = (u8, SeccompCmpArgLen, SeccompCmpOp, u64);
-
-/// The instructions of the seccomp filter, as an array of `sock_filter`.
+/// The instructions of the simulated clock's filter, as an array of `sock_filter`. It stops all calls but frequent ones
+/// that neither wait, nor wake another thread, nor tell the time.
 pub(crate) fn filter() -> Result<Vec<u8>, BackendError> {
-    let always = [
-        libc::SYS_clock_gettime,
-        libc::SYS_gettimeofday,
-        libc::SYS_time,
-        libc::SYS_getrandom,
-        libc::SYS_sched_yield,
-        libc::SYS_connect,
-        libc::SYS_wait4,
-        libc::SYS_waitid,
-        libc::SYS_restart_syscall,
-        libc::SYS_io_uring_setup,
-        libc::SYS_alarm,
-        libc::SYS_setitimer,
-        libc::SYS_timer_create,
-        libc::SYS_timerfd_settime,
+    let harmless = [
+        libc::SYS_brk,
+        libc::SYS_getcwd,
+        libc::SYS_getdents64,
+        libc::SYS_getpid,
+        libc::SYS_getrusage,
+        libc::SYS_gettid,
+        libc::SYS_lseek,
+        libc::SYS_madvise,
+        libc::SYS_mmap,
+        libc::SYS_mprotect,
+        libc::SYS_mremap,
+        libc::SYS_munmap,
+        libc::SYS_pread64,
+        libc::SYS_readlink,
+        libc::SYS_rt_sigaction,
+        libc::SYS_rt_sigprocmask,
+        libc::SYS_rt_sigreturn,
+        libc::SYS_sigaltstack,
     ];
-    let mut rules: BTreeMap<c_long, Vec<SeccompRule>> = always.into_iter().map(|number| (number, Vec::new())).collect();
-    let mut add = |number, conditions: &[Condition]| {
-        let each = conditions
-            .iter()
-            .cloned()
-            .map(|(index, size, test, value)| SeccompCondition::new(index, size, test, value));
-        rules.entry(number).or_default().push(SeccompRule::new(each.collect::<Result<_, _>>()?)?);
-        Ok(())
-    };
-    let has_timeout = |timed: Timed| match timed.format {
-        Format::Milliseconds => (timed.argument as u8, Dword, Lt, 1 << 31),
-        Format::Pointer(_) => (timed.argument as u8, Qword, Ne, 0),
-    };
-    for number in (0..=SYS_FUTEX_WAIT).filter(|number| *number != libc::SYS_futex) {
-        Timed::of(number, &[0; 6]).map(|timed| add(number, &[has_timeout(timed)])).transpose()?;
-    }
-    for operation in 0..=FUTEX_LOCK_PI2 as u64 {
-        let is_operation = (1, Dword, MaskedEq(FUTEX_OPERATION as u64), operation);
-        let timed = Timed::of(libc::SYS_futex, &[0, operation, 0, 0, 0, 0]);
-        timed.map(|timed| add(libc::SYS_futex, &[is_operation, has_timeout(timed)])).transpose()?;
-    }
-    for number in SENDS.into_iter().chain(RECEIVES) {
-        add(number, &[(0, Dword, Gt, libc::STDERR_FILENO as u64)])?;
-    }
-    for option in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
-        add(libc::SYS_setsockopt, &[(1, Dword, Eq, libc::SOL_SOCKET as u64), (2, Dword, Eq, option as u64)])?;
-    }
-    compile(rules)
+    let rules = harmless.into_iter().map(|number| (number, Vec::new())).collect();
+    instructions(SeccompFilter::new(rules, SeccompAction::Trace(0), SeccompAction::Allow, TargetArch::x86_64)?)
 }
 
 /// A filter that stops the calls which match one of their rules, or have none.
 pub(crate) fn compile(rules: BTreeMap<c_long, Vec<SeccompRule>>) -> Result<Vec<u8>, BackendError> {
-    let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64)?;
+    instructions(SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64)?)
+}
+
+fn instructions(filter: SeccompFilter) -> Result<Vec<u8>, BackendError> {
     let encode =
         |one: seccompiler::sock_filter| [&one.code.to_ne_bytes()[..], &[one.jt, one.jf], &one.k.to_ne_bytes()].concat();
     Ok(BpfProgram::try_from(filter)?.into_iter().flat_map(encode).collect())

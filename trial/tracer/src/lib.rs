@@ -2,10 +2,7 @@
 //! no privileges. On other systems it is empty.
 //!
 //! ```text
-//! clock      the public face: moves the time, and waits until every thread waits
-//! threads    the traced threads, their ptrace stops, and whether one can run
-//! syscalls   what happens at each system call that the seccomp filter of `calls` stops
-//! sockets    connections to the cluster, and requests to other services
+//! clock      programs in simulated time, one thread at a time; `calls` has its seccomp filter
 //! server     the public face for a server in real time; `server_calls` redirects its connections and feeds the disk
 //! disk       what a server has not synced
 //! start      attaches to a new process, and gives each new program the `page` with the time and its vDSO
@@ -22,14 +19,10 @@ mod disk;
 mod page;
 mod server;
 mod server_calls;
-mod sockets;
 mod start;
 mod sys;
-mod syscalls;
-mod threads;
 mod tracee;
 
-pub use clock::Clock;
+pub use clock::{Clock, Connect, Costs, Usage};
 pub use disk::Disk;
 pub use server::Server;
-pub use sockets::Connect;

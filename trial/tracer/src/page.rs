@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::Ordering;
 
 use nix::libc;
 use rustix::fs::{MemfdFlags, memfd_create};
@@ -11,10 +11,21 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use crate::sys::{self, SharedWords};
 
 pub(crate) const PAGE_BYTES: usize = 4096;
-/// The page has nanoseconds for each clock id below this, or zero if that clock stays real. The credit follows them.
+/// The page begins with a word for each clock id below this: what that clock is ahead of [`ELAPSED`], or zero if it
+/// stays real. All times are in nanoseconds.
 pub(crate) const CLOCK_IDS: usize = 12;
-/// The credit that a read of the clock costs, in nanoseconds.
-pub(crate) const READ_COST: i64 = 500;
+/// The word with the simulated time since the start.
+pub(crate) const ELAPSED: usize = 12;
+/// From this time on, or from this value of the CPU's counter, a read of the clock first stops at the tracer.
+pub(crate) const STOP_AT: usize = 13;
+pub(crate) const STOP_AT_CYCLE: usize = 14;
+/// What a read adds to the time.
+pub(crate) const READ_COST: usize = 15;
+/// The vDSO stops at the tracer by asking the kernel for this clock.
+pub(crate) const NO_CLOCK: i32 = i32::MAX;
+/// The position of the space for arguments that the tracer gives to a call.
+pub(crate) const SCRATCH: u64 = 1024;
+pub(crate) const SECOND: i64 = 1_000_000_000;
 
 /// The clocks that move in different ways. See clock_gettime(2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +54,8 @@ impl Base {
 pub(crate) struct Page {
     file: File,
     words: SharedWords,
-    /// By [`Base`]. A process could overwrite the shared copy.
-    now: [i64; 3],
+    /// By [`Base`].
+    offsets: [i64; 3],
 }
 
 impl Page {
@@ -52,7 +63,7 @@ impl Page {
         let mut file = File::from(memfd_create("trial-clock", MemfdFlags::CLOEXEC)?);
         file.write_all(sys::vdso())?;
         file.set_len(2 * PAGE_BYTES as u64)?;
-        Ok(Page { words: SharedWords::map(&file, PAGE_BYTES)?, file, now: [0; 3] })
+        Ok(Page { words: SharedWords::map(&file, PAGE_BYTES)?, file, offsets: [0; 3] })
     }
 
     /// A process opens it by name, because its parent may have closed all inherited descriptors.
@@ -60,22 +71,23 @@ impl Page {
         format!("/proc/{}/fd/{}", std::process::id(), self.file.as_raw_fd())
     }
 
+    pub(crate) fn elapsed(&self) -> i64 {
+        self.words.get()[ELAPSED].load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set(&self, word: usize, value: i64) {
+        self.words.get()[word].store(value, Ordering::Relaxed);
+    }
+
     pub(crate) fn now(&self, base: Base) -> i64 {
-        self.now[base as usize]
+        self.offsets[base as usize].saturating_add(self.elapsed())
     }
 
-    pub(crate) fn add(&mut self, base: Base, nanoseconds: i64) {
-        let now = self.now(base).saturating_add(nanoseconds).max(1);
-        self.now[base as usize] = now;
-        for (id, word) in (0..).zip(&self.words.get()[..CLOCK_IDS]) {
-            if Base::of(id) == Some(base) {
-                word.store(now, Ordering::Relaxed);
-            }
-        }
-    }
-
-    /// The nanoseconds of work that the processes may still do before the clock has to move.
-    pub(crate) fn credit(&self) -> &AtomicI64 {
-        &self.words.get()[CLOCK_IDS]
+    /// Moves one clock, and not the others.
+    pub(crate) fn shift(&mut self, base: Base, nanoseconds: i64) {
+        let offset = self.now(base).saturating_add(nanoseconds).max(1) - self.elapsed();
+        let offset = if offset == 0 { 1 } else { offset };
+        self.offsets[base as usize] = offset;
+        (0..CLOCK_IDS).filter(|id| Base::of(*id as i32) == Some(base)).for_each(|id| self.set(id, offset));
     }
 }

@@ -9,7 +9,7 @@ use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::page::{PAGE_BYTES, Page};
+use crate::page::{PAGE_BYTES, Page, SCRATCH};
 use crate::sys::{self, Event, Resume};
 use crate::tracee::{self, Registers};
 
@@ -94,8 +94,9 @@ impl NewProgram {
         self.call(libc::SYS_seccomp, [libc::SECCOMP_SET_MODE_FILTER.into(), flags, header, 0, 0, 0]).map(drop)
     }
 
-    /// Maps the page, makes it the program's vDSO, replaces the random bytes of getauxval(3), and lets the program run.
-    pub(crate) fn run(mut self, page: &Page, random: [u8; 16]) -> nix::Result<()> {
+    /// Maps the page, makes it the program's vDSO, and replaces the random bytes of getauxval(3). Returns the address
+    /// of the page's scratch space, and leaves the program stopped.
+    pub(crate) fn give_clock(mut self, page: &Page, random: [u8; 16]) -> nix::Result<u64> {
         let (path, length) = (self.scratch(), PAGE_BYTES as u64);
         tracee::write(self.process, path, format!("{}\0", page.path()).as_bytes())?;
         let file = self.call(libc::SYS_open, [path, libc::O_RDWR as u64, 0, 0, 0, 0])?;
@@ -114,15 +115,19 @@ impl NewProgram {
             }
             entry += 16;
         }
-        self.resume()
+        self.restore().map(|()| vdso + length + SCRATCH)
     }
 
     /// Lets the program run.
     pub(crate) fn resume(self) -> nix::Result<()> {
+        self.restore()?;
+        sys::resume(self.process, Resume::Continue(0))
+    }
+
+    fn restore(&self) -> nix::Result<()> {
         ptrace::write(self.process, self.registers.0.rip as _, self.code)?;
         self.registers.store(self.process)?;
-        self.signals.iter().try_for_each(|signal| sys::send_signal(self.process, *signal))?;
-        sys::resume(self.process, Resume::Continue(0))
+        self.signals.iter().try_for_each(|signal| sys::send_signal(self.process, *signal))
     }
 
     /// The stack has the number of arguments, then the arguments and the environment, each with a null at its end.

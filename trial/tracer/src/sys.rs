@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io;
 use std::num::NonZeroUsize;
+use std::os::fd::{AsRawFd, BorrowedFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 use std::ptr::{self, NonNull};
@@ -18,10 +19,17 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 use nix::sys::{prctl, ptrace};
 use nix::unistd::{Pid, gettid};
 
-use crate::page::{CLOCK_IDS, PAGE_BYTES, READ_COST};
+use crate::page::{self, PAGE_BYTES};
 
 std::arch::global_asm!(
-    include_str!("vdso.s"), page = const PAGE_BYTES, clocks = const CLOCK_IDS, cost = const READ_COST
+    include_str!("vdso.s"),
+    page = const PAGE_BYTES,
+    clocks = const page::CLOCK_IDS,
+    elapsed = const page::ELAPSED,
+    stop_at = const page::STOP_AT,
+    stop_at_cycle = const page::STOP_AT_CYCLE,
+    read_cost = const page::READ_COST,
+    no_clock = const page::NO_CLOCK,
 );
 
 // SAFETY: `vdso.s` defines the symbol, in a read-only section, and pads it to this length.
@@ -138,10 +146,59 @@ pub(crate) fn is_process(thread: Pid) -> bool {
     unsafe { libc::syscall(libc::SYS_tgkill, thread.as_raw(), thread.as_raw(), 0) == 0 }
 }
 
+/// Sends the signal to one thread.
+pub(crate) fn signal_thread(process: Pid, thread: Pid, signal: c_int) -> nix::Result<()> {
+    // SAFETY: it takes no pointer.
+    Errno::result(unsafe { libc::syscall(libc::SYS_tgkill, process.as_raw(), thread.as_raw(), signal) }).map(drop)
+}
+
+/// Sends the signal that `info`, a `siginfo_t`, describes. See rt_sigqueueinfo(2).
+pub(crate) fn queue_signal(process: Pid, thread: Option<Pid>, info: &[c_int; 32]) -> nix::Result<()> {
+    let (process, signal, info) = (process.as_raw(), info[0], info.as_ptr());
+    // SAFETY: the kernel only reads the 128 bytes of `info`.
+    Errno::result(unsafe {
+        match thread {
+            Some(thread) => libc::syscall(libc::SYS_rt_tgsigqueueinfo, process, thread.as_raw(), signal, info),
+            None => libc::syscall(libc::SYS_rt_sigqueueinfo, process, signal, info),
+        }
+    })
+    .map(drop)
+}
+
+/// The CPU's time stamp counter.
+pub(crate) fn cycles() -> u64 {
+    // SAFETY: every x86-64 CPU has the instruction.
+    unsafe { std::arch::x86_64::_rdtsc() }
+}
+
+/// Makes the kernel note when data arrives on a TCP socket.
+pub(crate) fn enable_timestamps(socket: BorrowedFd<'_>) {
+    let on: c_int = 1;
+    // SAFETY: the pointer is valid for that length.
+    unsafe { libc::setsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_TIMESTAMPNS, (&raw const on).cast(), 4) };
+}
+
+/// When the next unread byte arrived, since 1970.
+pub(crate) fn arrival(socket: BorrowedFd<'_>) -> Option<Duration> {
+    // A `cmsghdr` of two words, and a `timespec`.
+    let (mut byte, mut control) = (0_u8, [0_u64; 4]);
+    let mut part = libc::iovec { iov_base: (&raw mut byte).cast(), iov_len: 1 };
+    // SAFETY: zeros are a valid `msghdr`, and its pointers are valid for their lengths during the call.
+    unsafe {
+        let mut header: libc::msghdr = std::mem::zeroed();
+        (header.msg_iov, header.msg_iovlen) = (&raw mut part, 1);
+        (header.msg_control, header.msg_controllen) = (control.as_mut_ptr().cast(), size_of_val(&control) as _);
+        libc::recvmsg(socket.as_raw_fd(), &raw mut header, libc::MSG_PEEK | libc::MSG_DONTWAIT);
+    }
+    (control[1] >> 32 == libc::SCM_TIMESTAMPNS as u64).then(|| Duration::new(control[2], control[3] as u32))
+}
+
 /// Interrupts the blocking calls of the thread that made it, because waitid has no timeout.
-pub(crate) struct Alarm(libc::timer_t);
+pub(crate) struct Alarm(libc::timer_t, bool);
 
 impl Alarm {
+    pub(crate) const INTERVAL: Duration = Duration::from_millis(1);
+
     /// It uses SIGURG, which is ignored by default. A handler that the program has installed is replaced.
     pub(crate) fn new() -> nix::Result<Alarm> {
         extern "C" fn interrupt(_: c_int) {}
@@ -157,13 +214,19 @@ impl Alarm {
             event.sigev_notify_thread_id = gettid().as_raw();
             libc::timer_create(libc::CLOCK_MONOTONIC, &raw mut event, &raw mut timer)
         })?;
-        Ok(Alarm(timer))
+        Ok(Alarm(timer, false))
     }
 
-    /// It repeats, so that a signal just before a call does not leave that call blocked. Zero turns it off.
-    pub(crate) fn ring_every(&self, interval: Duration) {
-        let interval = *nix::sys::time::TimeSpec::from_duration(interval).as_ref();
-        let setting = libc::itimerspec { it_interval: interval, it_value: interval };
+    /// It then repeats, so that a signal just before a call does not leave that call blocked. Zero turns it off.
+    pub(crate) fn ring_within(&mut self, pause: Duration) {
+        let was_on = std::mem::replace(&mut self.1, !pause.is_zero());
+        // Setting a timer is expensive in a virtual machine.
+        if was_on && Alarm::INTERVAL <= pause || !was_on && pause.is_zero() {
+            return;
+        }
+        let [it_interval, it_value] =
+            [Alarm::INTERVAL, pause].map(|time| *nix::sys::time::TimeSpec::from_duration(time).as_ref());
+        let setting = libc::itimerspec { it_interval, it_value };
         // SAFETY: the timer exists until the drop, and the pointer is valid for the call.
         unsafe { libc::timer_settime(self.0, 0, &raw const setting, ptr::null_mut()) };
     }

@@ -1,5 +1,5 @@
 // A complete ELF image that replaces the kernel's vDSO; see vdso(7) and elf(5). Its functions read the time from the
-// page after it. Each read uses up credit, and without credit it makes the system call, which stops at the tracer.
+// page after it. Each read moves the time. `page.rs` describes the words.
 .pushsection .rodata.trial_vdso, "a"
 .balign 16
 .globl trial_vdso
@@ -70,12 +70,26 @@ trial_vdso:
 
 // Leaves the seconds of the clock with the id in rax in rax, and its nanoseconds in rdx.
 .macro trial_vdso_read otherwise
-    lea rcx, [rip + .Limage + {page}]
-    mov rax, [rcx + 8 * rax]
-    test rax, rax
-    jz \otherwise
-    lock sub qword ptr [rcx + 8 * {clocks}], {cost}
-    js \otherwise
+    lea r8, [rip + .Limage + {page}]
+    lea r9, [r8 + 8 * rax]
+    cmp qword ptr [r9], 0
+    je \otherwise
+    mov rax, [r8 + 8 * {elapsed}]
+    cmp rax, [r8 + 8 * {stop_at}]
+    jge 2f
+    rdtsc
+    shl rdx, 32
+    or rax, rdx
+    cmp rax, [r8 + 8 * {stop_at_cycle}]
+    jb 3f
+2:  mov r10, rdi                                    // stops at the tracer, and has no other effect
+    mov edi, {no_clock}
+    mov eax, 228
+    syscall
+    mov rdi, r10
+3:  mov rax, [r8 + 8 * {read_cost}]
+    lock xadd [r8 + 8 * {elapsed}], rax
+    add rax, [r9]
     xor edx, edx
     mov ecx, 1000000000
     div rcx

@@ -6,6 +6,7 @@ mod server;
 
 use std::io::{Read, Seek, Write};
 use std::net::{SocketAddr, TcpListener};
+use std::os::unix::net::UnixListener;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,7 +15,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use tracer::Clock;
+use tracer::{Clock, Costs};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const DATE: Duration = Duration::from_secs(2_000_000_000);
@@ -41,12 +42,34 @@ impl Run {
     }
 
     fn start_with(seed: u64, words: &[&str], cluster: Vec<SocketAddr>) -> Run {
+        Run::start_on(Clock::new(seed, DATE, cluster).unwrap(), words)
+    }
+
+    /// Runs it to its end, and then again with the same costs. Returns what both runs have printed.
+    fn twice(seed: u64, words: &[&str]) -> String {
+        let run = |costs: Option<Costs>| {
+            let mut clock = Clock::new(seed, DATE, Vec::new()).unwrap();
+            costs.into_iter().for_each(|costs| clock.repeat(costs));
+            let mut run = Run::start_on(clock, words);
+            (run.finish(), run.clock.costs())
+        };
+        let first = run(None);
+        assert_eq!(run(Some(first.1.clone())), first);
+        first.0
+    }
+
+    fn start_on(mut clock: Clock, words: &[&str]) -> Run {
         let (mut command, output) = (Command::new(&*PROGRAMS), tempfile::tempfile().unwrap());
         command.args([words[0], &HOUR.as_millis().to_string()]).args(&words[1..]);
-        let mut clock = Clock::new(seed, DATE, cluster).unwrap();
         let process = clock.spawn(command.stdout(output.try_clone().unwrap()).process_group(0)).unwrap();
         clock.settle();
         Run { clock, process, output }
+    }
+
+    /// Lets it get to its first long wait.
+    fn waiting(mut self) -> Run {
+        self.clock.advance_to(Duration::from_secs(60));
+        self
     }
 
     fn signal(&mut self, signal: Signal) {
@@ -89,18 +112,23 @@ as_on_the_kernel! {
     a_restarted_wait_keeps_its_deadline: "restarts",
     children_share_the_clock_through_fork_vfork_and_exec: "children",
     spinning_moves_the_clock: "spins",
+    timers_send_their_signals: "signal_timers",
+    a_timerfd_counts_its_expirations: "file_timers",
+    sockets_between_traced_processes_time_out_in_simulated_time: "socket_timeouts",
+    an_ignored_signal_interrupts_no_call: "ignored_signals",
+    file_times_and_clock_ticks_follow_the_clock: "other_clocks",
 }
 
 #[test]
 fn a_paused_process_misses_its_deadline_and_a_killed_one_ends_at_once() {
-    let mut run = Run::start("print_wall_wait");
+    let mut run = Run::start("print_wall_wait").waiting();
     run.signal(Signal::SIGSTOP);
     run.clock.advance_to(15 * HOUR);
     assert_eq!((run.clock.status(run.process), run.clock.next_deadline()), (None, None));
     run.signal(Signal::SIGCONT);
     assert_eq!(run.finish(), "15 15 15 ");
 
-    let mut run = Run::start("print_wall_wait");
+    let mut run = Run::start("print_wall_wait").waiting();
     run.signal(Signal::SIGKILL);
     assert_eq!(run.clock.status(run.process).and_then(|status| status.signal()), Some(9));
     assert!(!run.clock.has_members(run.process) && run.clock.next_deadline().is_none());
@@ -109,11 +137,11 @@ fn a_paused_process_misses_its_deadline_and_a_killed_one_ends_at_once() {
 #[test]
 fn a_jump_moves_only_the_wall_clock_and_a_suspend_stops_only_the_monotonic_one() {
     for (hours, counted) in [(-2, "12 12 10 "), (4, "6 6 10 "), (50, "0 0 50 ")] {
-        let mut run = Run::start("print_wall_wait");
+        let mut run = Run::start("print_wall_wait").waiting();
         run.clock.shift_wall_clock(hours * 3_600_000);
         assert_eq!(run.finish(), counted);
     }
-    let mut run = Run::start("print_wall_wait");
+    let mut run = Run::start("print_wall_wait").waiting();
     run.clock.suspend();
     run.clock.advance_to(HOUR);
     run.clock.resume(2 * HOUR);
@@ -121,12 +149,87 @@ fn a_jump_moves_only_the_wall_clock_and_a_suspend_stops_only_the_monotonic_one()
 }
 
 #[test]
-fn a_seed_decides_every_source_of_randomness_and_the_cost_of_reading_the_clock() {
+fn a_seed_decides_every_source_of_randomness() {
     let [first, again, other] = [1, 1, 2].map(|seed| Run::start_with(seed, &["print_random"], Vec::new()).finish());
     assert_eq!(first, again);
     let is_same: Vec<bool> = first.split(' ').zip(other.split(' ')).map(|(one, other)| one == other).collect();
-    assert_eq!(is_same, [false, false, false, true]);
-    assert!(first.ends_with(" 2000000000004000000\n"), "{first}");
+    assert_eq!(is_same, [false; 3]);
+}
+
+#[test]
+fn each_read_moves_the_clock() {
+    Run::start("distinct_reads").finish();
+}
+
+#[test]
+fn work_costs_its_cpu_time_however_it_is_divided() {
+    Run::start("work_costs_its_cpu_time").finish();
+}
+
+#[test]
+fn seeds_explore_a_race_and_each_repeats_with_its_costs() {
+    let counts: Vec<_> = (1..=8).map(|seed| Run::twice(seed, &["print_race"])[..2].to_owned()).collect();
+    assert!(counts.iter().any(|count| *count != counts[0]), "{counts:?}");
+}
+
+#[test]
+fn processes_signals_and_timers_repeat_with_their_costs() {
+    for program in ["children", "signals", "restarts", "signal_timers", "file_timers", "socket_timeouts"] {
+        Run::twice(1, &[program]);
+    }
+}
+
+#[test]
+fn a_spinning_thread_is_preempted_and_costs_that_do_not_fit_are_measured_again() {
+    let mut spins = Run::start("spins");
+    spins.finish();
+    assert_eq!(spins.clock.usage().preempted.unwrap().0, "tracer-programs");
+    let costs = spins.clock.costs();
+    drop(spins);
+    let mut clock = Clock::new(1, DATE, Vec::new()).unwrap();
+    clock.repeat(costs);
+    let mut other = Run::start_on(clock, &["sleeps"]);
+    other.finish();
+    assert!(other.clock.usage().diverged_at.is_some());
+}
+
+trait Stream: Read + Write {}
+impl<T: Read + Write> Stream for T {}
+
+/// Runs the test with the port, and then with the path, of a service that treats each client in this way.
+fn with_services(serve: fn(&mut dyn Stream), test: impl Fn(&str)) {
+    let folder = tempfile::tempdir().unwrap();
+    let (tcp, path) = (TcpListener::bind("127.0.0.1:0").unwrap(), folder.path().join("socket"));
+    let (port, unix) = (tcp.local_addr().unwrap().port(), UnixListener::bind(&path).unwrap());
+    std::thread::spawn(move || tcp.incoming().for_each(|stream| serve(&mut stream.unwrap())));
+    std::thread::spawn(move || unix.incoming().for_each(|stream| serve(&mut stream.unwrap())));
+    test(&port.to_string());
+    test(path.to_str().unwrap());
+}
+
+#[test]
+fn each_part_of_a_response_takes_its_real_time_and_repeats() {
+    let serve = |stream: &mut dyn Stream| {
+        stream.read_exact(&mut [0]).unwrap();
+        stream.write_all(b"1").unwrap();
+        std::thread::sleep(Duration::from_millis(300));
+        stream.write_all(b"2").unwrap();
+    };
+    with_services(serve, |address| {
+        let printed = Run::twice(1, &["print_arrivals", address]);
+        let arrivals: Vec<u64> = printed.split_whitespace().map(|time| time.parse().unwrap()).collect();
+        // A skipped wait would end with its timeout of an hour.
+        assert!(matches!(arrivals[..], [_, 150_000..60_000_000]), "{printed}");
+    });
+}
+
+#[test]
+fn a_transfer_that_fills_all_buffers_passes_the_relay_unchanged() {
+    let serve = |stream: &mut dyn Stream| {
+        let mut bytes = Vec::new();
+        stream.read_to_end(&mut bytes).and_then(|_| stream.write_all(&bytes)).unwrap();
+    };
+    with_services(serve, |address| drop(Run::start_with(1, &["echo", address], Vec::new()).finish()));
 }
 
 #[test]
@@ -151,19 +254,10 @@ fn the_clock_keeps_real_pace_only_while_another_service_owes_a_response() {
 fn a_wait_for_the_cluster_is_idle_and_its_connection_has_an_owner() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let mut run = Run::start_with(1, &["request", &address.port().to_string()], vec![address]);
+    let mut run = Run::start_with(1, &["request", &address.port().to_string()], vec![address]).waiting();
     assert!(Some(HOUR) < run.clock.next_deadline() && run.clock.outside_services().is_empty());
     let connects: Vec<_> = run.clock.take_connects().iter().map(|one| (one.address, one.group)).collect();
     assert_eq!(connects, [(0, run.process)]);
-}
-
-#[test]
-fn a_timer_that_would_run_in_real_time_is_named() {
-    for timer in ["alarm", "setitimer", "timer_create", "timerfd_settime", "socket"] {
-        let run = Run::start(&format!("use_{timer}"));
-        let reason = run.clock.unsupported().unwrap_or_default();
-        assert!(reason.starts_with("tracer-programs uses") && reason.contains(timer), "{timer}: {reason}");
-    }
 }
 
 #[test]

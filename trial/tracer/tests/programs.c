@@ -22,10 +22,13 @@
 #include <sys/select.h>
 #include <sys/sem.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
+#include <sys/times.h>
 #include <sys/uio.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -41,7 +44,8 @@
     if (!FAILS(result, ENOSYS) && !FAILS(result, EPERM)) { CHECK(condition); CHECK(took(from, units)); } }
 
 static const int64_t MS = 1000000, SECOND = 1000000000;
-static int64_t unit;
+// Work costs simulated time too, such as that of an exec.
+static int64_t unit, tolerance = 1000000000;
 static char **arguments;
 static int quiet[2];  // a pipe without data
 
@@ -56,7 +60,7 @@ static int is_simulated(void) { return unit > 60 * SECOND; }
 // A real kernel may be late by any time.
 static int took(int64_t from, int units) {
   int64_t late = now(CLOCK_MONOTONIC) - from - units * unit;
-  return is_simulated() ? llabs(late) < 20 * MS : -unit / 2 < late;
+  return is_simulated() ? llabs(late) < tolerance : -unit / 2 < late;
 }
 
 static struct timespec span(int64_t time) { return (struct timespec){time / SECOND, time % SECOND}; }
@@ -286,13 +290,134 @@ static void spins(void) {
   }
 }
 
+static void distinct_reads(void) {
+  int64_t last = 0;
+  for (int i = 0; i < 100000; i++) {
+    int64_t next = now(CLOCK_REALTIME);
+    CHECK(last < next);
+    last = next;
+  }
+}
+
+static struct timeval coarse_span(int64_t time) { return (struct timeval){time / SECOND, time % SECOND / 1000}; }
+static void write_value(union sigval value) { CHECK(write(quiet[1], &value.sival_int, 1) == 1); }
+
+static void signal_timers(void) {
+  sigset_t set;
+  siginfo_t info;
+  sigemptyset(&set), sigaddset(&set, SIGALRM), sigaddset(&set, SIGRTMIN), sigprocmask(SIG_BLOCK, &set, NULL);
+  struct itimerval old, every = {coarse_span(2 * unit), coarse_span(unit)};
+  CHECK(alarm(1000) == 0 && getitimer(ITIMER_REAL, &old) == 0 && 900 < old.it_value.tv_sec && 900 < alarm(0));
+  TAKES(3, setitimer(ITIMER_REAL, &every, &old) == 0 && sigwaitinfo(&set, NULL) == SIGALRM && sigwaitinfo(&set, NULL) == SIGALRM);
+  CHECK(old.it_value.tv_sec == 0);
+  alarm(0), sigtimedwait(&set, NULL, IN(0));
+
+  timer_t timer;
+  CHECK(timer_create(CLOCK_REALTIME, &(struct sigevent){{42}, SIGRTMIN, SIGEV_SIGNAL}, &timer) == 0);
+  TAKES(1, timer_settime(timer, TIMER_ABSTIME, &(struct itimerspec){span(unit), *AT(CLOCK_REALTIME, 1)}, NULL) == 0 && sigwaitinfo(&set, &info) == SIGRTMIN);
+  CHECK(info.si_code == SI_TIMER && info.si_value.sival_int == 42);
+  nanosleep(IN(3.5), NULL);
+  CHECK(sigwaitinfo(&set, NULL) == SIGRTMIN && 2 <= timer_getoverrun(timer) && timer_delete(timer) == 0);
+  if (is_simulated()) TAKES(2, FAILS(sigtimedwait(&set, NULL, IN(2)), EAGAIN));
+
+  char value;
+  CHECK(timer_create(CLOCK_MONOTONIC, &(struct sigevent){{7}, 0, SIGEV_THREAD, .sigev_notify_function = write_value}, &timer) == 0);
+  TAKES(1, timer_settime(timer, 0, &(struct itimerspec){{0}, span(unit)}, NULL) == 0 && read(quiet[0], &value, 1) == 1 && value == 7);
+
+  // The timer survives an exec.
+  pid_t child = fork();
+  if (child == 0) sigprocmask(SIG_UNBLOCK, &set, NULL), setitimer(ITIMER_REAL, &every, NULL), execlp("sleep", "sleep", "99999", NULL);
+  CHECK(WTERMSIG(status_of(child)) == SIGALRM);
+}
+
+static void file_timers(void) {
+  uint64_t count;
+  struct itimerspec left;
+  struct epoll_event event;
+  int timer = timerfd_create(CLOCK_MONOTONIC, 0), copy = dup(timer), other = timerfd_create(CLOCK_REALTIME, TFD_NONBLOCK);
+  TAKES(1, timerfd_settime(timer, 0, &(struct itimerspec){span(unit), span(unit)}, NULL) == 0 && read(copy, &count, 8) == 8);
+  nanosleep(IN(3.5), NULL);
+  CHECK(read(timer, &count, 8) == 8 && (is_simulated() ? count == 3 : 3 <= count));
+  CHECK(timerfd_gettime(copy, &left) == 0 && left.it_interval.tv_sec * SECOND + left.it_interval.tv_nsec == unit);
+  CHECK(FAILS(read(other, &count, 8), EAGAIN) && FAILS(timerfd_gettime(quiet[0], &left), EINVAL));
+  TAKES(2, timerfd_settime(other, TFD_TIMER_ABSTIME, &(struct itimerspec){{0}, *AT(CLOCK_REALTIME, 2)}, NULL) == 0 && epoll_wait(epoll_of(other), &event, 1, -1) == 1);
+  CHECK(timerfd_settime(other, 0, &(struct itimerspec){0}, NULL) == 0 && FAILS(read(other, &count, 8), EAGAIN));
+}
+
+static char large[8 << 20];
+
+// Both ends are its own, so none of these waits is for an outside service.
+static void socket_timeouts(void) {
+  struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+  struct timeval timeout = coarse_span(unit), got;
+  int server = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0), pair[2];
+  CHECK(bind(server, (void *)&address, 16) == 0 && listen(server, 1) == 0 && getsockname(server, (void *)&address, &(socklen_t){16}) == 0);
+  TAKES(1, setsockopt(server, SOL_SOCKET, SO_RCVTIMEO, &timeout, 16) == 0 && FAILS(accept(server, NULL, NULL), EAGAIN));
+  CHECK(connect(client, (void *)&address, 16) == 0);
+  int accepted = accept(server, NULL, NULL);
+  CHECK(getsockopt(accepted, SOL_SOCKET, SO_RCVTIMEO, &got, &(socklen_t){16}) == 0 && got.tv_sec == timeout.tv_sec && timerisset(&got));
+  TAKES(1, FAILS(read(accepted, large, 1), EAGAIN));
+  // Nagle's algorithm would hold back the second write.
+  for (int i = 0; i < 30 && is_simulated(); i++) {
+    TAKES(0, write(client, "a", 1) + write(client, "b", 1) == recv(accepted, large, 2, MSG_WAITALL));
+    CHECK(write(accepted, "c", 1) == read(client, large, 1));
+  }
+  CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0 && setsockopt(pair[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, 16) == 0);
+  TAKES(1, (size_t)write(pair[0], large, sizeof large) < sizeof large);
+  TAKES(1, FAILS(write(pair[0], large, sizeof large), EAGAIN));
+}
+
+static void *read_later(void *unused) {
+  nanosleep(IN(2), NULL);
+  for (int left = 2 << 20; 0 < left;) left -= read(quiet[0], large, left);
+  return unused;
+}
+
+static void ignored_signals(void) {
+  pthread_t thread;
+  struct epoll_event event;
+  send_later(SIGWINCH, 0), pthread_create(&thread, NULL, read_later, NULL);
+  CHECK(writev(quiet[1], (struct iovec[]){{large, 1 << 20}, {large, 1 << 20}}, 2) == 2 << 20);
+  pthread_join(thread, NULL), signal(SIGUSR1, SIG_IGN), send_later(SIGUSR1, 0);
+  if (fork() == 0) nanosleep(IN(1), NULL), write_later(NULL), _exit(0);
+  CHECK(epoll_wait(epoll_of(quiet[0]), &event, 1, -1) == 1);
+}
+
+static int has_age(struct timespec stamp, int units) {
+  return took(now(CLOCK_MONOTONIC) - now(CLOCK_REALTIME) + stamp.tv_sec * SECOND + stamp.tv_nsec, units);
+}
+
+static void other_clocks(void) {
+  char folder[] = "/tmp/tracer-XXXXXX";
+  struct stat times_of;
+  struct statx extended;
+  CHECK(chdir(mkdtemp(folder)) == 0);
+  // A busy disk can add a little to each call.
+  tolerance = 60 * SECOND;
+  clock_t ticks = times(&(struct tms){0});
+  sleep_once();
+  CHECK(took(now(CLOCK_MONOTONIC) - (times(&(struct tms){0}) - ticks) * 10 * MS, 1));
+  int file = open("file", O_CREAT | O_WRONLY, 0600);
+  sleep_once(), close(open("file", O_CREAT | O_WRONLY, 0600));
+  CHECK(stat("file", &times_of) == 0 && has_age(times_of.st_mtim, 1) && stat(".", &times_of) == 0 && has_age(times_of.st_mtim, 1));
+  CHECK(write(file, "", 1) == 1);
+  sleep_once(), fchmod(file, 0400), sleep_once();
+  CHECK(fstat(file, &times_of) == 0 && has_age(times_of.st_mtim, 2) && has_age(times_of.st_ctim, 1));
+  CHECK(statx(AT_FDCWD, "file", 0, STATX_MTIME, &extended) == 0 && extended.stx_mtime.tv_sec == times_of.st_mtime);
+  CHECK(futimens(file, (struct timespec[]){{5}, {0, UTIME_NOW}}) == 0 && fstat(file, &times_of) == 0);
+  CHECK(times_of.st_atime == 5 && has_age(times_of.st_mtim, 0) && unlink("file") == 0 && rmdir(folder) == 0);
+}
+
 // The programs below are for simulated time only.
+
+static void compute(int rounds) {
+  for (volatile int i = 0; i < rounds; i++) {}
+}
 
 static void print_random(void) {
   uint64_t drawn, device;
   CHECK(getrandom(&drawn, 8, 0) == 8 && read(open("/dev/urandom", O_RDONLY), &device, 8) == 8);
-  for (int i = 0; i < 9000; i++) now(CLOCK_MONOTONIC);
-  printf("%lx %lx %lx %ld\n", drawn, device, *(uint64_t *)getauxval(AT_RANDOM), now(CLOCK_REALTIME));
+  printf("%lx %lx %lx", drawn, device, *(uint64_t *)getauxval(AT_RANDOM));
 }
 
 // Prints the units that each clock has counted.
@@ -314,17 +439,73 @@ static void request(void) {
   }
 }
 
+// To a port or a path. The program must not see that the tracer is in between.
+static int connect_to_service(void) {
+  struct sockaddr_in port = {AF_INET, htons(atoi(arguments[3])), {htonl(INADDR_LOOPBACK)}};
+  struct sockaddr_un path = {AF_UNIX}, peer = {0};
+  strcpy(path.sun_path, arguments[3]);
+  struct sockaddr *address = port.sin_port ? (void *)&port : (void *)&path;
+  socklen_t length = port.sin_port ? sizeof port : sizeof path;
+  int file = socket(address->sa_family, SOCK_STREAM, 0);
+  CHECK(connect(file, address, length) == 0 && getpeername(file, (void *)&peer, &length) == 0 && memcmp(&peer, address, length) == 0);
+  return file;
+}
+
+// Prints the microseconds from a request to each byte of its response, and sleeps after each.
+static void print_arrivals(void) {
+  int file = connect_to_service();
+  int64_t from = now(CLOCK_MONOTONIC);
+  CHECK(write(file, "", 1) == 1);
+  while (poll(&(struct pollfd){file, POLLIN}, 1, unit / MS) == 1 && read(file, large, 1) == 1) {
+    printf("%ld ", (now(CLOCK_MONOTONIC) - from) / 1000), usleep(100000);
+  }
+}
+
+static void echo(void) {
+  int file = connect_to_service();
+  for (size_t i = 0; i < sizeof large; i++) large[i] = i % 251;
+  CHECK(write(file, large, sizeof large) == sizeof large && shutdown(file, SHUT_WR) == 0);
+  CHECK(recv(file, memset(large, 0, sizeof large), sizeof large, MSG_WAITALL) == sizeof large && read(file, large, 1) == 0);
+  for (size_t i = 0; i < sizeof large; i++) CHECK(large[i] == (char)(i % 251));
+}
+
 static void leave_daemon(void) {
   pid_t child = fork();
   if (child == 0) setsid(), pause();
   printf("%d", child);
 }
 
-static void use_alarm(void) { alarm(5), pause(); }
-static void use_setitimer(void) { setitimer(ITIMER_REAL, &(struct itimerval){{0}, {5}}, NULL), pause(); }
-static void use_timer_create(void) { timer_create(CLOCK_MONOTONIC, NULL, &(timer_t){0}), pause(); }
-static void use_timerfd_settime(void) { timerfd_settime(timerfd_create(CLOCK_MONOTONIC, 0), 0, &(struct itimerspec){{0}, {5}}, NULL), pause(); }
-static void use_socket(void) { setsockopt(socket(AF_INET, SOCK_STREAM, 0), SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){5}, 16), pause(); }
+// Two threads add to a counter without a lock, and make a call between the read and the write.
+static volatile int counter;
+static void *count_up(void *unused) {
+  for (int i = 0; i < 20; i++) {
+    int read = counter;
+    compute(50000), access("/", F_OK);
+    counter = read + 1;
+    now(CLOCK_MONOTONIC);
+  }
+  return unused;
+}
+
+static void print_race(void) {
+  pthread_t thread;
+  pthread_create(&thread, NULL, count_up, NULL), count_up(NULL), pthread_join(thread, NULL);
+  printf("%d %ld", counter, now(CLOCK_REALTIME));
+}
+
+static void work_costs_its_cpu_time(void) {
+  for (int way = 0; way < 4; way++) {
+    int64_t from = now(CLOCK_MONOTONIC), used = -now(CLOCK_THREAD_CPUTIME_ID);
+    for (int i = 0; i < (way == 3 ? 3000000 : 1000); i++) {
+      if (way != 3) compute(100000);
+      if (way == 1) usleep(1000), from += 1025000;
+      if (2 <= way) now(CLOCK_MONOTONIC);
+    }
+    used += now(CLOCK_THREAD_CPUTIME_ID);
+    int64_t counted = now(CLOCK_MONOTONIC) - from;
+    CHECK(used / 2 < counted && counted < used * 3 / 2);
+  }
+}
 
 static int file_with(const char *name, int flags, const char *text) {
   int file = open(name, O_RDWR | O_CREAT | flags, 0600);
@@ -369,7 +550,8 @@ int main(int count, char **words) {
 #define PROGRAM(name) if (strcmp(words[1], #name) == 0) return name(), 0;
   PROGRAM(clocks) PROGRAM(sleeps) PROGRAM(polls) PROGRAM(waits) PROGRAM(early_return) PROGRAM(signals) PROGRAM(restarts)
   PROGRAM(sleep_once) PROGRAM(children) PROGRAM(spins) PROGRAM(print_random) PROGRAM(print_wall_wait) PROGRAM(request)
-  PROGRAM(leave_daemon) PROGRAM(use_alarm) PROGRAM(use_setitimer) PROGRAM(use_timer_create) PROGRAM(use_timerfd_settime)
-  PROGRAM(use_socket) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
+  PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
+  PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
+  PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
   return 2;
 }

@@ -4,7 +4,7 @@
 //! options, file, feeds   what to run, from flags or from a TOML file
 //! run                    one seed: the cluster of `serve`, the `processes`, and the user's `shell` commands
 //! machine, simulated     the loops that run the processes in real and in simulated time
-//! time                   which of the two a seed gets, and whether it repeats
+//! time, repeat           which of the two a seed gets, and whether it repeats
 //! explore                one fault at each request of a processing cycle
 //! shrink, results        the smallest failing run, and what is printed and saved
 //! ```
@@ -17,6 +17,7 @@ mod machine;
 mod options;
 mod owners;
 mod processes;
+mod repeat;
 mod results;
 mod run;
 pub(crate) mod shell;
@@ -29,6 +30,8 @@ mod time;
 mod simulated {
     use super::processes::Report;
     use super::time::Attempt;
+
+    pub(super) type Costs = serde_json::Value;
 
     pub(super) fn run<A, C, I>(_application: A, _cluster: C, _is_interrupted: I) -> miette::Result<Attempt<Report>> {
         Ok(Attempt::NeedsRealTime("simulated time needs Linux on x86-64".into()))
@@ -48,6 +51,8 @@ use scenarios::Spec;
 use self::explore::Exploration;
 pub use self::feeds::FeedSpec;
 pub use self::options::{COPIES_MAX, JOBS_MAX, Options, SEEDS_MAX, Service, Variable};
+pub use self::repeat::Date;
+use self::repeat::{Given, SavedCosts};
 pub use self::results::Results;
 use self::results::Run;
 pub use self::time::TimeMode;
@@ -99,6 +104,8 @@ struct Runner<'a> {
     terminator: Option<Arc<Terminator>>,
     /// None: the cluster is simulated.
     broker: Option<Broker>,
+    /// Those of `--costs`.
+    saved_costs: Option<SavedCosts>,
     /// False once a run has shown that it does not work.
     has_simulated_time: AtomicBool,
     is_interrupted: &'a AtomicBool,
@@ -109,7 +116,7 @@ struct Runner<'a> {
 struct Case {
     seed: u64,
     name: String,
-    /// Its name begins with a word of four letters, which [`Runner::repeat`] replaces.
+    /// Its name begins with a word of four letters, which other runs of the seed replace.
     folder: String,
     plan: Plan,
 }
@@ -170,7 +177,18 @@ impl<'a> Runner<'a> {
             options.security.as_ref().map(|security| security.prepare(&hosts)).transpose()?.unzip();
         plan.users = users.unwrap_or_default();
         let (terminator, has_simulated_time) = (terminator.map(Arc::new), (options.time == TimeMode::Simulated).into());
-        Ok((Runner { options, scenario, terminator, broker, has_simulated_time, is_interrupted, say }, plan))
+        let (ports, needed) = (options.ports.len(), scenario.cluster.brokers as usize + 1);
+        if ports != 0 && ports != needed {
+            bail!(
+                help = "give the bootstrap port and one for each broker",
+                "the cluster needs {needed} ports, not {ports}"
+            );
+        }
+        let saved_costs = SavedCosts::read(options, say)?;
+        Ok((
+            Runner { options, scenario, terminator, broker, saved_costs, has_simulated_time, is_interrupted, say },
+            plan,
+        ))
     }
 
     fn run_all(&self, mut plan: Plan) -> miette::Result<Results> {
@@ -199,12 +217,17 @@ impl<'a> Runner<'a> {
 
     /// Runs the application without faults, and adds the outputs that are to be compared to the plan.
     fn run_reference(&self, plan: &mut Plan) -> miette::Result<Run> {
+        let has_faults =
+            plan.test.as_ref().is_some_and(|test| test.profile != FaultProfile::None || !test.faults.is_empty());
         let mut calm = Plan { has_long_faults: false, ..plan.clone() };
         if let Some(test) = &mut calm.test {
             (test.profile, test.faults) = (FaultProfile::None, Vec::new());
         }
         let baselines = Some(&mut plan.checks).filter(|checks| !checks.comparisons.is_empty());
-        let mut run = self.run(self.options.seed, &calm, &self.options.out.join("reference"), baselines)?;
+        let (seed, folder) = (self.options.seed, self.options.out.join(self.folder_name("reference".into())));
+        let given = self.given(seed);
+        let given = if has_faults { Given { costs: None, ..given } } else { given };
+        let mut run = self.run((seed, given), &calm, &folder, baselines)?;
         let name = std::mem::replace(&mut run.name, "reference without faults".into());
         (self.say)(Message::Run(&run.text()));
         run.name = name;
@@ -218,11 +241,10 @@ impl<'a> Runner<'a> {
         let (next, runs) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
         let run_one = |index| {
             let Case { seed, name, folder, plan } = case(index);
-            let mut run = self.run(seed, &plan, &self.options.out.join(folder), None)?;
+            let run =
+                self.run((seed, self.given(seed)), &plan, &self.options.out.join(self.folder_name(folder)), None)?;
             let was_first = run.has_failed() && next.swap(STOPPED, Ordering::Relaxed) < STOPPED;
-            if run.simulated_time.is_some() && (run.has_failed() || self.options.runs_twice) {
-                run = self.repeat(run, &plan)?;
-            }
+            let mut run = self.check_repetition(run, &plan)?;
             run.name = name;
             (self.say)(Message::Run(&run.text()));
             let is_first = was_first || run.has_failed() && next.swap(STOPPED, Ordering::Relaxed) < STOPPED;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use audit::{Comparison, Pipeline};
 use scenarios::{Setting, Span};
 
-use super::{FeedSpec, TimeMode};
+use super::{Date, FeedSpec, TimeMode};
 use crate::real::On;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
@@ -53,6 +53,12 @@ pub struct Options {
     pub time: TimeMode,
     /// In simulated time, repeat the seeds that pass too.
     pub runs_twice: bool,
+    /// In simulated time, when the cluster starts. Default: now.
+    pub date: Option<Date>,
+    /// In simulated time, the bootstrap port and then that of each broker, if they are free. Default: any.
+    pub ports: Vec<u16>,
+    /// In simulated time, the `costs.json` of a failed run that is to be repeated.
+    pub costs: Option<PathBuf>,
     /// Minimum duration of the feed and the faults. Default: 40 s.
     pub lasts: Duration,
     /// Time allowed for catching up after the faults. Default: 70 s.
@@ -130,6 +136,9 @@ impl Default for Options {
             explores: false,
             time: TimeMode::Real,
             runs_twice: false,
+            date: None,
+            ports: Vec::new(),
+            costs: None,
             lasts: Duration::from_secs(40),
             drain: Duration::from_secs(70),
             seed: 1,
@@ -193,6 +202,9 @@ impl Options {
         {
             return refuse("listen", "only one seed at a time can have a fixed port".into(), "leave out --jobs");
         }
+        if self.explores && self.costs.is_some() {
+            return refuse("explore", "the costs of one run do not fit an exploration".into(), "leave out --costs");
+        }
         if self.explores && (self.has_long_faults || self.profile.is_some() || !self.faults.is_empty()) {
             return refuse("explore", "an exploration places its own faults".into(), "leave out the other faults");
         }
@@ -214,6 +226,9 @@ impl Options {
             ("long_faults", self.has_long_faults),
             ("fault", self.plan().needs_simulated_time()),
             ("twice", self.runs_twice),
+            ("date", self.date.is_some()),
+            ("ports", !self.ports.is_empty()),
+            ("costs", self.costs.is_some()),
         ];
         if let Some((key, _)) =
             needs_simulated_time.into_iter().find(|(_, needs)| *needs && self.time == TimeMode::Real)
@@ -252,7 +267,13 @@ impl Options {
     }
 
     /// The command line that runs the application again with this seed and these faults. It leaves out passwords.
-    pub(super) fn command_line(&self, seed: u64, test: &TestPlan, has_long_faults: bool) -> String {
+    pub(super) fn command_line(
+        &self,
+        seed: u64,
+        test: &TestPlan,
+        has_long_faults: bool,
+        more: &[(&'static str, String)],
+    ) -> String {
         let (file, said) = self.file.as_ref().map(|(path, said)| (path, &**said)).unzip();
         let known = said.map_or_else(|| Options::default().flags(), Options::flags);
         let mut flags: Vec<_> = self.flags().into_iter().filter(|flag| !known.contains(flag)).collect();
@@ -260,6 +281,7 @@ impl Options {
         flags.extend(said.filter(|said| said.seeds != 1).map(|_| ("--seeds", "1".into())));
         flags.extend([("--for", test.lasts.to_string()), ("--faults", format!("{:?}", test.profile).to_lowercase())]);
         flags.extend(test.faults.iter().map(|fault| ("--fault", fault.to_string())));
+        flags.extend_from_slice(more);
         let mut words = vec![self.program.clone(), "test".into()];
         words.extend(file.map(|path| quoted(path.display())));
         words.extend(flags.into_iter().flat_map(|(name, value)| [name.into(), quoted(value)]));

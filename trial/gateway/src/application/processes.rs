@@ -13,6 +13,7 @@ use rustix::process::Signal as UnixSignal;
 use super::machine::Machine;
 use super::owners::Owners;
 use super::shell::{Environment, last_lines};
+use super::simulated::Costs;
 use super::{Options, Service};
 use crate::serve::Signal;
 
@@ -43,6 +44,14 @@ pub(super) struct Report {
     pub(super) simulated_time: Option<Duration>,
     /// The addresses of the other services that it has used in simulated time.
     pub(super) outside_services: BTreeSet<String>,
+    /// What it has measured in simulated time.
+    pub(super) costs: Option<Costs>,
+    /// From when on the costs of an earlier run did not fit.
+    pub(super) diverged_at: Option<Duration>,
+    /// Why the run may not repeat, even with its costs.
+    pub(super) inexact: Option<String>,
+    /// A feature that the tracer has denied to an application which then never connected to the cluster.
+    pub(super) denied_at_start: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, PartialEq)]

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 
 use super::explore::Exploration;
 use super::processes::Report;
-use super::time::Repeated;
+use super::repeat::{COSTS_FILE, Date, Repeated, SavedCosts, other_name};
+use super::simulated::Costs;
 use super::{Options, TimeMode};
 use crate::serve::{Judged, Plan, Recorded, ScheduledFault, Venue};
 use runner::driver::quoted;
@@ -45,7 +46,15 @@ pub(super) struct Run {
     pub(super) has_cluster_failed: bool,
     pub(super) venue: Venue,
     /// A hash of the recording, in simulated time.
-    pub(super) recording: Option<u128>,
+    pub(super) recording: Option<String>,
+    /// See [`Report`].
+    pub(super) costs: Option<Costs>,
+    pub(super) diverged_at: Option<Duration>,
+    pub(super) denied_at_start: Option<&'static str>,
+    /// The application has failed by itself.
+    pub(super) has_exited: bool,
+    /// The same seed, if the clock may be the cause of the failure.
+    pub(super) in_real_time: Option<Box<Run>>,
     pub(super) repeated: Option<Repeated>,
     /// Only for `--explore`.
     pub(super) cycle: Option<Cycle>,
@@ -54,6 +63,7 @@ pub(super) struct Run {
     /// Empty if it passed.
     failures: String,
     notes: String,
+    inexact: Option<String>,
     /// The commands that run the application again, and that replay this run. A real cluster does not replay.
     again: String,
     replay: Option<String>,
@@ -86,6 +96,14 @@ impl Run {
         json["time"] = json!(if plan.has_simulated_time { TimeMode::Simulated } else { TimeMode::Real }.to_string());
         json["simulated_seconds"] = json!(application.simulated_time.map(|time| time.as_secs_f64()));
         json["cluster"] = json!(judged.finished.run.disappointments());
+        json["inexact"] = json!(application.inexact);
+        let ports: Vec<_> = venue.ports().iter().map(u16::to_string).collect();
+        let exact = [
+            ("--date", Date(venue.epoch).to_string()),
+            ("--ports", ports.join(",")),
+            ("--costs", folder.join(COSTS_FILE).display().to_string()),
+        ];
+        let exact = if plan.has_simulated_time { &exact[..] } else { &[] };
         Run {
             seed,
             name: format!("seed {seed}"),
@@ -97,17 +115,27 @@ impl Run {
             outside_services: application.outside_services,
             has_cluster_failed: !judged.finished.is_as_expected(),
             venue,
-            recording: plan.has_simulated_time.then(|| Recorded::hash(folder)).flatten(),
+            recording: plan
+                .has_simulated_time
+                .then(|| Recorded::hash(folder))
+                .flatten()
+                .map(|hash| format!("{hash:032x}")),
+            costs: application.costs,
+            diverged_at: application.diverged_at,
+            denied_at_start: application.denied_at_start,
+            has_exited: application.failure.is_some(),
+            in_real_time: None,
             repeated: None,
             cycle: audit.filter(|_| options.explores).map(|audit| Cycle::of(&audit.traffic)),
             time,
             summary: audit.map(report::summary).unwrap_or_default(),
             failures,
             notes,
+            inexact: application.inexact,
             again: plan
                 .test
                 .as_ref()
-                .map(|test| options.command_line(seed, test, plan.has_long_faults))
+                .map(|test| options.command_line(seed, test, plan.has_long_faults, exact))
                 .unwrap_or_default(),
             replay: options.on.is_none().then(|| format!("{} replay {}", options.program, quoted(folder.display()))),
             json,
@@ -116,6 +144,26 @@ impl Run {
 
     pub(super) fn has_failed(&self) -> bool {
         !self.failures.is_empty()
+    }
+
+    pub(super) fn first_finding(&self) -> Option<&'static str> {
+        self.findings.first().map(|finding| finding.kind.name())
+    }
+
+    /// Whether it has a finding of this kind, or else none at all.
+    pub(super) fn has_finding(&self, kind: Option<&str>) -> bool {
+        kind.map_or(self.findings.is_empty(), |kind| self.findings.iter().any(|finding| finding.kind.name() == kind))
+    }
+
+    /// For a note in another run of its seed.
+    pub(super) fn outcome(&self) -> String {
+        let finding = self.first_finding().map_or(String::new(), |kind| format!(" with {kind}"));
+        if self.has_failed() { format!("failed{finding}; see {}", self.folder.display()) } else { "passed".into() }
+    }
+
+    /// The folder for another run of its seed. `word` has four letters.
+    pub(super) fn sibling_folder(&self, word: &str) -> PathBuf {
+        self.folder.with_file_name(other_name(word, &self.folder.file_name().unwrap_or_default().to_string_lossy()))
     }
 
     pub(super) fn add_note(&mut self, note: &str) {
@@ -131,11 +179,18 @@ impl Run {
             None => format!("{} s", self.time.as_secs()),
         };
         let repeated = self.repeated.map_or(String::new(), |repeated| format!("repeat: {}\n", repeated.sentence()));
-        format!("{name}  {verdict} in {time}: {summary}\n{failures}{notes}{repeated}")
+        let inexact = self
+            .inexact
+            .iter()
+            .filter(|_| self.repeated.is_some())
+            .map(|why| format!("inexact: {why}\n"))
+            .collect::<String>();
+        format!("{name}  {verdict} in {time}: {summary}\n{failures}{notes}{repeated}{inexact}")
     }
 
-    /// Adds the report and the history to the recording of a failure.
+    /// Adds the costs, the report and the history to the recording of a failure.
     pub(super) fn save(&self, options: &Options, judged: &Judged) -> miette::Result<()> {
+        SavedCosts::write(self)?;
         let mut history = Vec::new();
         judged.finished.history.write(&mut history).into_diagnostic()?;
         write_file(&self.folder.join("history.jsonl"), &history)?;
@@ -152,6 +207,7 @@ impl Run {
         value["repeated"] = json!(self.repeated.map(Repeated::name));
         if self.has_failed() {
             (value["folder"], value["command"]) = (json!(self.folder.to_string_lossy()), json!(self.again));
+            value["in_real_time"] = json!(self.in_real_time.as_deref().map(Run::json));
             value["shrunk"] = json!(self.shrunk.as_deref().map(Run::json));
         }
         value

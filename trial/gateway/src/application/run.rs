@@ -5,33 +5,53 @@ use std::ffi::OsString;
 use std::io::BufWriter;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use audit::{Checks, json_lines};
 use miette::{IntoDiagnostic, WrapErr, miette};
 
 use super::machine::run_in_real_time;
 use super::processes::{Application, Report};
+use super::repeat::Given;
 use super::results::{self, Run};
 use super::shell::{Environment, Shell, last_lines};
 use super::time::Attempt;
 use super::{Message, Runner, simulated};
 use crate::real::OpenCluster;
-use crate::serve::{Judged, Plan, Served, Site, Venue};
+use crate::serve::{Judged, Plan, Served, Site};
+
+/// How a run in simulated time starts.
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code, reason = "it never starts there"))]
+pub(super) struct Start<'a> {
+    pub(super) seed: u64,
+    /// Those of a run to repeat.
+    pub(super) costs: Option<simulated::Costs>,
+    /// The real time before the setup command.
+    pub(super) prepared_since: SystemTime,
+    pub(super) warn: &'a dyn Fn(&str),
+}
 
 impl Runner<'_> {
-    /// Runs in the time that the plan says, as [`Runner::run`] describes. `venue` is that of a run to repeat.
+    /// Runs in the time that the plan says, as [`Runner::run`] describes.
     pub(super) fn attempt(
         &self,
         seed: u64,
         plan: &Plan,
         folder: &Path,
-        venue: Option<&Venue>,
+        Given { date, ports, costs }: Given,
         baselines: Option<&mut Checks>,
     ) -> miette::Result<Attempt<Run>> {
         let (started, options) = (Instant::now(), self.options);
         results::clear(folder)?;
-        let site = Site { listen: options.listen, terminator: self.terminator.clone(), record: Some(folder), venue };
+        let (prepared_since, epoch) = (SystemTime::now(), date.map(|date| date.0));
+        let warn = |text: &str| (self.say)(Message::Warning(&format!("seed {seed}: {text}")));
+        let site = Site {
+            listen: options.listen,
+            terminator: self.terminator.clone(),
+            record: Some(folder),
+            ports: &ports,
+            epoch,
+        };
         let mut cluster = None;
         let open_cluster = |gateway: &[SocketAddr]| {
             cluster =
@@ -40,6 +60,9 @@ impl Runner<'_> {
         };
         let opened = Served::open(&self.scenario, seed, plan, site, open_cluster);
         let (served, frontend) = opened.map_err(|error| miette!("{error}"))?;
+        if costs.is_some() && !ports.is_empty() && served.venue().ports() != ports {
+            warn("a port of the earlier run is in use, so this one has other ports and may differ");
+        }
         // If a server did not start, its error says more than the application's would.
         cluster.take_if(|_| !served.is_running()).map(OpenCluster::close).transpose()?;
         let mut environment = self.environment(&served, seed, folder)?;
@@ -51,13 +74,14 @@ impl Runner<'_> {
             Some(mut frontend) => {
                 let (setup, turn) = frontend.serve_during(options.setup.as_ref().map(|_| set_up));
                 let setup = setup.transpose()?.flatten();
-                let run = |turn| simulated::run((application, seed), (&served, frontend, turn), self.is_interrupted);
+                let start = Start { seed, costs, prepared_since, warn: &warn };
+                let run = |turn| simulated::run((application, start), (&served, frontend, turn), self.is_interrupted);
                 (setup, turn.map_or_else(|| Ok(Attempt::Done(Report::default())), run))
             }
         };
         let venue = served.venue().clone();
         if let Some(complaint) = served.pace().complaint().filter(|_| self.check_interruption().is_ok()) {
-            (self.say)(Message::Warning(&format!("seed {seed}: {complaint}; lower --jobs or the rate of the feed")));
+            warn(&format!("{complaint}; lower --jobs or the rate of the feed"));
         }
         let (mut judged, report) = match (served.finish(), report?) {
             (judged, Attempt::Done(report)) => (judged, report),

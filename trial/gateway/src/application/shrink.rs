@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use audit::Kind;
 use scenarios::Span;
 
+use super::repeat::Given;
 use super::results::{self, Run};
 use super::time::Attempt;
 use super::{Message, Runner};
@@ -71,7 +72,8 @@ impl Search<'_> {
             (test.profile, test.faults, test.lasts) = (FaultProfile::None, faults.clone(), Span(lasts));
         }
         let folder = self.failed.folder.join(format!("faults-{}", faults.len()));
-        let Attempt::Done(run) = self.runner.attempt(self.failed.seed, &plan, &folder, None, None)? else {
+        let given = if has_simulated_time { Given::like(&self.failed.venue) } else { Given::default() };
+        let Attempt::Done(run) = self.runner.attempt(self.failed.seed, &plan, &folder, given, None)? else {
             return results::clear(&folder);
         };
         let shows = run.findings.iter().any(|finding| finding.kind == self.kind);

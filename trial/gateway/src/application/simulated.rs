@@ -6,21 +6,26 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use model::Timestamp;
-use rustix::process::{Pid, Signal as UnixSignal, kill_process_group};
+use rustix::process::Signal as UnixSignal;
 use sim::Knock;
-use tracer::Clock;
+pub(super) use tracer::Costs;
+use tracer::{Clock, Usage};
 
 use super::machine::Machine;
 use super::owners::Owners;
 use super::processes::{Application, Report};
+use super::run::Start;
 use super::time::Attempt;
 use crate::serve::{Frontend, Output, Served, Signal, TICK, Turn};
 
 /// How many ticks may pass before the loop looks for an interruption, and for clients that it does not trace.
 const TICKS_BETWEEN_TURNS_MAX: u64 = 200;
+
+/// How often the loop checks whether it has to say why it is slow.
+const SPEED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 struct Loop<'a> {
     application: Application<'a>,
@@ -32,24 +37,36 @@ struct Loop<'a> {
     /// By port: the process groups that have begun to connect, and have not been accepted.
     connecting: BTreeMap<usize, VecDeque<u32>>,
     has_untraced_client: bool,
+    has_connected: bool,
 }
 
 /// Returns when every copy has ended for good. The calling thread must have no other children.
 pub(super) fn run(
-    (application, seed): (Application<'_>, u64),
+    (application, Start { seed, costs, prepared_since, warn }): (Application<'_>, Start<'_>),
     (served, frontend, mut turn): (&Served, Frontend, Turn),
     is_interrupted: &AtomicBool,
 ) -> miette::Result<Attempt<Report>> {
     let (first_tick, owners) = (turn.tick, application.owners());
     let epoch = Timestamp(turn.began.0 + first_tick.cast_signed());
-    let clock = match Clock::new(seed, Duration::from_millis(epoch.0.unsigned_abs()), served.venue().addresses.clone())
-    {
-        Ok(clock) => clock,
-        Err(reason) => return Ok(Attempt::NeedsRealTime(reason)),
-    };
+    let mut clock =
+        match Clock::new(seed, Duration::from_millis(epoch.0.unsigned_abs()), served.venue().addresses.clone()) {
+            Ok(clock) => clock,
+            Err(reason) => return Ok(Attempt::NeedsRealTime(reason)),
+        };
+    clock.adopt_files_since(prepared_since);
+    costs.into_iter().for_each(|costs| clock.repeat(costs));
+    let mut last_check = Some((Instant::now(), clock.now(), clock.usage()));
     let has_untraced_client = frontend.sockets.has_clients();
-    let mut state =
-        Loop { application, frontend, clock, owners, epoch, connecting: BTreeMap::new(), has_untraced_client };
+    let mut state = Loop {
+        application,
+        frontend,
+        clock,
+        owners,
+        epoch,
+        connecting: BTreeMap::new(),
+        has_untraced_client,
+        has_connected: false,
+    };
     loop {
         state.clock.advance_to(Duration::from_millis(turn.tick - first_tick));
         state.take_turn(served, turn.outputs)?;
@@ -62,20 +79,71 @@ pub(super) fn run(
             state.frontend.end();
             break;
         }
+        if let Some((real, simulated, before)) = last_check.take_if(|(real, ..)| SPEED_CHECK_INTERVAL < real.elapsed())
+        {
+            let (now, usage) = (state.clock.now(), state.clock.usage());
+            match why_slow(real.elapsed(), now - simulated, [&before, &usage]) {
+                Some(reason) => warn(&reason),
+                None => last_check = Some((Instant::now(), now, usage)),
+            }
+        }
         let deadline = [state.clock.next_deadline(), state.application.next_deadline()].into_iter().flatten().min();
         let tick = deadline.map_or(u64::MAX, |at| first_tick + at.as_nanos().div_ceil(TICK.as_nanos()) as u64);
         let Some(next) = state.frontend.next_turn(tick.min(turn.tick + TICKS_BETWEEN_TURNS_MAX)) else { break };
         turn = next;
     }
-    let (simulated_time, outside_services) = (Some(state.clock.now()), state.clock.outside_services().clone());
-    Ok(Attempt::Done(Report { simulated_time, outside_services, ..state.application.finish() }))
+    Ok(Attempt::Done(report(state.application.finish(), &state.clock, state.has_connected)))
+}
+
+/// None if the `simulated` time has taken no more `real` time than a user would expect.
+fn why_slow(real: Duration, simulated: Duration, [before, after]: [&Usage; 2]) -> Option<String> {
+    let paced =
+        after.paced.iter().map(|(name, time)| (*time - before.paced.get(name).copied().unwrap_or_default(), name));
+    if let Some((_, name)) = paced.max().filter(|(time, _)| real < 3 * *time) {
+        return Some(format!("the clock keeps real pace while the application may be waiting for {name}"));
+    }
+    let (cpu_time, calls) = (after.cpu_time - before.cpu_time, after.calls - before.calls);
+    let cause = match cpu_time {
+        _ if real < 2 * simulated => return None,
+        _ if real.as_micros() < 50 * u128::from(calls) => {
+            format!("the application made {calls} system calls, each of which is traced")
+        }
+        time if real < 2 * time => {
+            format!("the application computed for {:.1} s, one thread at a time", time.as_secs_f64())
+        }
+        time => format!(
+            "the machine is busy, or the cluster has much traffic; the application got {:.1} s of CPU",
+            time.as_secs_f64()
+        ),
+    };
+    Some(format!("{:.1} simulated seconds took {:.0} s: {cause}", simulated.as_secs_f64(), real.as_secs_f64()))
+}
+
+/// Adds what the clock knows.
+fn report(mut report: Report, clock: &Clock, has_connected: bool) -> Report {
+    let usage = clock.usage();
+    for (name, time) in usage.paced.iter().filter(|(_, time)| 1 <= time.as_secs()) {
+        report.notes.push(format!("the clock kept real pace for {} s, waiting for {name}", time.as_secs()));
+    }
+    let inexact = usage.preempted.map(|(program, at)| {
+        format!(
+            "at {:.3} s the watchdog preempted a thread of {program}, which was computing or spinning",
+            at.as_secs_f64()
+        )
+    });
+    Report {
+        simulated_time: Some(clock.now()),
+        outside_services: clock.outside_services().clone(),
+        costs: Some(clock.costs()),
+        diverged_at: usage.diverged_at,
+        inexact,
+        denied_at_start: usage.denied.filter(|_| !has_connected),
+        ..report
+    }
 }
 
 impl Loop<'_> {
     fn take_turn(&mut self, served: &Served, outputs: Vec<Output>) -> miette::Result<()> {
-        if self.clock.is_busy() {
-            self.clock.settle();
-        }
         for signal in served.signals().try_iter() {
             match signal {
                 Signal::JumpClock { milliseconds } => self.clock.shift_wall_clock(milliseconds),
@@ -99,11 +167,12 @@ impl Loop<'_> {
                 Output::Doors(knocks) => {
                     let open = knocks.into_iter().map(|one| if one == Knock::Silence { Knock::Listening } else { one });
                     self.frontend.sockets.send(Output::Doors(open.collect()), date);
+                    self.clock.settle_after_io();
                 }
                 Output::Taken { .. } => self.frontend.sockets.send(output, date),
                 _ => {
                     self.frontend.sockets.send(output, date);
-                    self.clock.settle();
+                    self.clock.settle_after_io();
                 }
             }
         }
@@ -114,18 +183,19 @@ impl Loop<'_> {
 
     /// Takes all that the application has sent. That can unblock it, so it may send more.
     fn poll(&mut self, date: Timestamp) {
-        let Loop { frontend, clock, owners, connecting, has_untraced_client, .. } = self;
+        let Loop { frontend, clock, owners, connecting, has_untraced_client, has_connected, .. } = self;
         loop {
             // A port accepts connections in the order in which they were made.
             for connect in clock.take_connects().into_iter().filter(|one| frontend.sockets.is_listening(one.address)) {
                 connecting.entry(connect.address).or_default().push_back(connect.group);
+                *has_connected = true;
             }
             let mut identify = |door: u32, _| {
                 let group = connecting.get_mut(&(door as usize)).and_then(VecDeque::pop_front);
                 *has_untraced_client |= group.is_none();
                 Some(group.map_or(0, |group| owners.process_in(group)))
             };
-            if !frontend.sockets.poll(&mut identify, date, &mut || clock.settle()) {
+            if !frontend.sockets.poll(&mut identify, date, &mut || clock.settle_after_io()) {
                 return;
             }
         }
@@ -147,10 +217,7 @@ impl Machine for Clock {
     }
 
     fn signal(&mut self, group: u32, signal: UnixSignal) {
-        if let Some(group) = Pid::from_raw(group.cast_signed()).filter(|_| Clock::has_members(self, group)) {
-            let _gone_already = kill_process_group(group, signal);
-            self.settle();
-        }
+        Clock::signal(self, group, signal.as_raw());
     }
 
     fn status(&mut self, group: u32) -> miette::Result<Option<ExitStatus>> {
@@ -162,6 +229,6 @@ impl Machine for Clock {
     }
 
     fn remove(&mut self, group: u32) {
-        self.signal(group, UnixSignal::KILL);
+        Machine::signal(self, group, UnixSignal::KILL);
     }
 }

@@ -36,8 +36,10 @@ pub(crate) struct Site<'a> {
     pub(crate) listen: Option<SocketAddr>,
     pub(crate) terminator: Option<Arc<Terminator>>,
     pub(crate) record: Option<&'a Path>,
-    /// That of an earlier session, which this one is to repeat.
-    pub(crate) venue: Option<&'a Venue>,
+    /// The bootstrap port and those of the brokers, which it uses if all are free.
+    pub(crate) ports: &'a [u16],
+    /// The date of its start, if not now.
+    pub(crate) epoch: Option<Timestamp>,
 }
 
 /// What clients see of a session that its seed does not decide.
@@ -45,7 +47,13 @@ pub(crate) struct Site<'a> {
 pub(crate) struct Venue {
     /// The bootstrap address, and then those of the brokers.
     pub(crate) addresses: Vec<SocketAddr>,
-    epoch: Timestamp,
+    pub(crate) epoch: Timestamp,
+}
+
+impl Venue {
+    pub(crate) fn ports(&self) -> Vec<u16> {
+        self.addresses.iter().map(SocketAddr::port).collect()
+    }
 }
 
 /// Runs `test` against a simulated cluster of three brokers, and judges what its Kafka clients did.
@@ -110,17 +118,18 @@ impl Served {
         site: Site<'_>,
         real_cluster: impl FnOnce(&[SocketAddr]) -> Result<Option<RealCluster>, E>,
     ) -> Result<(Served, Option<Frontend>), E> {
-        let Site { listen: first, terminator, record, venue } = site;
+        let Site { listen: first, terminator, record, ports, epoch } = site;
         let first = first.unwrap_or((Ipv4Addr::LOCALHOST, 0).into());
         let others = std::iter::repeat_n(SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
-        let listeners = match venue.and_then(|venue| listen(&venue.addresses).ok()) {
+        let wanted: Vec<_> = ports.iter().map(|port| SocketAddr::new(first.ip(), *port)).collect();
+        let listeners = match listen(&wanted).ok().filter(|_| !wanted.is_empty()) {
             Some(listeners) => listeners,
             None => listen(&[first].into_iter().chain(others).collect::<Vec<_>>())?,
         };
         let addresses: Result<Vec<_>, _> = listeners.iter().map(std::net::TcpListener::local_addr).collect();
         // Timers that follow the wall clock then have the same phase in each run.
         let start = if plan.has_simulated_time { Timestamp(now().0 / 1_000 * 1_000) } else { now() };
-        let epoch = venue.map_or(start, |venue| venue.epoch);
+        let epoch = epoch.unwrap_or(start);
         let venue = Venue { addresses: addresses.map_err(ServeError::Door)?, epoch };
         let (brokers, source) = (venue.addresses[1..].to_vec(), "the cluster".to_owned());
         let real = real_cluster(&brokers)?;

@@ -1,0 +1,101 @@
+//! What a thread owes for its work. All times are in nanoseconds.
+//!
+//! Its CPU time and its waits for a disk are added up. It pays by staying stopped while that much simulated time passes.
+//! The fixed costs of its calls and its reads of the clock count as payments too.
+
+use super::costs::Cost;
+
+/// Less is carried over, since each payment is an entry in the journal.
+const PAYMENT_MIN: i64 = 250_000;
+/// Two reads of the clock then differ even in microseconds.
+const READ_COST: i64 = 1_000;
+/// Less than a real read takes. It applies from this much overpayment until the thread owes something again.
+const FAST_READ_COST: i64 = 10;
+const OVERPAYMENT_MAX: i64 = 1_000_000;
+/// How long a thread may work without a step. It gets shorter for a thread that keeps others waiting.
+const SLICE_MAX: i64 = 50_000_000;
+const SLICE_MIN: i64 = 2_000_000;
+/// After so many calls that found nothing, without a wait, the thread counts as polling.
+const IDLE_CALLS_MAX: u32 = 8;
+/// What each further one costs. Tracing it takes about as long.
+const IDLE_CALL_COST: i64 = 20_000;
+
+pub(super) struct Account {
+    pub(super) debt: i64,
+    pub(super) read_cost: i64,
+    slice: i64,
+    idle_calls: u32,
+}
+
+/// Where a thread is when it is asked to pay.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    ClockRead,
+    Step,
+    /// The step that ends the thread or its program.
+    LastStep,
+    /// Between two steps. Another run cannot find that place again.
+    Between,
+}
+
+impl Default for Account {
+    fn default() -> Account {
+        Account { debt: 0, read_cost: READ_COST, slice: SLICE_MAX, idle_calls: 0 }
+    }
+}
+
+impl Account {
+    /// A negative amount is a payment.
+    pub(super) fn add(&mut self, amount: i64) {
+        self.debt = (self.debt + amount).max(-4 * OVERPAYMENT_MAX);
+    }
+
+    /// By measurement.
+    pub(super) fn due(&self, place: Place) -> Option<Cost> {
+        let microseconds = u32::try_from(self.debt.max(0) / 1_000).unwrap_or(u32::MAX);
+        match place {
+            Place::Between => (self.slice <= self.debt).then_some(Cost::Preempted(microseconds)),
+            Place::ClockRead if self.debt < -OVERPAYMENT_MAX && self.read_cost == READ_COST => Some(Cost::FastReads),
+            Place::ClockRead | Place::Step => (PAYMENT_MIN <= self.debt).then_some(Cost::Work(microseconds)),
+            Place::LastStep => (0 < microseconds).then_some(Cost::Work(microseconds)),
+        }
+    }
+
+    /// Whether a cost that an earlier run has recorded for the current time belongs here.
+    pub(super) fn has_reached(&self, cost: Cost, place: Place) -> bool {
+        match cost {
+            Cost::Preempted(microseconds) => place != Place::Between || i64::from(microseconds) * 1_000 <= self.debt,
+            Cost::Work(_) | Cost::FastReads => place != Place::Between,
+            Cost::Data(_) | Cost::LastData(_) => false,
+        }
+    }
+
+    /// Returns for how long the thread has to stay stopped.
+    pub(super) fn pay(&mut self, cost: Cost) -> i64 {
+        let (Cost::Work(microseconds) | Cost::Preempted(microseconds)) = cost else {
+            self.read_cost = FAST_READ_COST;
+            return 0;
+        };
+        (self.debt, self.read_cost) = (0, READ_COST);
+        i64::from(microseconds) * 1_000
+    }
+
+    pub(super) fn kept_others_waiting(&mut self) {
+        self.slice = (self.slice / 4).max(SLICE_MIN);
+    }
+
+    /// Returns for how long the thread has to stay stopped, if it is polling.
+    pub(super) fn called_in_vain(&mut self) -> Option<i64> {
+        self.idle_calls = self.idle_calls.saturating_add(1);
+        (IDLE_CALLS_MAX < self.idle_calls).then_some(IDLE_CALL_COST).inspect(|cost| self.add(-cost))
+    }
+
+    /// An overpayment ends here, so that it makes no later work free.
+    pub(super) fn blocked(&mut self) {
+        *self = Account {
+            debt: self.debt.max(0),
+            slice: (self.slice + self.slice / 4).min(SLICE_MAX),
+            ..Account::default()
+        };
+    }
+}
