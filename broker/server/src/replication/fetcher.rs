@@ -165,14 +165,19 @@ impl Positions {
     fn refresh<H: Host>(&mut self, replicas: &ReplicaManager<H>) {
         let now = replicas.host.now();
         let is_new = self.refreshed_at.is_some_and(|at| now.since(at) < REFRESH_INTERVAL);
-        if is_new && matches!(self.applied.has_changed(), Ok(false)) {
+        let has_changed = !matches!(self.applied.has_changed(), Ok(false));
+        if is_new && !has_changed {
             return;
         }
-        // They may have another leader now.
-        if !matches!(self.applied.has_changed(), Ok(false)) {
-            self.busy.clear();
+        let image = self.applied.borrow_and_update().clone();
+        self.busy.retain(|id| {
+            image.partition(*id).is_some_and(|partition| {
+                partition.leader == Some(self.leader) && partition.replicas.contains(&replicas.config.node_id)
+            })
+        });
+        if !self.busy.is_empty() && has_changed {
+            model::reached!("the metadata changed while a follower waited for its sync");
         }
-        self.applied.mark_unchanged();
         let position = |partition: &Partition<H>| Some((partition.id, partition.fetch_position_at(self.leader)?));
         self.known = replicas.collect_partitions(position);
         self.refreshed_at = Some(now);
