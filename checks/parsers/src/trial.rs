@@ -59,6 +59,7 @@ pub(crate) fn test_files(data: &[u8]) {
     let _read = Options::parse("fuzz.toml", text, Path::new(""));
     let _read = ::trial::real::Description::parse("fuzz.toml", text);
     let _read = json_lines::read(text);
+    word::<::trial::application::Date>(text);
 }
 
 fn word<W: FromStr + Display + PartialEq + Debug>(text: &str) {

@@ -46,6 +46,8 @@ pub(super) struct Report {
     pub(super) outside_services: BTreeSet<String>,
     /// What it has measured in simulated time.
     pub(super) costs: Option<Costs>,
+    /// How long the clock has waited for other services.
+    pub(super) paced: Duration,
     /// From when on the costs of an earlier run did not fit.
     pub(super) diverged_at: Option<Duration>,
     /// Why the run may not repeat, even with its costs.

@@ -22,6 +22,8 @@ pub(super) const COSTS_FILE: &str = "costs.json";
 const COSTS_FORMAT: u32 = 1;
 /// An hour of computing leaves less than half of it.
 const COSTS_BYTES_MAX: u64 = 1 << 30;
+/// A failure that has waited longer for other services is reported without a second run.
+const REAL_PACE_MAX: Duration = Duration::from_secs(15);
 /// The years 1971 to 2199. Programs keep nanoseconds in 64 bits, and a test may last for a year.
 const DATES: std::ops::Range<u64> = 31_536_000..7_258_118_400;
 
@@ -86,7 +88,14 @@ impl Runner<'_> {
     pub(super) fn check_repetition(&self, mut run: Run, plan: &Plan) -> miette::Result<Run> {
         let Some(costs) = run.costs.take() else { return Ok(run) };
         let Some(saved) = self.saved_for(run.seed) else {
-            return if run.has_failed() || self.options.runs_twice { self.repeat(run, costs, plan) } else { Ok(run) };
+            let is_slow = REAL_PACE_MAX < run.paced;
+            if self.options.runs_twice || run.has_failed() && !is_slow {
+                return self.repeat(run, costs, plan);
+            }
+            if run.has_failed() {
+                run.add_note("a second run would wait as long, so there was none; --twice asks for one");
+            }
+            return Ok(run);
         };
         let is_alike = run.has_failed() && run.has_finding(saved.finding.as_deref());
         run.repeated = Some(Repeated::of(is_alike, run.recording.as_ref() == Some(&saved.recording)));

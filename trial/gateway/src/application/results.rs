@@ -49,6 +49,7 @@ pub(super) struct Run {
     pub(super) recording: Option<String>,
     /// See [`Report`].
     pub(super) costs: Option<Costs>,
+    pub(super) paced: Duration,
     pub(super) diverged_at: Option<Duration>,
     pub(super) denied_at_start: Option<&'static str>,
     /// The application has failed by itself.
@@ -121,6 +122,7 @@ impl Run {
                 .flatten()
                 .map(|hash| format!("{hash:032x}")),
             costs: application.costs,
+            paced: application.paced,
             diverged_at: application.diverged_at,
             denied_at_start: application.denied_at_start,
             has_exited: application.failure.is_some(),
@@ -179,12 +181,7 @@ impl Run {
             None => format!("{} s", self.time.as_secs()),
         };
         let repeated = self.repeated.map_or(String::new(), |repeated| format!("repeat: {}\n", repeated.sentence()));
-        let inexact = self
-            .inexact
-            .iter()
-            .filter(|_| self.repeated.is_some())
-            .map(|why| format!("inexact: {why}\n"))
-            .collect::<String>();
+        let inexact = self.inexact.iter().map(|why| format!("inexact: {why}\n")).collect::<String>();
         format!("{name}  {verdict} in {time}: {summary}\n{failures}{notes}{repeated}{inexact}")
     }
 

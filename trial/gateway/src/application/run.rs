@@ -16,7 +16,7 @@ use super::repeat::Given;
 use super::results::{self, Run};
 use super::shell::{Environment, Shell, last_lines};
 use super::time::Attempt;
-use super::{Message, Runner, simulated};
+use super::{Message, Runner, TimeMode, simulated};
 use crate::real::OpenCluster;
 use crate::serve::{Judged, Plan, Served, Site};
 
@@ -118,6 +118,10 @@ impl Runner<'_> {
         let mut environment = Environment::new(self.options.directory.clone(), placeholders);
         environment.set("KAFKA_BOOTSTRAP_SERVERS", address.to_string());
         environment.set("TRIAL_SEED", seed.to_string());
+        if self.options.time == TimeMode::Simulated {
+            // npm counts and deletes the logs of earlier runs, so `npm start` would never repeat.
+            environment.set("NPM_CONFIG_LOGS_DIR", state.with_file_name("npm"));
+        }
         environment.set("TRIAL_STATE_DIR", state);
         clients.into_iter().for_each(|folder| environment.set("TRIAL_CLIENT_FILES", folder));
         Ok(environment.with(&self.options.env))

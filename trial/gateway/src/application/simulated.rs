@@ -135,6 +135,7 @@ fn report(mut report: Report, clock: &Clock, has_connected: bool) -> Report {
         simulated_time: Some(clock.now()),
         outside_services: clock.outside_services().clone(),
         costs: Some(clock.costs()),
+        paced: usage.paced.values().sum(),
         diverged_at: usage.diverged_at,
         inexact,
         denied_at_start: usage.denied.filter(|_| !has_connected),

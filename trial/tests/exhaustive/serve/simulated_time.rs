@@ -26,12 +26,38 @@ fn the_application_uses_the_clusters_clock_and_sleeps_take_no_real_time() {
 }
 
 #[test]
-fn a_timer_that_is_not_simulated_is_named_and_the_test_runs_in_real_time() {
-    let (code, printed) = simulated("exec perl -e 'alarm 5; exit 3'");
-    assert!(code == Some(1) && printed.contains("running in real time, because perl uses alarm(2)"), "{printed}");
+fn a_failure_stands_beside_the_result_in_real_time() {
+    let (code, printed) = simulated("[ -e ran ] && exit 4; touch ran; timeout 100 sleep 1000");
+    assert!(code == Some(1) && printed.contains("100 s simulated") && printed.contains("status: 124"), "{printed}");
+    assert!(printed.contains("note: a run on the real clock failed; see runs/test/real-1"), "{printed}");
+}
 
-    let (code, printed) = test_in(&[], &["--time", "simulated", "--long-faults", "--", "perl", "-e", "alarm 5"]);
-    assert!(code == Some(2) && printed.contains("the faults need simulated time, but perl uses"), "{printed}");
+#[test]
+fn the_printed_command_repeats_a_run_and_keeps_the_first() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |line: &str| {
+        let output = Command::new("sh").args(["-c", line]).current_dir(&folder).output().unwrap();
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    };
+    let application = "sh -c 'echo $KAFKA_BOOTSTRAP_SERVERS; date -u +%F.%N & date -u +%F.%N; wait; exit 3'";
+    let (_, printed) = run(&format!("'{TRIAL}' test --time simulated --date 2031-03-30T00:59:30Z -- {application}"));
+    let again = printed.lines().find_map(|line| line.strip_prefix("again")).unwrap();
+    let again = format!("'{TRIAL}' test {}", again.split_once(" test ").unwrap().1);
+    let (code, printed) = run(&again);
+    let log =
+        |name| std::fs::read_to_string(folder.path().join(format!("runs/test/{name}/application-1.log"))).unwrap();
+    let dates = |name| log(name).split_once("2031-03-30").unwrap().1.to_owned();
+    assert_eq!((code, dates("redo-1")), (Some(1), dates("seed-1")));
+    // Another test can take a port meanwhile.
+    assert!(printed.contains("repeated it exactly") || printed.contains("is in use"), "{printed}");
+
+    let costs = folder.path().join("runs/test/seed-1/costs.json");
+    std::fs::write(&costs, "{\"trial_costs\": 1,").unwrap();
+    let (code, printed) = run(&again);
+    assert!(code == Some(2) && printed.contains("cannot read the costs"), "{printed}");
+    std::fs::remove_file(costs).unwrap();
+    let (code, printed) = run(&again);
+    assert!(code == Some(1) && printed.contains("does not exist, so costs are measured"), "{printed}");
 }
 
 #[test]

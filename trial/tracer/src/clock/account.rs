@@ -34,8 +34,16 @@ pub(super) enum Place {
     Step,
     /// The step that ends the thread or its program.
     LastStep,
-    /// Between two steps. Another run cannot find that place again.
-    Between,
+    /// Between two steps, after so many other calls.
+    Call(u32),
+    /// Between two calls. Another run cannot find that place again.
+    Between(u32),
+}
+
+impl Place {
+    pub(super) fn is_step(self) -> bool {
+        !matches!(self, Place::Call(_) | Place::Between(_))
+    }
 }
 
 impl Default for Account {
@@ -54,7 +62,8 @@ impl Account {
     pub(super) fn due(&self, place: Place) -> Option<Cost> {
         let microseconds = u32::try_from(self.debt.max(0) / 1_000).unwrap_or(u32::MAX);
         match place {
-            Place::Between => (self.slice <= self.debt).then_some(Cost::Preempted(microseconds)),
+            Place::Call(calls) => (self.slice / 5 <= self.debt).then_some(Cost::WorkAtCall(microseconds, calls)),
+            Place::Between(calls) => (self.slice <= self.debt).then_some(Cost::Preempted(microseconds, calls)),
             Place::ClockRead if self.debt < -OVERPAYMENT_MAX && self.read_cost == READ_COST => Some(Cost::FastReads),
             Place::ClockRead | Place::Step => (PAYMENT_MIN <= self.debt).then_some(Cost::Work(microseconds)),
             Place::LastStep => (0 < microseconds).then_some(Cost::Work(microseconds)),
@@ -63,16 +72,22 @@ impl Account {
 
     /// Whether a cost that an earlier run has recorded for the current time belongs here.
     pub(super) fn has_reached(&self, cost: Cost, place: Place) -> bool {
-        match cost {
-            Cost::Preempted(microseconds) => place != Place::Between || i64::from(microseconds) * 1_000 <= self.debt,
-            Cost::Work(_) | Cost::FastReads => place != Place::Between,
-            Cost::Data(_) | Cost::LastData(_) => false,
+        match (cost, place) {
+            (Cost::Data(_) | Cost::LastData(_), _) => false,
+            _ if place.is_step() => true,
+            (Cost::WorkAtCall(_, recorded), Place::Call(calls)) => recorded <= calls,
+            (Cost::Preempted(microseconds, recorded), Place::Between(calls)) => {
+                recorded <= calls && i64::from(microseconds) * 1_000 <= self.debt
+            }
+            (Cost::Preempted(_, recorded), Place::Call(calls)) => recorded <= calls,
+            _ => false,
         }
     }
 
     /// Returns for how long the thread has to stay stopped.
     pub(super) fn pay(&mut self, cost: Cost) -> i64 {
-        let (Cost::Work(microseconds) | Cost::Preempted(microseconds)) = cost else {
+        let (Cost::Work(microseconds) | Cost::WorkAtCall(microseconds, _) | Cost::Preempted(microseconds, _)) = cost
+        else {
             self.read_cost = FAST_READ_COST;
             return 0;
         };

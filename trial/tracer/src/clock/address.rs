@@ -40,6 +40,11 @@ impl Address {
         })
     }
 
+    /// Zero for a Unix socket.
+    pub(super) fn port(&self) -> u16 {
+        if let Address::Internet(address) = self { address.port() } else { 0 }
+    }
+
     pub(super) fn bytes(&self) -> Vec<u8> {
         let (family, rest) = match self {
             Address::Internet(SocketAddr::V4(own)) => {

@@ -24,8 +24,10 @@ pub(super) struct Entry(pub(super) i64, pub(super) u64, pub(super) Cost);
 pub(super) enum Cost {
     /// The thread has worked for so many microseconds.
     Work(u32),
+    /// The same, and it has made so many calls on files since the time last moved.
+    WorkAtCall(u32, u32),
     /// The same, and the watchdog has stopped it.
-    Preempted(u32),
+    Preempted(u32, u32),
     /// The thread reads the clock so often that the usual cost of a read is too high.
     FastReads,
     /// So many bytes have arrived from a service. Zero is the end of the stream.

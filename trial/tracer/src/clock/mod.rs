@@ -118,7 +118,8 @@ impl Clock {
         syscalls.journal.recorded.cpus =
             std::thread::available_parallelism().map_or(1, |cpus| cpus.get().min(CPUS_MAX.into()) as u8);
         let (threads, cpu, order) = (Threads::new(alarm), Cpu::new(), ChaCha8Rng::seed_from_u64(seed));
-        let scheduler = Scheduler { threads, syscalls, cpu, order, usage, unsupported, stop_cost: 1 };
+        let scheduler =
+            Scheduler { threads, syscalls, cpu, order, usage, unsupported, stop_cost: 1, last_call: (0, 0) };
         let mut clock = Clock { scheduler, filter, seed, now: Duration::ZERO, is_suspended: false };
         // For the user's command, a refused ptrace would look like a program that may not be executed.
         let probe = clock.spawn(Command::new("/bin/sh").args(["-c", ":"]).stdin(Stdio::null()).env_clear());

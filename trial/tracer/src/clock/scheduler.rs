@@ -42,6 +42,8 @@ pub(super) struct Scheduler {
     pub(super) unsupported: Option<String>,
     /// The CPU time that a stop costs a thread. That is not the program's work.
     pub(super) stop_cost: i64,
+    /// Its time, and how many calls were made at that time.
+    pub(super) last_call: (i64, u32),
 }
 
 /// What becomes of a thread that has stopped.
@@ -56,6 +58,10 @@ enum Next {
 impl Scheduler {
     pub(super) fn now(&self) -> i64 {
         self.syscalls.page.elapsed()
+    }
+
+    fn calls_at_this_time(&self) -> u32 {
+        if self.last_call.0 == self.now() { self.last_call.1 } else { 0 }
     }
 
     fn thread(&mut self, id: Pid) -> nix::Result<&mut Thread> {
@@ -176,7 +182,7 @@ impl Scheduler {
             }
             pause = (2 * pause).min(PAUSE_MAX);
             self.measure(id, &mut paid_until, 0)?;
-            let Some(cost) = self.due(id, Place::Between)? else { continue };
+            let Some(cost) = self.due(id, Place::Between(self.calls_at_this_time()))? else { continue };
             let thread = self.thread(id)?;
             if thread.running.is_none() && !std::mem::replace(&mut is_interrupted, true) {
                 ptrace::interrupt(id)?;
@@ -217,7 +223,7 @@ impl Scheduler {
     fn pay(&mut self, id: Pid, cost: Cost) -> nix::Result<State> {
         let (now, birth) = (self.now(), self.thread(id)?.birth);
         self.syscalls.journal.record(Entry(now, birth, cost));
-        if matches!(cost, Cost::Preempted(_)) && self.threads.siblings(id).next().is_some() {
+        if matches!(cost, Cost::Preempted(..)) && self.threads.siblings(id).next().is_some() {
             self.thread(id)?.account.kept_others_waiting();
             self.usage.preempted.get_or_insert_with(|| (program_name(id), duration(now)));
         }
@@ -231,7 +237,7 @@ impl Scheduler {
     fn end_turn(&mut self, id: Pid, place: Place, until: i64) -> nix::Result<Option<State>> {
         match self.due(id, place)? {
             Some(cost) => self.pay(id, cost).map(Some),
-            None => Ok((place != Place::Between && until <= self.now()).then_some(State::Ready)),
+            None => Ok((place.is_step() && until <= self.now()).then_some(State::Ready)),
         }
     }
 
@@ -260,7 +266,7 @@ impl Scheduler {
             }
             // It is a new thread, the end of a pause, or the watchdog's interruption.
             Event::Ptrace(libc::PTRACE_EVENT_STOP, _) => {
-                if let Some(state) = self.end_turn(id, Place::Between, until)? {
+                if let Some(state) = self.end_turn(id, Place::Between(self.calls_at_this_time()), until)? {
                     return Ok(Next::Stay(state));
                 }
             }
@@ -289,7 +295,7 @@ impl Scheduler {
         let place = match call.number() {
             libc::SYS_exit | libc::SYS_exit_group | libc::SYS_execve | libc::SYS_execveat => Place::LastStep,
             _ if effects.is_step => Place::Step,
-            _ => Place::Between,
+            _ => Place::Call(self.calls_at_this_time()),
         };
         if let Some(state) = self.end_turn(id, place, until)? {
             return Ok(Next::Stay(state));
@@ -299,6 +305,7 @@ impl Scheduler {
             return Ok(Next::Stay(State::Ready));
         }
         self.usage.calls += 1;
+        self.last_call = (self.now(), self.calls_at_this_time().saturating_add(1));
         let running = self.syscalls.enter(call, effects)?;
         let step_cost = if effects.is_step { STEP_COST } else { 0 };
         self.syscalls.page.set(page::ELAPSED, self.now() + step_cost);

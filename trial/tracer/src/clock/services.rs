@@ -19,6 +19,8 @@ use crate::page::SECOND;
 const STREAM_PATIENCE: i64 = 60 * SECOND;
 /// The same for UDP, other than DNS. That is mostly metrics.
 const DATAGRAM_PATIENCE: i64 = SECOND;
+/// How long a service that refuses connections may need to start.
+const START_PATIENCE: i64 = 10 * SECOND;
 const DNS_PORT: u16 = 53;
 /// The most skipped time that a service gets back when a program resumes waiting for it.
 const CATCH_UP_MAX: i64 = 10 * SECOND;
@@ -35,6 +37,8 @@ pub(super) struct Services {
     /// By their numbers.
     connections: BTreeMap<u64, Connection>,
     count: u64,
+    /// By port: the number of a connection that stands for the wait until a service listens there.
+    refused: BTreeMap<u16, u64>,
     /// The connections on which the program may have sent or made room.
     used: BTreeSet<u64>,
     /// When the relays were last seen without data.
@@ -53,6 +57,7 @@ pub(super) struct Connection {
     /// The process that has used it last. None once it is closed.
     pub(super) process: Option<Pid>,
     pub(super) is_datagram: bool,
+    is_refused: bool,
     /// The real and the simulated time of the last send. The service's delays count from there.
     sent_at: (Instant, i64),
     /// The first send since the last receive.
@@ -73,6 +78,7 @@ impl Connection {
             relay: None,
             process: Some(process),
             is_datagram: false,
+            is_refused: false,
             sent_at: (Instant::now(), now),
             unanswered_since: None,
             wants_data: false,
@@ -102,9 +108,10 @@ impl Connection {
 
     fn is_awaited(&self, now: i64) -> bool {
         let is_recent = |patience| self.unanswered_since.is_some_and(|since| now < since + patience);
-        let is_dns = matches!(self.peer, Some(Address::Internet(peer)) if peer.port() == DNS_PORT);
+        let is_dns = self.peer.as_ref().is_some_and(|peer| peer.port() == DNS_PORT);
         match self.is_datagram {
             true => self.wants_data || is_recent(if is_dns { STREAM_PATIENCE } else { DATAGRAM_PATIENCE }),
+            false if self.is_refused => is_recent(START_PATIENCE),
             false if self.has_ended => false,
             false => self.wants_data || self.wants_room || self.is_in_epoll || is_recent(STREAM_PATIENCE),
         }
@@ -122,6 +129,22 @@ impl Services {
         self.connections.insert(self.count, connection);
         self.used.insert(self.count);
         self.count
+    }
+
+    /// The program may sleep and try again, so the service gets real time to start.
+    pub(super) fn refused(&mut self, port: u16, attempt: Connection) {
+        if !self.refused.contains_key(&port) {
+            let number =
+                self.add(Connection { is_refused: true, unanswered_since: Some(attempt.sent_at.1), ..attempt });
+            self.refused.insert(port, number);
+        }
+    }
+
+    /// Something listens on this port now. It may be a traced process.
+    pub(super) fn reached(&mut self, port: u16) {
+        if let Some(attempt) = self.refused.remove(&port).and_then(|number| self.connections.remove(&number)) {
+            self.names.remove(&attempt.name);
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

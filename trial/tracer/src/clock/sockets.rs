@@ -2,12 +2,15 @@
 //! timeouts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
 use std::time::{Duration, Instant};
 
 use nix::libc;
 use nix::unistd::{Pid, getpgid, getpid};
+use rustix::process::{Resource, getrlimit};
 
 use super::address::{ADDRESS_BYTES_MAX, Address};
 use super::call::{Action, Call, TIMEVAL, error, is_interrupted};
@@ -22,6 +25,8 @@ use crate::tracee;
 
 /// More than the usual limit of open files allows.
 const POLLED_MAX: usize = 1 << 20;
+/// For `/proc` and the cluster's connections. A relay takes two.
+const DESCRIPTORS_RESERVED: u64 = 256;
 
 /// A traced process has begun to connect to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,6 +162,7 @@ impl Sockets {
         let is_datagram = descriptor.has_protocol("UDP");
         if let Some(role) = (!is_datagram).then(|| self.connect_in_simulation(&peer, call.process)).flatten() {
             self.socket(inode, descriptor).role = role;
+            self.services.reached(peer.port());
             return Ok(Action::Run);
         }
         let mut connection = Connection::new(Some(peer.clone()), call.process, now);
@@ -166,6 +172,7 @@ impl Sockets {
             let began = Instant::now();
             match Relay::open(&peer, call.process) {
                 Ok((relay, address)) => {
+                    self.services.reached(peer.port());
                     if matches!(peer, Address::Internet(peer) if !peer.ip().to_canonical().is_loopback()) {
                         self.handshake = began.elapsed();
                     }
@@ -173,9 +180,8 @@ impl Sockets {
                     let arguments = [call.arguments()[0], call.pass(&address)?, address.len() as u64, 0, 0, 0];
                     (connection.relay, action) = (Some(relay), Action::Replace(libc::SYS_connect, arguments));
                 }
-                // Whether it is up at the next attempt depends on real time.
-                Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-                    self.services.names.insert(peer.to_string());
+                Err(error) if error.kind() == ErrorKind::ConnectionRefused && peer.port() != 0 => {
+                    self.services.refused(peer.port(), Connection::new(Some(peer), call.process, now));
                 }
                 Err(_) => {}
             }
@@ -363,12 +369,14 @@ impl Socket {
     }
 }
 
-/// Whether the service would treat a connection of the tracer like one of this socket.
+/// Whether the tracer has descriptors to spare, and the service would treat its connection like this one.
 fn can_relay(descriptor: Descriptor) -> bool {
     let identity = |thread| {
         let (status, link) = (Status::of(thread), |name| std::fs::read_link(format!("/proc/{thread}/{name}")).ok());
         (["Uid:", "Gid:"].map(|name| status.field(name).to_owned()), ["ns/net", "ns/mnt", "root"].map(link))
     };
-    (descriptor.has_protocol("TCP") || descriptor.has_protocol("UNIX"))
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    File::open("/").is_ok_and(|next| next.as_raw_fd() as u64 + DESCRIPTORS_RESERVED < limit)
+        && (descriptor.has_protocol("TCP") || descriptor.has_protocol("UNIX"))
         && identity(descriptor.thread) == identity(getpid())
 }
