@@ -6,8 +6,7 @@
 //! threads    the traced threads, their ptrace stops, and whether one can run
 //! syscalls   what happens at each system call that the seccomp filter of `calls` stops
 //! sockets    connections to the cluster, and requests to other services
-//! server     the public face for a server in real time; `server_calls` redirects its connections and feeds the disk
-//! disk       what a server has not synced
+//! server     the public face for a server in real time, with redirected connections and a disk that loses power
 //! start      attaches to a new process, and gives each new program the `page` with the time and its vDSO
 //! tracee     the memory and the registers of a stopped thread
 //! sys        all `unsafe` code
@@ -18,10 +17,8 @@
 
 mod calls;
 mod clock;
-mod disk;
 mod page;
 mod server;
-mod server_calls;
 mod sockets;
 mod start;
 mod sys;
@@ -30,6 +27,5 @@ mod threads;
 mod tracee;
 
 pub use clock::Clock;
-pub use disk::Disk;
-pub use server::Server;
+pub use server::{Disk, Server};
 pub use sockets::Connect;

@@ -39,7 +39,7 @@ fn a_power_loss_keeps_exactly_what_was_synced() {
         ("appended", "synced"),
         ("overwritten", "sYNced"),
         ("renamed", "synced"),
-        ("truncated", "syn"),
+        ("truncated", "synced"),
         ("written-through", "synced"),
         ("mapped", "synced"),
     ];

@@ -1,5 +1,21 @@
 //! A server in real time, and all that it starts. The tracer redirects its connections, and tells a [`Disk`] of its
 //! writes and syncs. The kernel kills the processes if the tracer dies.
+//!
+//! ```text
+//! calls      the system calls that stop at the tracer, and what each means for the disk
+//! connect    redirects a connection
+//! procfs     the descriptors and the mappings of a thread
+//! disk       the files by their identity, and the power loss
+//! content    which bytes of one file are durable
+//! blocks     the bytes of a sparse file, in memory
+//! ```
+
+mod blocks;
+mod calls;
+mod connect;
+mod content;
+mod disk;
+mod procfs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,8 +29,8 @@ use nix::libc::{self, c_int};
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use crate::disk::Disk;
-use crate::server_calls::{self, AtExit};
+use self::calls::AtExit;
+pub use self::disk::Disk;
 use crate::start::{self, NewProgram};
 use crate::sys::{self, Event, Resume};
 
@@ -37,8 +53,9 @@ impl Server {
     /// Starts `command`. When it connects to a loopback port that is a key of `ports`, it reaches the value instead.
     ///
     /// # Errors
-    /// If the command cannot be run or traced.
+    /// If the command cannot be run or traced, or a file of the disk cannot be read.
     pub fn start(mut command: Command, disk: Arc<Mutex<Disk>>, ports: BTreeMap<u16, u16>) -> io::Result<Server> {
+        lock(&disk).add_files_in_directory()?;
         let processes = Arc::new(Mutex::new(Processes::default()));
         let (shared, (started, result)) = (processes.clone(), sync_channel(1));
         // Only the thread that has attached to a process can trace it.
@@ -96,7 +113,7 @@ impl Processes {
 }
 
 fn attach(process: Pid) -> io::Result<()> {
-    let filter = server_calls::filter().map_err(io::Error::other)?;
+    let filter = calls::filter().map_err(io::Error::other)?;
     let attached = start::seize(process).and_then(|()| {
         let mut program = NewProgram::after_exec(process)?;
         program.install_filter(&filter)?;
@@ -116,11 +133,16 @@ fn trace(first: Pid, processes: &Mutex<Processes>, disk: &Mutex<Disk>, ports: &B
             Err(_) => break,
         };
         let mut how = Resume::Continue(0);
+        // An exec also ends the thread whose id it takes.
+        if let Event::Ended(_) | Event::Ptrace(libc::PTRACE_EVENT_EXEC, _) = event
+            && let Some(at_exit) = in_calls.remove(&thread)
+        {
+            at_exit.abandon(&mut lock(disk));
+        }
         match event {
             Event::Ended(ended) => {
                 let processes = &mut *lock(processes);
                 processes.threads.remove(&thread);
-                in_calls.remove(&thread);
                 if thread == first {
                     status = Some(ended);
                     processes.kill();
@@ -128,13 +150,15 @@ fn trace(first: Pid, processes: &Mutex<Processes>, disk: &Mutex<Disk>, ports: &B
                 continue;
             }
             Event::Ptrace(libc::PTRACE_EVENT_SECCOMP, _) => {
-                if let Ok(Some(at_exit)) = server_calls::enter(thread, &mut lock(disk), ports) {
+                if let Some(at_exit) = calls::enter(thread, &mut lock(disk), ports) {
                     in_calls.insert(thread, at_exit);
                     how = Resume::ToSyscall;
                 }
             }
             Event::Syscall => {
-                let _it_was_killed = in_calls.remove(&thread).map(|at_exit| at_exit.finish(thread, &mut lock(disk)));
+                if let Some(at_exit) = in_calls.remove(&thread) {
+                    at_exit.finish(thread, &mut lock(disk));
+                }
             }
             // Each new thread or process begins with this stop.
             Event::Ptrace(libc::PTRACE_EVENT_STOP, signal) => {
