@@ -41,7 +41,7 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "trial",
         "allocator sim-server runner campaigns gateway audit conform model protocol roles host storage client \
-         security server tls figures page evidence sim scenarios invariants reports version",
+         security server tls figures page evidence sim scenarios invariants reports tracer version",
     ),
     ("trial/allocator", "sim"),
     ("trial/audit", "model protocol evidence invariants page"),

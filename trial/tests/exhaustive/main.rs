@@ -10,6 +10,7 @@ mod debugging;
 mod determinism;
 mod early_output;
 mod excuses;
+mod file_sequences;
 mod ledger;
 mod liveness;
 mod misuse;

@@ -12,7 +12,7 @@ use tracer::{Disk, Server};
 
 use crate::PROGRAMS;
 
-fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
     let mut looks = (0..2_000).map(|_| look().ok_or_else(|| std::thread::sleep(Duration::from_millis(10))));
     looks.find_map(Result::ok).unwrap_or_else(|| panic!("it did not happen in 20 s"))
 }

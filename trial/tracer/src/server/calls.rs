@@ -14,7 +14,7 @@ use seccompiler::{BackendError, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition
 use super::connect::{Redirected, redirect};
 use super::content::{Content, END, Step, SyncResult};
 use super::disk::{Disk, FileId, Sync, unless_gone};
-use super::procfs::{Description, Descriptor, mapped_at};
+use super::procfs::{Description, Descriptor, mapped_at, path_at};
 use crate::tracee::{self, Registers};
 
 const PAGE_BYTES: u64 = 4_096;
@@ -132,7 +132,10 @@ fn enter_file_call(thread: Pid, registers: &Registers, disk: &mut Disk) -> io::R
             change(fifth, Change::Map { length: second })
         }
         libc::SYS_truncate => {
-            disk.add_files_in_directory().and(Ok(Some(AtExit::TruncateByName { length: second, step })))
+            let _the_path_may_be_bad = disk.follow(&path_at(thread, first));
+            // A path through `/proc/self` leads the tracer to another file.
+            disk.add_files_in_directory()?;
+            Ok(Some(AtExit::TruncateByName { length: second, step }))
         }
         libc::SYS_openat2 if word_at(third)? as c_int & libc::O_TRUNC == 0 => Ok(None),
         libc::SYS_creat | libc::SYS_open | libc::SYS_openat | libc::SYS_openat2 | libc::SYS_open_by_handle_at => {

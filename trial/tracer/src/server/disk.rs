@@ -177,7 +177,7 @@ impl Disk {
         self.files.get(&id).map_or(Ok(0), |file| Ok(file.content.file.metadata()?.len()))
     }
 
-    /// Some file may have been truncated since `step`. Only the server could resolve its path, so all are examined.
+    /// Some file may have been truncated since `step`. Its path may lead elsewhere by now, so all are examined.
     pub(super) fn find_truncation(&mut self, length: u64, step: Step) {
         for Followed { content, .. } in self.files.values_mut() {
             match content.file.metadata() {

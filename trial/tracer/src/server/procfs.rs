@@ -1,12 +1,16 @@
 //! The descriptors and the mappings of a stopped thread. The kernel keeps track of them through `dup`, `fork`, `exec`,
 //! `fcntl` and `mremap`, so the tracer does not.
 
+use std::ffi::OsString;
 use std::io;
 use std::ops::Range;
+use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-use nix::libc::c_int;
+use nix::libc::{PATH_MAX, c_int};
 use nix::unistd::Pid;
+
+use crate::tracee;
 
 #[derive(Clone, Copy)]
 pub(super) struct Descriptor(pub(super) Pid, pub(super) c_int);
@@ -40,7 +44,16 @@ impl Descriptor {
     }
 }
 
-/// See proc_pid_maps(5).
+/// The path in the thread's memory, relative to its working directory.
+pub(super) fn path_at(thread: Pid, address: u64) -> PathBuf {
+    let bytes = (address..address.saturating_add(PATH_MAX as u64)).map_while(|address| {
+        let mut byte = [0];
+        (tracee::read(thread, address, &mut byte).is_ok() && byte != [0]).then_some(byte[0])
+    });
+    PathBuf::from(format!("/proc/{thread}/cwd")).join(OsString::from_vec(bytes.collect()))
+}
+
+/// What `msync` covers. See proc_pid_maps(5) and proc_pid_map_files(5).
 pub(super) fn mapped_at(thread: Pid, addresses: &Range<u64>) -> io::Result<Vec<Mapped>> {
     let number = |text| u64::from_str_radix(text, 16).ok();
     let maps = std::fs::read(format!("/proc/{thread}/maps"))?;
@@ -51,7 +64,12 @@ pub(super) fn mapped_at(thread: Pid, addresses: &Range<u64>) -> io::Result<Vec<M
         let (start, end, position) = (number(start)?, number(end)?, number(position)?);
         let in_file = |address: u64| position + (address.clamp(start, end) - start);
         let range = in_file(addresses.start)..in_file(addresses.end);
+        // The link has the access mode of the descriptor. If that was read-only, Linux syncs nothing.
+        let link = || std::fs::symlink_metadata(format!("/proc/{thread}/map_files/{start:x}-{end:x}"));
+        if range.is_empty() || link().is_ok_and(|link| link.permissions().readonly()) {
+            return None;
+        }
         Some(Mapped { inode: inode.parse().ok()?, path: path.trim_start().into(), range })
     });
-    Ok(mapped.filter(|mapped| !mapped.range.is_empty()).collect())
+    Ok(mapped.collect())
 }
