@@ -20,6 +20,7 @@ class Result:
     acknowledged: int = 0
     lost: int = 0
     seconds_without_writes: float = 0.0
+    is_lower_bound: bool = False
     is_refused: bool = False
 
 
@@ -40,4 +41,5 @@ def run(trial: pathlib.Path, scenario: str, flags: Sequence[str]) -> Result:
         acknowledged=printed["acknowledged"],
         lost=total("lost"),
         seconds_without_writes=total("unavailable") / 1000,
+        is_lower_bound=any("no writes for at least" in finding["what"] for finding in printed["findings"]),
     )

@@ -12,7 +12,7 @@
 //! [ledger](crate::ledger) decides whether an anomaly breaks an invariant or is allowed.
 
 mod anomaly;
-mod available_after_healing;
+pub(crate) mod available_after_healing;
 mod case;
 mod clues;
 mod commits;

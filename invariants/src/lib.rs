@@ -30,5 +30,6 @@ pub use watch::{Expectations, Watch};
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::history::available_after_healing::{PAUSE, Waits, waits};
     pub use crate::ledger::{Failure, Figures, Loss, Step, Unread, Wait, story, totals};
 }

@@ -7,17 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use evidence::{Annotation, Entry, Harm, History, Key, Table, What};
-use invariants::internal::Figures;
+use invariants::internal::{Figures, waits};
 use invariants::{Impact, Outcome, impact};
 use model::remote::RemoteEvent;
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 use serde::Serialize;
 
 use crate::names::Names;
+use crate::outage::{Outage, leaderless};
 use crate::run::Run;
 
 /// Shorter waits are what every change of a leader costs.
 const WAIT_MIN_MS: u64 = 1_000;
+
+const AT_LEAST: &str = "at least ";
 
 /// More partitions than this are counted, not named.
 const NAMED_MAX: usize = 2;
@@ -59,6 +62,11 @@ impl Finding {
     pub fn is_grave(&self) -> bool {
         self.kind != FindingKind::Unavailable
     }
+
+    /// True for an outage whose end the run did not see.
+    pub fn is_lower_bound(&self) -> bool {
+        self.kind == FindingKind::Unavailable && self.what.contains(AT_LEAST)
+    }
 }
 
 impl fmt::Display for Finding {
@@ -95,7 +103,8 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
 /// The findings of a run, most severe first. Empty: nothing was lost, duplicated, violated, or waited for.
 pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     // A history that cannot be judged is told by the run itself, as something that was missed.
-    let impact = Table::of(history).map(|table| impact(&table)).unwrap_or_default();
+    let table = Table::of(history).ok();
+    let impact = table.as_ref().map(impact).unwrap_or_default();
     let analysis = Analysis { run };
     let figures = Figures::of(history);
     let mut findings = analysis.losses(&figures, &impact);
@@ -103,7 +112,7 @@ pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     findings.extend(duplicates(&figures));
     findings.extend(analysis.violations(is_lost));
     findings.extend(analysis.expired(&figures));
-    findings.extend(analysis.wait(&impact));
+    findings.extend(table.and_then(|table| analysis.wait(&table)));
     findings
 }
 
@@ -379,18 +388,26 @@ impl Analysis<'_> {
     }
 
     /// The longest wait of all partitions.
-    fn wait(&self, impact: &Impact) -> Option<Finding> {
-        let longest = impact.unwritable.values().map(|(from, to)| *to - *from).max()?;
+    fn wait(&self, table: &Table) -> Option<Finding> {
+        let leaderless = leaderless(self.run);
+        let outages = waits(table).into_iter().filter_map(|(key, waits)| {
+            let periods = self.partition(&key).and_then(|partition| leaderless.get(&partition));
+            Some((key, Outage::longest(&waits, periods.map_or(&[], Vec::as_slice))?))
+        });
+        let outages: BTreeMap<Key, Outage> = outages.collect();
+        let longest = outages.values().map(Outage::length).max()?;
         // One send to several partitions gives them all the same wait. It waited for the last to acknowledge.
-        let tied = impact.unwritable.iter().filter(|(_, (from, to))| *to - *from == longest);
-        let (key, (from, to)) = tied.max_by_key(|(key, (from, to))| self.next_ack(key, *from, *to).unwrap_or(*to))?;
+        let tied = outages.iter().filter(|(_, outage)| outage.length() == longest);
+        let (key, Outage { from, to, is_lower_bound }) =
+            tied.max_by_key(|(key, Outage { from, to, .. })| self.next_ack(key, *from, *to).unwrap_or(*to))?;
+        let at_least = if *is_lower_bound { AT_LEAST } else { "" };
         let amount = u64::try_from((*to - *from).as_millis()).unwrap_or(u64::MAX);
         let cause = self.partition(key).and_then(|partition| self.outage_cause(partition, *from));
         let (event, cause) =
             cause.map_or((None, String::new()), |(event, text)| (Some(event), format!(" after {text}")));
         (WAIT_MIN_MS <= amount).then(|| Finding {
             kind: FindingKind::Unavailable,
-            what: format!("{key} took no writes for {:.1} s{cause}", amount as f64 / 1_000.0),
+            what: format!("{key} took no writes for {at_least}{:.1} s{cause}", amount as f64 / 1_000.0),
             amount,
             allowed_by: None,
             event,

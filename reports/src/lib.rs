@@ -21,6 +21,7 @@ mod json;
 mod key_events;
 mod names;
 mod narrator;
+mod outage;
 mod page;
 mod perfetto;
 mod queues;

@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use evidence::history::{Kind, Row};
-use evidence::{Annotation, Entry, Outcome, Table, What};
+use evidence::{Annotation, Entry, Key, Outcome, Table, What};
 use model::{EntityName, Event, QuotaEntity, QuotaKey, SecurityChange, Time};
 
 use crate::Verdict;
@@ -19,6 +19,9 @@ use crate::ledger::Ledger;
 use crate::trace::NodeId;
 
 const NAME: &str = "available again within a bound after healing";
+
+/// In the length of an outage, attempts closer together than this count as continuous.
+pub const PAUSE: Duration = Duration::from_secs(1);
 
 /// Tracks when faults were active.
 #[derive(Default)]
@@ -199,16 +202,53 @@ impl Calm {
     }
 }
 
-/// By key: the longest period of write attempts without an acknowledgement, with or without faults.
-pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>, pause: Duration) -> BTreeMap<u32, (Time, Time)> {
+/// The periods of write attempts on one key without an acknowledgement, with or without faults.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Waits {
+    pub of_producers: Vec<Range<Time>>,
+    /// A probe retries until it succeeds, so it has at most one, which ends at its first acknowledgement.
+    pub of_probes: Option<Range<Time>>,
+    pub acknowledgements: BTreeSet<Time>,
+}
+
+/// Those of each key that a producer has tried.
+pub fn waits(history: &Table) -> BTreeMap<Key, Waits> {
+    let ledger = Ledger::new(history);
+    let probes = attempts(history, &ledger, |row| ledger.client(row).is_probe);
+    let with_probes = |(key, mut waits): (u32, Waits)| {
+        let probes = probes.get(&key).map_or(&[][..], Vec::as_slice);
+        let last = probes.iter().find(|probe| probe.is_acknowledged).or(probes.last());
+        waits.of_probes =
+            probes.first().zip(last).map(|(first, last)| first.asked..last.answered.unwrap_or(last.asked));
+        waits.acknowledgements.extend(acknowledgements(probes));
+        (history.keys.key(key), waits)
+    };
+    waits_of_producers(history, &ledger).into_iter().map(with_probes).collect()
+}
+
+/// By key: the longest of [`Waits::of_producers`].
+pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>) -> BTreeMap<u32, (Time, Time)> {
+    let longest = |waits: Waits| {
+        waits.of_producers.into_iter().map(|wait| (wait.start, wait.end)).max_by_key(|(from, to)| *to - *from)
+    };
+    waits_of_producers(history, ledger).into_iter().filter_map(|(key, waits)| Some((key, longest(waits)?))).collect()
+}
+
+fn waits_of_producers(history: &Table, ledger: &Ledger<'_>) -> BTreeMap<u32, Waits> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
     let attempts = attempts(history, ledger, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
-    let failing = failing(&attempts, pause);
-    let longest = |attempts: Vec<Attempt>| {
-        let spells = spells(&attempts, &failing, (Time::ZERO, end), pause);
-        spells.into_iter().map(|spell| (spell.from, spell.to)).max_by_key(|(from, to)| *to - *from)
+    let failing = failing(&attempts, PAUSE);
+    let waits = |attempts: &[Attempt]| Waits {
+        of_producers: spells(attempts, &failing, (Time::ZERO, end), PAUSE).iter().map(|one| one.from..one.to).collect(),
+        of_probes: None,
+        acknowledgements: acknowledgements(attempts).collect(),
     };
-    attempts.into_iter().filter_map(|(key, attempts)| Some((key, longest(attempts)?))).collect()
+    attempts.iter().map(|(key, attempts)| (*key, waits(attempts))).collect()
+}
+
+fn acknowledgements(attempts: &[Attempt]) -> impl Iterator<Item = Time> {
+    attempts.iter().filter(|attempt| attempt.is_acknowledged).filter_map(|attempt| attempt.answered)
 }
 
 fn seconds(time: Time) -> f64 {

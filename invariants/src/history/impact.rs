@@ -1,16 +1,12 @@
 //! The impact on clients, whether or not the claims allow it: lost records, duplicates and write outages.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use evidence::{Key, Table};
 use model::Time;
 
 use super::anomaly::Terms;
 use super::{available_after_healing, judge};
-
-/// Attempts closer together than this count as continuous.
-const PAUSE: Duration = Duration::from_secs(1);
 
 /// The impact on clients, by partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,7 +44,7 @@ pub fn impact(table: &Table) -> Impact {
         expired: case.expired.iter().map(|(number, offsets)| (key(number), offsets.clone())).collect(),
         duplicated,
         duplicates_allowed_by: terms.duplicates_allowed_by(),
-        unwritable: available_after_healing::longest_waits(table, &case.ledger, PAUSE)
+        unwritable: available_after_healing::longest_waits(table, &case.ledger)
             .into_iter()
             .map(|(number, wait)| (key(&number), wait))
             .collect(),

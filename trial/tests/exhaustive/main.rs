@@ -16,6 +16,7 @@ mod liveness;
 mod misuse;
 mod new;
 mod one_screen;
+mod outages;
 mod own_code;
 mod own_faults;
 mod own_requests;

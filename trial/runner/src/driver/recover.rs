@@ -73,7 +73,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     heal(simulation, &mut workload);
     // Groups still have their members now.
     simulation.world.request_audit();
-    let started = setup::wait_for_real_servers(&workload.nodes).await;
+    let started = wait_for_real_servers(simulation, &workload).await;
     simulation.progress.missed.extend(started.err());
     let is_operator_done = workload.operator.finish(&simulation.world).await;
     simulation.miss_all(workload.operator.problems(), &Clue::UnfinishedProcedure);
@@ -117,6 +117,25 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
+}
+
+/// If they take long, a probe measures meanwhile when each partition takes writes again.
+async fn wait_for_real_servers(simulation: &Simulation, workload: &Workload) -> Result<(), String> {
+    if simulation.real.is_none() {
+        return Ok(());
+    }
+    let mut started = std::pin::pin!(setup::wait_for_real_servers(&workload.nodes));
+    tokio::select! {
+        biased;
+        result = &mut started => return result,
+        () = simulation.world.sleep(2 * CONVERGENCE_POLL) => {}
+    }
+    let context = workload.context.without(&deleted_topics(&simulation.scenario));
+    let prober =
+        tasks::start(&simulation.world, tasks::PROBE, move |host| probe(host, context.clone(), Arc::default()));
+    let result = started.await;
+    prober.crash();
+    result
 }
 
 /// How long the last transaction of a dead pipeline blocks consumers, or a member works on its last records, if

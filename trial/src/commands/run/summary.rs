@@ -14,7 +14,7 @@ pub(crate) struct Summary {
     as_expected: usize,
     /// By kind and by the claim that allows it.
     found: BTreeMap<(FindingKind, Option<String>), Found>,
-    longest_wait: Option<(u64, String)>,
+    longest_wait: Option<(Finding, String)>,
     /// The first run that was not as expected, and its conclusion.
     first_failure: Option<String>,
 }
@@ -35,8 +35,8 @@ impl Summary {
         }
         for finding in findings {
             if finding.kind == FindingKind::Unavailable {
-                if self.longest_wait.as_ref().is_none_or(|(longest, _)| *longest < finding.amount) {
-                    self.longest_wait = Some((finding.amount, name.clone()));
+                if self.longest_wait.as_ref().is_none_or(|(longest, _)| longest.amount < finding.amount) {
+                    self.longest_wait = Some((finding.clone(), name.clone()));
                 }
                 continue;
             }
@@ -65,9 +65,10 @@ impl Summary {
         if self.found.is_empty() {
             text.push_str("no acknowledged record was lost or duplicated\n");
         }
-        if let Some((milliseconds, run)) = &self.longest_wait {
-            let seconds = *milliseconds as f64 / 1_000.0;
-            text.push_str(&format!("longest time without writes: {seconds:.1} s, in {run}\n"));
+        if let Some((wait, run)) = &self.longest_wait {
+            let seconds = wait.amount as f64 / 1_000.0;
+            let at_least = if wait.is_lower_bound() { "at least " } else { "" };
+            text.push_str(&format!("longest time without writes: {at_least}{seconds:.1} s, in {run}\n"));
         }
         text.push_str(&format!("{} of {} runs as expected\n", self.as_expected, self.runs));
         text + self.first_failure.as_deref().unwrap_or_default()
