@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use runner::cluster::plans_of;
 use runner::real::Relay;
 use rustix::event::{PollFd, Timespec, poll};
-use rustix::process::Signal;
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, timerfd_create, timerfd_settime};
 use scenarios::Spec;
 use server::Config;
@@ -68,6 +68,9 @@ struct Route {
 impl Cluster {
     /// Reserves ports and creates the folders. The processes start with their nodes.
     pub(super) fn open(broker: &Broker, scenario: &Spec, gateway: &[SocketAddr]) -> io::Result<Cluster> {
+        // The tracer keeps every file of every node open.
+        let most = getrlimit(Resource::Nofile).maximum;
+        let _a_power_loss_reports_too_few = setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most });
         let (plans, failure) = (plans_of(scenario), Failure::default());
         let (folder, mut addresses) = (TempDir::with_prefix("trial-cluster-")?, Addresses::reserve(&plans, gateway)?);
         let (mut nodes, mut routes) = (BTreeMap::new(), Vec::new());
@@ -254,6 +257,10 @@ impl Relay for Cluster {
         stop: watch::Receiver<bool>,
     ) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(self.run_node(host, config, stop))
+    }
+
+    fn missed_power_losses(&self) -> Vec<String> {
+        self.nodes.values().filter_map(|node| node.machine.missed_power_loss.get().cloned()).collect()
     }
 
     fn observe(&self, entry: &Entry) {

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, OnceLock};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
@@ -33,6 +33,8 @@ pub(super) enum Order {
 
 pub(super) struct Machine {
     pub(super) folder: PathBuf,
+    /// Describes the first power loss that has missed the data of the node.
+    pub(super) missed_power_loss: Arc<OnceLock<String>>,
     orders: Sender<Order>,
     thread: parking_lot::Mutex<Option<JoinHandle<()>>>,
 }
@@ -45,17 +47,20 @@ struct Worker {
     is_prepared: bool,
     process: Option<(Server, oneshot::Sender<ExitStatus>)>,
     failure: Failure,
+    missed: Arc<OnceLock<String>>,
 }
 
 impl Machine {
     /// `ports` says where its connections are redirected.
     pub(super) fn new(name: &str, folder: PathBuf, ports: BTreeMap<u16, u16>, failure: Failure) -> io::Result<Machine> {
         std::fs::create_dir_all(disk_in(&folder))?;
-        let (disk, (orders, received)) = (Arc::new(Disk::new(disk_in(&folder)).into()), channel());
+        let (disk, (orders, received)) = (Arc::new(Disk::new(folder.clone()).into()), channel());
         let (name, log) = (name.to_owned(), log_in(&folder));
-        let worker = Worker { name, log, disk, ports, is_prepared: false, process: None, failure };
+        let worker =
+            Worker { name, log, disk, ports, is_prepared: false, process: None, failure, missed: Arc::default() };
+        let missed_power_loss = worker.missed.clone();
         let thread = Builder::new().name("machine".into()).spawn(move || worker.run(&received))?;
-        Ok(Machine { folder, orders, thread: Some(thread).into() })
+        Ok(Machine { folder, missed_power_loss, orders, thread: Some(thread).into() })
     }
 
     pub(super) fn order(&self, order: Order) {
@@ -68,7 +73,7 @@ impl Machine {
     }
 }
 
-/// All that a power loss affects is below it.
+/// The log directories are below it.
 pub(super) fn disk_in(folder: &Path) -> PathBuf {
     folder.join("disk")
 }
@@ -112,6 +117,10 @@ impl Worker {
                 self.process = None;
                 let discarded = self.disk().lose_power().map_err(|error| context("cannot lose power", &error))?;
                 writeln!(self.open_log()?, "--- trial: the power loss discarded {discarded} bytes")?;
+                if let Some(how) = self.disk().missed() {
+                    let help = "keep the server's data in {log_dirs} or {folder}";
+                    self.missed.get_or_init(|| format!("the power loss of {} {how}; {help}", self.name));
+                }
             }
         }
         Ok(())
@@ -119,7 +128,8 @@ impl Worker {
 
     fn start(&mut self, launch: Launch) -> io::Result<Server> {
         let Launch { config_file, config, log_dirs, prepare, command } = launch;
-        std::fs::write(config_file, config.as_encoded_bytes())?;
+        std::fs::write(&config_file, config.as_encoded_bytes())?;
+        self.disk().exclude(&config_file)?;
         if !std::mem::replace(&mut self.is_prepared, true) {
             log_dirs.iter().try_for_each(std::fs::create_dir_all)?;
             prepare.map(|command| self.prepare(command)).transpose()?;
@@ -146,6 +156,7 @@ impl Worker {
     fn spawn(&self, mut command: Command) -> io::Result<Server> {
         let (mut log, program) = (self.open_log()?, command.get_program().display().to_string());
         writeln!(log, "--- trial: starting {program}")?;
+        self.disk().exclude(&self.log)?;
         command.stdout(log.try_clone()?).stderr(log);
         let started = Server::start(command, self.disk.clone(), self.ports.clone());
         started.map_err(|error| context(&format!("cannot run {program}"), &error))

@@ -151,20 +151,16 @@ async fn steps(
     commands.injector.give_up_armed();
     let Remarks { mut missed, notes } = director.map(Director::finish).unwrap_or_default();
     missed.extend(commands.injector.missed);
-    missed.extend(
-        workload.faults.without_effect().map(|fault| format!("the scenario's fault '{fault}' never hit a node")).chain(
-            workload
-                .faults
-                .unmet_conditions()
-                .map(|condition| format!("a fault never began; it waited for: {condition}")),
-        ),
-    );
+    missed.extend(runner::real::incomplete::faults_without_node(&workload.faults).into_iter().chain(
+        workload.faults.unmet_conditions().map(|condition| format!("a fault never began; it waited for: {condition}")),
+    ));
     let Some(mut traffic) = wire.lock().tap.take_traffic() else { return Ok(None) };
     traffic.began = traffic.began.max(began);
     traffic.ended.get_or_insert(world.now());
     let before_expiry = std::mem::take(&mut wire.lock().before_expiry);
     let (mut audit, logs) = judge(simulation, workload, (traffic, before_expiry), &checks, is_checked).await;
     audit.missed.extend(missed);
+    audit.missed.extend(runner::real::incomplete::faults_without_file(simulation));
     audit.notes.extend(notes);
     Ok(Some((audit, logs)))
 }

@@ -131,7 +131,11 @@ async fn all_steps(simulation: &mut Simulation) -> Result<(), String> {
     let mut workload = Workload::start(simulation, cluster);
     workload.run(simulation).await;
     simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
+    let without_node = simulation.real.as_ref().map(|_| real::incomplete::faults_without_node(&workload.faults));
     recover::recover(simulation, workload).await;
+    for fault in without_node.into_iter().flatten().chain(real::incomplete::faults_without_file(simulation)) {
+        simulation.miss(format!("incomplete: {fault}"));
+    }
     Ok(())
 }
 
@@ -154,7 +158,7 @@ pub struct Simulation {
     triggers: Triggers,
     code: UserCode,
     applications: application::Shared,
-    real: Option<RealCluster>,
+    pub(crate) real: Option<RealCluster>,
     progress: Progress,
 }
 

@@ -4,6 +4,8 @@
 //! a [`Relay`] between the simulated network and its process, instead of the broker. There is no trace of the brokers,
 //! so `metadata` asks them for leaders and in-sync sets. `limits` says what such a run cannot do or check.
 
+#[doc(hidden)]
+pub mod incomplete;
 mod limits;
 mod metadata;
 
@@ -38,6 +40,11 @@ pub trait Relay: Send + Sync {
 
     /// Takes the next trace event, to crash, pause or resume a process with its node.
     fn observe(&self, entry: &Entry);
+
+    /// A sentence for each node whose data a power loss has missed.
+    fn missed_power_losses(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// What the runner needs to know of a kind of broker.
