@@ -3,8 +3,7 @@
 //!
 //! ```text
 //! clock      programs in simulated time, one thread at a time; `calls` has its seccomp filter
-//! server     the public face for a server in real time; `server_calls` redirects its connections and feeds the disk
-//! disk       what a server has not synced
+//! server     a server in real time, with redirected connections and a disk that loses power
 //! start      attaches to a new process, and gives each new program the `page` with the time and its vDSO
 //! tracee     the memory and the registers of a stopped thread
 //! sys        all `unsafe` code
@@ -15,14 +14,11 @@
 
 mod calls;
 mod clock;
-mod disk;
 mod page;
 mod server;
-mod server_calls;
 mod start;
 mod sys;
 mod tracee;
 
 pub use clock::{Clock, Connect, Costs, Usage};
-pub use disk::Disk;
-pub use server::Server;
+pub use server::{Disk, Server};
