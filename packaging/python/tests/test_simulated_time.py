@@ -67,7 +67,7 @@ def test_a_client_that_is_not_traced_makes_the_test_run_in_real_time(trial_test)
     printed = trial_test([*SERVICE, "copy"], setup=setup, faults="none", for_="1s", **AT_LEAST_ONCE)
     assert "running in real time, because a client that the command has not started" in printed
     assert "simulated:" not in printed
-    with pytest.raises(BaseException, match="the faults need simulated time, but a client"):
+    with pytest.raises(pytest.fail.Exception, match="the faults need simulated time, but a client"):
         trial_test([*SERVICE, "copy"], setup=setup, long_faults=True, **AT_LEAST_ONCE)
 
 
