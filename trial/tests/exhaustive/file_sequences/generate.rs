@@ -76,6 +76,11 @@ pub(super) fn sequence(seed: u64) -> Vec<Process> {
     let names: Vec<&str> = names.filter(|_| random.chance(0.6)).flatten().collect();
     let processes = (0..random.between(1..5)).rev().map(|left| {
         let mut calls: Vec<Call> = (0..SLOTS as i64).map(|slot| Call { slot, ..call("openat", random) }).collect();
+        // Chance alone rarely stores into the synced part of a file.
+        if seed % 2 == 1 {
+            let names = ["fallocate", "pwrite", "fsync", "mmap", "store", "msync", "store"];
+            calls.extend(names.map(|name| Call { slot: 0, ..call(name, random) }));
+        }
         calls.extend((0..random.between(1..60)).map(|_| call(random.pick(&names).unwrap(), random)));
         Process { calls, loses_power: left == 0 || random.chance(0.7) }
     });
