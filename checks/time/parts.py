@@ -40,6 +40,7 @@ PARTS = {
         Part(calling.tls_chunked, Kind.OUTSIDE, calling.tls_context, has_timeout=True),
         Part(calling.http_chunked, Kind.OUTSIDE, has_timeout=True),
         Part(calling.http_short_calls, Kind.OUTSIDE),
+        Part(calling.poll_job, Kind.OUTSIDE),
         Part(calling.asyncio_calls, Kind.OUTSIDE, has_timeout=True),
         Part(calling.rcvtimeo_call, Kind.OUTSIDE, has_timeout=True),
         Part(calling.postgres_sleep, Kind.OUTSIDE, calling.database),

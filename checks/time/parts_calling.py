@@ -7,6 +7,7 @@ import ssl
 import struct
 import subprocess
 import sys
+import time
 from contextlib import closing
 from functools import cache
 from http.client import HTTPConnection, HTTPSConnection
@@ -78,6 +79,21 @@ def http_short_calls(step: Step) -> None:
     with closing(HTTPConnection(HOST, http_port(), timeout=step.timeout)) as connection:
         for seconds in short_calls(step):
             get(connection, seconds)
+
+
+def poll_job(step: Step) -> None:
+    """Sleeps and asks again, until the time has passed on the server's clock."""
+    with closing(HTTPConnection(HOST, http_port(), timeout=step.timeout)) as connection:
+
+        def server_time() -> float:
+            connection.request("GET", "/0/1")
+            with connection.getresponse() as response:
+                response.read()
+                return float(response.headers["Clock"])
+
+        end = server_time() + step.seconds
+        while server_time() < end:
+            time.sleep(SHORT_CALL_SECONDS)
 
 
 def asyncio_calls(step: Step) -> None:

@@ -1,6 +1,6 @@
 """An HTTP server on loopback. `GET /SECONDS/CHUNKS` takes that long, and sends its body in that many chunks.
 
-With one chunk the whole response comes at the end. With more, the headers come at once.
+With one chunk the whole response comes at the end, and has the server's clock. With more, the headers come at once.
 As a program it prints its port, and serves until its standard input closes.
 """
 
@@ -29,7 +29,7 @@ class Handler(StreamRequestHandler):
     def respond(self, seconds: float, chunks: int) -> None:
         if chunks == 1:
             time.sleep(seconds)
-            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx")
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nClock: %f\r\nContent-Length: 1\r\n\r\nx" % time.monotonic())
             return
         self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
         for _ in range(chunks):

@@ -225,6 +225,24 @@ fn each_part_of_a_response_takes_its_real_time_and_repeats() {
 }
 
 #[test]
+fn a_sleep_between_two_requests_passes_for_the_service_too() {
+    let serve = |stream: &mut dyn Stream| {
+        let began = std::time::Instant::now();
+        while stream.read_exact(&mut [0]).is_ok() {
+            stream.write_all(&[u8::from(Duration::from_secs(1) < began.elapsed())]).unwrap();
+        }
+    };
+    with_services(serve, |address| drop(Run::start_with(1, &["poll_job", address], Vec::new()).finish()));
+}
+
+#[test]
+fn a_traced_udp_server_is_no_outside_service() {
+    let mut run = Run::start("own_datagrams");
+    run.finish();
+    assert!(run.clock.outside_services().is_empty());
+}
+
+#[test]
 fn a_transfer_that_fills_all_buffers_passes_the_relay_unchanged() {
     let serve = |stream: &mut dyn Stream| {
         let mut bytes = Vec::new();

@@ -461,6 +461,22 @@ static void print_arrivals(void) {
   }
 }
 
+// Asks a service whether its job is done, and gives up after ten seconds.
+static void poll_job(void) {
+  int file = connect_to_service();
+  for (char is_done = 0, tries = 0; !is_done; usleep(100000)) {
+    CHECK(tries++ < 100 && write(file, "", 1) == 1 && read(file, &is_done, 1) == 1);
+  }
+}
+
+static void own_datagrams(void) {
+  struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+  int server = socket(AF_INET, SOCK_DGRAM, 0), loose = socket(AF_INET, SOCK_DGRAM, 0), connected = socket(AF_INET, SOCK_DGRAM, 0);
+  CHECK(bind(server, (void *)&address, 16) == 0 && getsockname(server, (void *)&address, &(socklen_t){16}) == 0);
+  CHECK(connect(connected, (void *)&address, 16) == 0 && write(connected, "", 1) + sendto(loose, "", 1, 0, (void *)&address, 16) == 2);
+  CHECK(poll((struct pollfd[]){{loose, POLLIN}, {connected, POLLIN}}, 2, 2000) == 0);
+}
+
 static void echo(void) {
   int file = connect_to_service();
   for (size_t i = 0; i < sizeof large; i++) large[i] = i % 251;
@@ -552,6 +568,6 @@ int main(int count, char **words) {
   PROGRAM(sleep_once) PROGRAM(children) PROGRAM(spins) PROGRAM(print_random) PROGRAM(print_wall_wait) PROGRAM(request)
   PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
   PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
-  PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
+  PROGRAM(poll_job) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
   return 2;
 }

@@ -4,7 +4,7 @@
 //! scheduler    runs one of the `threads` at a time, on one `cpu`, and keeps its `account` of work
 //! costs        the journal of all that was measured, with which a run repeats
 //! syscalls     the entry and the exit of each `call`: `waits`, `transfers`, `timers`, `file_times` and `sockets`
-//! services     keeps the pace of what runs outside, and delivers its data through a `relay`
+//! services     keeps the pace of what runs outside, also over `sleeps`, and delivers its data through a `relay`
 //! ```
 
 mod account;
@@ -18,6 +18,7 @@ mod proc;
 mod relay;
 mod scheduler;
 mod services;
+mod sleeps;
 mod sockets;
 mod syscalls;
 mod threads;

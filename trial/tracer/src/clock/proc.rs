@@ -84,6 +84,13 @@ pub(super) fn is_running(thread: Pid) -> bool {
     std::fs::read(format!("/proc/{thread}/syscall")).is_ok_and(|call| call.starts_with(b"running"))
 }
 
+pub(super) fn udp_port(thread: Pid, inode: u64, is_ipv6: bool) -> Option<u16> {
+    let table = std::fs::read_to_string(format!("/proc/{thread}/net/{}", if is_ipv6 { "udp6" } else { "udp" })).ok()?;
+    let inode = inode.to_string();
+    let row = table.lines().find(|row| row.split_whitespace().nth(9) == Some(&inode))?;
+    u16::from_str_radix(row.split_whitespace().nth(1)?.split_once(':')?.1, 16).ok()
+}
+
 pub(super) fn program_name(thread: Pid) -> String {
     let program = std::fs::read_link(format!("/proc/{thread}/exe")).ok();
     let name = program.as_deref().and_then(|path| path.file_name());

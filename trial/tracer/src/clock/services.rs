@@ -12,6 +12,8 @@ use rustix::event::{Timespec, poll};
 use super::address::Address;
 use super::costs::{Cost, Entry, Journal};
 use super::relay::Relay;
+use super::sleeps::Sleeps;
+use super::threads::PAUSE_MAX;
 use super::{duration, nanoseconds};
 use crate::page::SECOND;
 
@@ -23,7 +25,7 @@ const DATAGRAM_PATIENCE: i64 = SECOND;
 const START_PATIENCE: i64 = 10 * SECOND;
 const DNS_PORT: u16 = 53;
 /// The most skipped time that a service gets back when a program resumes waiting for it.
-const CATCH_UP_MAX: i64 = 10 * SECOND;
+pub(super) const CATCH_UP_MAX: i64 = 10 * SECOND;
 /// How long data that has really arrived may hold up the response to a new request.
 const LAG_MAX: i64 = SECOND / 10;
 /// How long a repeated run waits for recorded data beyond its time, and for the rest of it.
@@ -43,6 +45,7 @@ pub(super) struct Services {
     used: BTreeSet<u64>,
     /// When the relays were last seen without data.
     looked_at: Option<Instant>,
+    pub(super) sleeps: Sleeps,
     /// The services that have responded, or were waited for.
     pub(super) names: BTreeSet<String>,
     /// The real time for which each has held the clock back.
@@ -144,6 +147,18 @@ impl Services {
     pub(super) fn reached(&mut self, port: u16) {
         if let Some(attempt) = self.refused.remove(&port).and_then(|number| self.connections.remove(&number)) {
             self.names.remove(&attempt.name);
+        }
+    }
+
+    /// Before a thread's request: lets the time pass for the service that the thread has slept since its last one.
+    pub(super) fn catch_up(&mut self, thread: Pid, service: &Address) {
+        if let Some(time) = self.sleeps.owed(thread) {
+            let began = Instant::now();
+            // Responses to other threads need their times of arrival.
+            while let Some(left) = time.checked_sub(began.elapsed()) {
+                self.collect(left.min(PAUSE_MAX));
+            }
+            *self.paced.entry(service.to_string()).or_default() += time;
         }
     }
 

@@ -16,7 +16,7 @@ use super::address::{ADDRESS_BYTES_MAX, Address};
 use super::call::{Action, Call, TIMEVAL, error, is_interrupted};
 use super::costs::Journal;
 use super::descriptors::{Descriptor, Descriptors, Target, open_sockets};
-use super::proc::Status;
+use super::proc::{Status, udp_port};
 use super::relay::Relay;
 use super::services::{Connection, Services};
 use super::waits::select_set_bytes;
@@ -59,6 +59,8 @@ struct Socket {
     timeouts: [i64; 2],
     has_no_delay: bool,
     is_bound: bool,
+    /// Where it gets datagrams.
+    udp_address: Option<Address>,
     is_in_epoll: bool,
 }
 
@@ -67,6 +69,8 @@ enum Role {
     Cluster,
     /// Both ends belong to traced processes.
     Inside,
+    /// It is not connected, and has so far sent its datagrams to traced processes.
+    SendsInside,
     /// With the number of traced processes that wait to be accepted.
     Listening(Option<Address>, u64),
     /// With the number of its connection.
@@ -79,8 +83,9 @@ impl Sockets {
     }
 
     fn socket(&mut self, inode: u64, descriptor: Descriptor) -> &mut Socket {
-        let (timeouts, has_no_delay, is_bound, is_in_epoll) = Default::default();
-        let new = Socket { descriptor, role: Role::Unknown, timeouts, has_no_delay, is_bound, is_in_epoll };
+        let (timeouts, has_no_delay, is_bound, udp_address, is_in_epoll) = Default::default();
+        let new =
+            Socket { descriptor, role: Role::Unknown, timeouts, has_no_delay, is_bound, udp_address, is_in_epoll };
         let socket = self.sockets.entry(inode).or_insert(new);
         socket.descriptor = descriptor;
         socket
@@ -131,7 +136,9 @@ impl Sockets {
             libc::SYS_connect if is_new => return self.connect(call, inode, now),
             libc::SYS_bind => socket.is_bound = true,
             libc::SYS_setsockopt | libc::SYS_getsockopt => return socket.option(call),
-            libc::SYS_sendto | libc::SYS_sendmsg if is_new => self.send_unconnected(call, inode, now)?,
+            libc::SYS_sendto | libc::SYS_sendmsg if is_new || matches!(socket.role, Role::SendsInside) => {
+                self.send_unconnected(call, inode, now)?
+            }
             // It is one of a pair, or a server of datagrams.
             number if is_new && RECEIVES.contains(&number) && !descriptor.has_protocol("TCP") => {
                 socket.role = Role::Inside;
@@ -141,6 +148,12 @@ impl Sockets {
         let Some(connection) = self.connection(inode, call.process) else { return Ok(Action::Run) };
         connection.wants_data |= RECEIVES.contains(&call.number());
         connection.wants_room |= SENDS.contains(&call.number());
+        if let Some(peer) =
+            connection.peer.clone().filter(|_| SENDS.contains(&call.number()) && !connection.is_datagram)
+        {
+            self.services.catch_up(call.thread, &peer);
+            return Ok(Action::Run);
+        }
         let hidden = match (call.number(), &connection.relay) {
             (libc::SYS_getpeername, Some(_)) => connection.peer.as_ref(),
             (libc::SYS_getsockname, Some(relay)) => relay.local.as_ref(),
@@ -165,10 +178,18 @@ impl Sockets {
             self.services.reached(peer.port());
             return Ok(Action::Run);
         }
+        if is_datagram && self.has_udp_server(&peer) {
+            self.socket(inode, descriptor).role = Role::Inside;
+            return Ok(Action::Run);
+        }
         let mut connection = Connection::new(Some(peer.clone()), call.process, now);
         (connection.is_datagram, connection.wants_room) = (is_datagram, true);
         let mut action = Action::Run;
         if !self.socket(inode, descriptor).is_bound && can_relay(descriptor) {
+            // A service may close a connection whose first request is late. glibc tries a path that rarely exists.
+            if peer.port() != 0 {
+                self.services.catch_up(call.thread, &peer);
+            }
             let began = Instant::now();
             match Relay::open(&peer, call.process) {
                 Ok((relay, address)) => {
@@ -208,6 +229,10 @@ impl Sockets {
         role
     }
 
+    fn has_udp_server(&self, peer: &Address) -> bool {
+        self.sockets.values().filter_map(|socket| socket.udp_address.as_ref()).any(|own| own.accepts(peer))
+    }
+
     fn send_unconnected(&mut self, call: &Call, inode: u64, now: i64) -> nix::Result<()> {
         let [_, header, _, _, address, length] = call.arguments();
         let [address, length] = match call.number() {
@@ -215,6 +240,10 @@ impl Sockets {
             _ => tracee::read_words(call.thread, header)?.map(i64::cast_unsigned),
         };
         if let Some(peer @ Address::Internet(_)) = Address::read(call, address, length as i32) {
+            if self.has_udp_server(&peer) {
+                self.socket(inode, call.descriptor(call.int(0))).role = Role::SendsInside;
+                return Ok(());
+            }
             let mut connection = Connection::new(Some(peer), call.process, now);
             connection.is_datagram = true;
             self.add(connection, inode, call.descriptor(call.int(0)));
@@ -235,6 +264,9 @@ impl Sockets {
         if matches!(number, libc::SYS_accept | libc::SYS_accept4) && 0 <= result {
             self.accepted(inode, call.descriptor(result as i32), now);
         }
+        if number == libc::SYS_bind && result == 0 {
+            self.socket(inode, call.descriptor(call.int(0))).udp_address = udp_address(call, inode);
+        }
         if let Some(connection) = self.connection(inode, call.process) {
             match result {
                 _ if number == libc::SYS_connect && has_failed => connection.process = None,
@@ -247,6 +279,11 @@ impl Sockets {
                 }
                 _ => {}
             }
+            if 0 < result && !connection.is_datagram {
+                self.services.sleeps.used_service(call.thread);
+            }
+        } else if 0 < result && RECEIVES.contains(&number) && self.leads_away(inode) {
+            self.services.sleeps.got_input(call.thread);
         }
         if number == libc::SYS_connect && has_failed {
             self.socket(inode, call.descriptor(call.int(0))).role = Role::Unknown;
@@ -326,7 +363,9 @@ impl Sockets {
             if socket.descriptor.target() == Some(Target::Socket(inode)) {
                 continue;
             }
-            let matters = matches!(socket.role, Role::Listening(..) | Role::Outside(_)) || socket.timeouts != [0; 2];
+            let matters = matches!(socket.role, Role::Listening(..) | Role::Outside(_))
+                || socket.timeouts != [0; 2]
+                || socket.udp_address.is_some();
             let other = matters.then(|| open.get_or_insert_with(|| open_sockets(&processes())).get(&inode)).flatten();
             if let Role::Outside(number) = socket.role
                 && let Some(connection) = self.services.using(number)
@@ -367,6 +406,18 @@ impl Socket {
         }
         Ok(Action::Return(0))
     }
+}
+
+/// The address that a bind(2) has given to a UDP socket.
+fn udp_address(call: &Call, inode: u64) -> Option<Address> {
+    let is_udp = call.descriptor(call.int(0)).has_protocol("UDP");
+    let (Address::Internet(mut own), true) = (Address::read(call, call.arguments()[1], call.int(2))?, is_udp) else {
+        return None;
+    };
+    if own.port() == 0 {
+        own.set_port(udp_port(call.thread, inode, own.is_ipv6())?);
+    }
+    Some(Address::Internet(own))
 }
 
 /// Whether the tracer has descriptors to spare, and the service would treat its connection like this one.

@@ -62,6 +62,7 @@ pub(super) struct Running {
     pub(super) is_wait: bool,
     action: Action,
     creates_file: bool,
+    began_at: i64,
     /// The bytes that it has transferred before a restart.
     done: u64,
 }
@@ -182,7 +183,9 @@ impl Syscalls {
     pub(super) fn enter(&mut self, call: Call, effects: Effects) -> nix::Result<Option<Box<Running>>> {
         let (target, waker) = (effects.target, effects.waker.unwrap_or(Waker::Kernel));
         let (action, creates_file) = (Action::Run, FileTimes::creates_file(&call));
-        let mut running = Running { call, target, waker, wait: None, is_wait: false, action, creates_file, done: 0 };
+        let began_at = self.page.elapsed();
+        let mut running =
+            Running { call, target, waker, wait: None, is_wait: false, action, creates_file, began_at, done: 0 };
         running.action = match self.decide(&mut running) {
             // The kernel finds the bad pointer too, and reports it to the program.
             Err(Errno::EFAULT) => Action::Run,
@@ -266,6 +269,11 @@ impl Syscalls {
                 self.sockets.named(&call, inode)?;
             }
             return call.repeat_as(call.number()).map(|()| None);
+        }
+        let (sleeps, time) = (&mut self.sockets.services.sleeps, self.page.elapsed() - running.began_at);
+        match running.wait.map(|wait| self.page.now(wait.deadline.base) - wait.deadline.at) {
+            Some(late @ 0..) => sleeps.slept(call.thread, (time - late).max(0)),
+            _ => sleeps.waited(call.thread, time),
         }
         let mut result = match running.wait {
             Some(wait) => wait.end(&call, returned, &self.page),
