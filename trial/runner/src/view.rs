@@ -276,12 +276,12 @@ impl ClusterView {
     }
 
     /// The coordinator of a group.
-    pub(crate) fn coordinator(&self, group: &str) -> Option<BrokerId> {
+    pub fn coordinator(&self, group: &str) -> Option<BrokerId> {
         self.coordinator_in(GROUPS_TOPIC, group)
     }
 
     /// The coordinator of a transactional id.
-    pub(crate) fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
+    pub fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
         self.coordinator_in(TRANSACTIONS_TOPIC, id)
     }
 
