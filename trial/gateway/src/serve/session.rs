@@ -17,7 +17,7 @@ use super::stored::resume;
 use super::traffic::access;
 use super::traffic::gateway::{self, Link};
 use super::traffic::wire::{Event, Wire};
-use super::{Command, Gate, Output, Plan, control};
+use super::{Command, Gate, Output, Plan, control, feed};
 use runner::Finished;
 use runner::cluster;
 use runner::driver::drive::Workload;
@@ -154,9 +154,14 @@ async fn steps(
     missed.extend(runner::real::incomplete::faults_without_node(&workload.faults).into_iter().chain(
         workload.faults.unmet_conditions().map(|condition| format!("a fault never began; it waited for: {condition}")),
     ));
+    let ended = world.now();
+    if 0 < wire.lock().running_feeds {
+        workload.faults.end_all(&mut workload.nodes, &simulation.view());
+        feed::stop(&world, &wire).await;
+    }
     let Some(mut traffic) = wire.lock().tap.take_traffic() else { return Ok(None) };
     traffic.began = traffic.began.max(began);
-    traffic.ended.get_or_insert(world.now());
+    traffic.ended.get_or_insert(ended);
     let before_expiry = std::mem::take(&mut wire.lock().before_expiry);
     let (mut audit, logs) = judge(simulation, workload, (traffic, before_expiry), &checks, is_checked).await;
     audit.missed.extend(missed);

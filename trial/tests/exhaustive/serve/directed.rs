@@ -77,7 +77,7 @@ impl Billing {
 }
 
 /// With `--for 1s`, so that only the state of the application can make it last.
-fn test_plan(profile: FaultProfile, faults: &[&str]) -> TestPlan {
+pub(super) fn test_plan(profile: FaultProfile, faults: &[&str]) -> TestPlan {
     TestPlan {
         lasts: "1s".parse().unwrap(),
         drain_max: "10s".parse().unwrap(),

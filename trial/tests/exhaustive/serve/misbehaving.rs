@@ -4,11 +4,12 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 use sim::{Stream, Streams};
-use trial::serve::Plan;
+use trial::serve::{FaultProfile, Plan, TestPlan};
 
+use super::directed::test_plan;
 use super::scripted::{Client, EPOCH, session};
 
-const STEPS: usize = 150;
+const STEPS: u64 = 150;
 const TOPICS: [&str; 2] = ["orders", "created"];
 const SETTINGS: [(&str, &str); 9] = [
     ("retention.ms", "1"),
@@ -76,7 +77,7 @@ impl Misbehaving {
         None
     }
 
-    async fn run(mut self) {
+    async fn run(mut self, steps: u64) {
         for key_type in [0, 1] {
             self.call("FindCoordinator", 3, json!({ "key": "billing", "key_type": key_type })).await;
         }
@@ -84,7 +85,7 @@ impl Misbehaving {
         for index in 0..self.producers.len() {
             self.initialize(index).await;
         }
-        for _ in 0..STEPS {
+        for _ in 0..steps {
             let (index, topic) = (self.stream.below(3) as usize, self.pick(&[TOPICS[0], TOPICS[0], TOPICS[1]]));
             match self.stream.below(20) {
                 0..=7 => self.produce(index, topic).await,
@@ -276,7 +277,7 @@ fn has_error(response: &Value) -> bool {
 /// Set `MISBEHAVING_SEEDS=1000..2000` to look further.
 #[test]
 fn no_behaviour_of_a_client_is_blamed_on_the_cluster() {
-    let range = std::env::var("MISBEHAVING_SEEDS").unwrap_or("0..40".into());
+    let range = std::env::var("MISBEHAVING_SEEDS").unwrap_or("0..50".into());
     let (first, end) = range.split_once("..").unwrap();
     let (mut blamed, mut kinds) = (Vec::new(), std::collections::BTreeSet::new());
     for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
@@ -284,13 +285,18 @@ fn no_behaviour_of_a_client_is_blamed_on_the_cluster() {
         let cluster = format!(
             "[cluster]\nbrokers = {brokers}\n[[topics]]\nname = 'orders'\nreplicas = {brokers}\nmin_insync_replicas = 1"
         );
-        let judged = session(&cluster, seed, &Plan::default(), move |client| {
+        // The client exits in the middle of a test, while the feed writes and faults are active.
+        let (mut plan, exits_early) = (Plan::default(), seed % 5 == 4);
+        let test = TestPlan { lasts: "1h".parse().unwrap(), ..test_plan(FaultProfile::Brokers, &[]) };
+        plan.test = exits_early.then_some(test);
+        let judged = session(&cluster, seed, &plan, move |client| {
             let mut stream = Streams::new(seed).stream("client");
             let producers = [None, Some("one"), Some("one")]
                 .map(|transactional_id| Producer { transactional_id, ..Producer::default() });
             let (sloppiness, uses_version_2, is_administrator) =
                 (stream.fraction() * 0.4, stream.chance(0.5), stream.chance(0.5));
-            Misbehaving { client, stream, brokers, producers, sloppiness, uses_version_2, is_administrator }.run()
+            let steps = if exits_early { stream.below(STEPS) } else { STEPS };
+            Misbehaving { client, stream, brokers, producers, sloppiness, uses_version_2, is_administrator }.run(steps)
         });
         kinds.extend(judged.audit.iter().flat_map(|audit| &audit.findings).map(|finding| finding.kind.name()));
         if let Some((_, reasons)) = judged.failures().split_once("the simulated cluster failed") {

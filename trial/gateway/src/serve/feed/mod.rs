@@ -22,6 +22,9 @@ use runner::workload::{WorkloadContext, tasks};
 const ABORT_INTERVAL: u64 = 10;
 /// Short, because a transaction that a fault has left open holds back the application.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(5);
+/// Longer than the producer's delivery timeout.
+const STOPPING_MAX: Duration = Duration::from_secs(300);
+const STOPPING_POLL: Duration = Duration::from_millis(50);
 
 /// How much the feeds may write. A finite feed is written in shares, so that it has input left for the last fault.
 #[derive(Clone, Copy, Default)]
@@ -81,8 +84,18 @@ pub(super) struct Feeder {
 
 /// Returns when the feed has ended, and every record has its result.
 pub(super) async fn run(world: &World, feeder: Feeder) {
+    feeder.wire.lock().running_feeds += 1;
     tasks::run(world, &format!("feed of {}", feeder.feed.topic), SESSION_MAX, move |host| feeder.clone().write(host))
         .await;
+}
+
+/// Ends the feeds early, and waits for their results. A record without one would look invented by the cluster.
+pub(super) async fn stop(world: &World, wire: &Wire) {
+    wire.allowance.send_modify(Allowance::abandon);
+    let deadline = world.now() + STOPPING_MAX;
+    while 0 < wire.lock().running_feeds && world.now() < deadline {
+        world.sleep(STOPPING_POLL).await;
+    }
 }
 
 impl Feeder {
@@ -125,6 +138,7 @@ impl Feeder {
             });
         }
         while results.next().await.is_some() {}
+        wire.lock().running_feeds -= 1;
     }
 }
 

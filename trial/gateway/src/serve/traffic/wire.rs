@@ -53,6 +53,8 @@ pub(crate) struct State {
     pub(crate) access: Access,
     /// The application's machine is asleep.
     pub(crate) is_suspended: bool,
+    /// How many feeds are writing, or waiting for their results.
+    pub(crate) running_feeds: usize,
     /// What the topics held before each sleep that let records expire.
     pub(crate) before_expiry: Vec<Logs>,
 }
@@ -68,6 +70,7 @@ impl Wire {
                     failing: BTreeMap::new(),
                     access: Access { users, ..Access::default() },
                     is_suspended: false,
+                    running_feeds: 0,
                     before_expiry: Vec::new(),
                 })),
                 events,
