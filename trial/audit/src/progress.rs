@@ -42,7 +42,8 @@ impl Mark {
         let is_fetched = |(partition, end): (&Partition, &i64)| {
             // A share group gives a new member only the records that are not finished.
             let is_shared = traffic.shares.keys().any(|(_, shared)| shared == partition);
-            *end <= traffic.fetched_by(partition, |process| is_shared || traffic.gone_since(process).is_none())
+            *end <= traffic
+                .fetched_by(partition, |process| is_shared || traffic.is_batch || traffic.gone_since(process).is_none())
         };
         self.ends.iter().filter(|(partition, _)| traffic.positions.fed.contains(partition)).all(is_fetched)
             && !joins(traffic).any(|join| join.outcome == Outcome::Waiting)

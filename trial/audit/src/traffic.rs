@@ -55,6 +55,8 @@ pub struct Traffic {
     pub drain: Option<Mark>,
     /// The test ended as soon as it had a finding, so the application may not have finished its work.
     pub is_cut_short: bool,
+    /// The application exits whenever it has processed what exists.
+    pub is_batch: bool,
     /// When the application was told to stop, or the session ended.
     pub ended: Option<Time>,
     /// There was more traffic than is kept, so none of it can be judged.

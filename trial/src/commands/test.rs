@@ -61,6 +61,9 @@ pub(crate) struct Arguments {
     /// In simulated time, also run the seeds that pass a second time, and say whether each repeats
     #[arg(long)]
     twice: bool,
+    /// The application exits when it has processed what exists; start it again five seconds later
+    #[arg(long)]
+    batch: bool,
     /// In simulated time, when the cluster starts, such as 2027-03-28T00:59:30Z [default: now]
     #[arg(long, value_name = "UTC")]
     date: Option<Date>,
@@ -177,6 +180,7 @@ impl Arguments {
         }
         options.has_long_faults |= self.long_faults;
         options.runs_twice |= self.twice;
+        options.is_batch |= self.batch;
         (options.date, options.ports, options.costs) = (self.date, self.ports.clone(), self.costs.clone());
         options.time = self.time.unwrap_or(options.time);
         options.feeds.extend_from_slice(&self.feeds);

@@ -42,6 +42,8 @@ struct File {
     time: Text,
     #[serde(default)]
     twice: bool,
+    #[serde(default)]
+    batch: bool,
     #[serde(rename = "for")]
     lasts: Option<Span>,
     drain: Option<Span>,
@@ -120,6 +122,7 @@ impl Options {
             explores: file.explore,
             time: reader.one(&file.time, FromStr::from_str)?.unwrap_or_default(),
             runs_twice: file.twice,
+            is_batch: file.batch,
             settings: reader.all(&file.set, setting)?,
             listen: reader.one(&file.listen, |text| {
                 text.parse().map_err(|_| "invalid address; write one such as 127.0.0.1:9092".into())

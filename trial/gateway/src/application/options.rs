@@ -49,6 +49,8 @@ pub struct Options {
     pub has_long_faults: bool,
     /// Instead of these faults, place one at each request of a processing cycle.
     pub explores: bool,
+    /// The application exits when it has processed what exists, and is started again as by a scheduler.
+    pub is_batch: bool,
     /// The application's clock. Default: real time.
     pub time: TimeMode,
     /// In simulated time, repeat the seeds that pass too.
@@ -136,6 +138,7 @@ impl Default for Options {
             explores: false,
             time: TimeMode::Real,
             runs_twice: false,
+            is_batch: false,
             date: None,
             ports: Vec::new(),
             costs: None,
@@ -202,6 +205,9 @@ impl Options {
         {
             return refuse("listen", "only one seed at a time can have a fixed port".into(), "leave out --jobs");
         }
+        if self.is_batch && self.feeds.is_empty() {
+            return refuse("batch", "a batch job needs input".into(), "add a feed");
+        }
         if self.explores && self.costs.is_some() {
             return refuse("explore", "the costs of one run do not fit an exploration".into(), "leave out --costs");
         }
@@ -251,6 +257,7 @@ impl Options {
     pub(super) fn plan(&self) -> Plan {
         let mut plan = Plan { is_audited: true, has_long_faults: self.has_long_faults, ..Plan::default() };
         (plan.checks.pipelines, plan.checks.comparisons) = (self.expectations.clone(), self.comparisons.clone());
+        plan.is_batch = self.is_batch;
         plan.has_real_cluster = self.on.is_some();
         plan.checks.has_command = self.check.is_some();
         plan.services = self.services.iter().map(|service| (service.name.clone(), service.copies)).collect();
@@ -285,6 +292,7 @@ impl Options {
         let mut words = vec![self.program.clone(), "test".into()];
         words.extend(file.map(|path| quoted(path.display())));
         words.extend(flags.into_iter().flat_map(|(name, value)| [name.into(), quoted(value)]));
+        words.extend(self.is_batch.then(|| "--batch".into()));
         words.extend(has_long_faults.then(|| "--long-faults".into()));
         if let [only] = &self.services[..]
             && said.and_then(|said| said.services.first()).is_none_or(|first| first.command != only.command)

@@ -20,6 +20,8 @@ use crate::serve::Signal;
 /// How long a process has after SIGTERM, as in Docker.
 const GRACE: Duration = Duration::from_secs(10);
 const RESTART_BACKOFF: Duration = Duration::from_secs(1);
+/// Between two runs of a batch job.
+const BATCH_INTERVAL: Duration = Duration::from_secs(5);
 /// A process may still fail of a fault just after it has ended, but not again and again.
 const EXITS_AFTER_HEALING_MAX: u32 = 2;
 
@@ -27,6 +29,7 @@ pub(super) struct Application<'a> {
     copies: Vec<Copy<'a>>,
     /// It is fed, so its work is not done when it exits.
     is_service: bool,
+    is_batch: bool,
     owners: Owners,
     phase: Phase,
     /// Its machine sleeps, so nothing starts or resumes.
@@ -100,6 +103,7 @@ impl<'a> Application<'a> {
         Application {
             copies,
             is_service,
+            is_batch: options.is_batch,
             owners,
             phase: Phase::BeforeFaults,
             is_suspended: false,
@@ -217,6 +221,7 @@ impl<'a> Application<'a> {
         match (copy.stopping.take(), &mut self.phase) {
             (_, Phase::Stopping) => {}
             (Some((_, down)), _) => copy.start_at = Some(now + down),
+            (None, _) if status.success() && self.is_batch => copy.start_at = Some(now + BATCH_INTERVAL),
             (None, phase) if status.success() && !(self.is_service && *phase == Phase::UnderFaults) => {}
             (None, Phase::BeforeFaults) => self.report.failure = Some(copy.failure(status, "before any fault")),
             (None, Phase::Healed { exits }) if *exits == EXITS_AFTER_HEALING_MAX => {

@@ -48,6 +48,9 @@ pub struct Plan {
     /// The test also generates the faults that last for minutes or days.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_long_faults: bool,
+    /// The application is a batch job, which exits when it has read what exists.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_batch: bool,
     /// The servers are real processes, so the session cannot be replayed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]

@@ -125,6 +125,9 @@ impl Director<'_> {
                 missed.push(format!("{ended}, before the {which} fault; keep it running, or pass --faults none"));
             }
         }
+        if traffic.has_clients() && traffic.ended.is_none() && !self.test.feeds.is_empty() && !self.plan.is_batch {
+            remarks.notes.push(format!("{ended}; if it is meant to exit when it has read what exists, pass --batch"));
+        }
         remarks
     }
 
@@ -138,6 +141,11 @@ impl Director<'_> {
         };
         if !self.wait(START_MAX, Traffic::has_clients).await {
             return false;
+        }
+        if self.plan.is_batch {
+            // It need not fetch from an empty topic.
+            self.change_traffic(|traffic| traffic.is_batch = true);
+            return true;
         }
         self.wait(START_MAX, has_begun).await;
         let partitions: i32 = self.test.feeds.iter().map(|feed| self.context.partitions(&feed.topic)).sum();
