@@ -30,6 +30,9 @@ pub(crate) struct Positions {
     pub(crate) first_input: Option<Time>,
     /// When it last fetched a record, or had one accepted.
     pub(crate) last_work: Option<Time>,
+    /// By process: when it last fetched a record, and when it last had an output or a new offset committed.
+    pub(crate) last_inputs: BTreeMap<u32, Time>,
+    pub(crate) last_results: BTreeMap<u32, Time>,
     /// Some producer waits for its responses.
     pub(crate) has_acks: bool,
     /// The longest rebalance timeout of a group member.
@@ -65,10 +68,15 @@ impl Traffic {
         if !offsets.is_empty() {
             self.positions.first_input.get_or_insert(now);
             self.positions.last_work = Some(now);
+            self.positions.last_inputs.insert(self.clients[client].process, now);
         }
         let by_process = self.positions.fetched.entry(partition.clone()).or_default();
         let known = by_process.entry(self.clients[client].process).or_insert(offsets.clone());
         known.end = known.end.max(offsets.end);
+    }
+
+    pub(crate) fn note_result(&mut self, client: usize, now: Time) {
+        self.positions.last_results.insert(self.clients[client].process, now);
     }
 
     pub(crate) fn note_reader(
@@ -92,6 +100,7 @@ impl Traffic {
             let reader = self.note_reader(client, &group, &partition, now);
             if reader.committed.replace(offset) != Some(offset) && is_running {
                 reader.advanced = Some(now);
+                self.note_result(client, now);
             }
         }
         self.positions.committing.insert(group);

@@ -10,6 +10,7 @@ use crate::checks::Checks;
 use crate::expectation::Expectation;
 use crate::findings::pipelines::Matched;
 use crate::findings::sends::unresolved;
+use crate::positions::Positions;
 use crate::shares::SharedRecord;
 use crate::traffic::{Exchange, Outcome, Partition, Traffic, TransactionState};
 
@@ -47,6 +48,15 @@ impl Mark {
         };
         self.ends.iter().filter(|(partition, _)| traffic.positions.fed.contains(partition)).all(is_fetched)
             && !joins(traffic).any(|join| join.outcome == Outcome::Waiting)
+    }
+
+    /// True if it is fetched, and each running consumer has had a result since: an output or a commit. Fetches alone
+    /// prove nothing, because a client fetches ahead while its application hangs.
+    pub fn has_progress(&self, traffic: &Traffic, now: Time) -> bool {
+        let Positions { last_inputs, last_results, .. } = &traffic.positions;
+        let mut running = last_inputs.iter().filter(|(process, _)| traffic.gone_since(**process).is_none());
+        let works = |(process, input): (&u32, &Time)| Some(self.at.min(*input)) <= last_results.get(process).copied();
+        self.is_fetched(traffic) && (running.all(works) || self.is_committed(traffic, now))
     }
 
     /// True if every group has committed what it reads up to here.

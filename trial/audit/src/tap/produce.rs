@@ -75,7 +75,10 @@ impl Tap {
                         positions.written.entry(send.partition.clone()).or_insert(Written { records: 0, last: sent });
                     *written = Written { records: written.records + send.records.len(), last: sent };
                     positions.has_acks |= acks != 0;
-                    positions.last_work = if acks == 0 { Some(sent) } else { positions.last_work };
+                    if acks == 0 {
+                        positions.last_work = Some(sent);
+                        traffic.note_result(client, sent);
+                    }
                     traffic.sends.push(send);
                 }
             }
@@ -106,7 +109,7 @@ impl Tap {
                 traffic.positions.last_work = Some(response.at);
                 match send.transaction {
                     Some(transaction) => traffic.transactions[transaction].note_success().sends.push(index),
-                    None => note_written(traffic, index),
+                    None => note_written(traffic, index, response.at),
                 }
             }
         }
@@ -115,7 +118,8 @@ impl Tap {
 }
 
 /// The send with this index has succeeded, and so has its transaction if it has one.
-pub(super) fn note_written(traffic: &mut Traffic, index: usize) {
+pub(super) fn note_written(traffic: &mut Traffic, index: usize, now: Time) {
+    traffic.note_result(traffic.sends[index].client, now);
     let Send { partition, base_offset, records, .. } = &traffic.sends[index];
     if let Some(end) = base_offset.map(|base| base.saturating_add(records.len() as i64)) {
         traffic.note_end(&partition.clone(), end);

@@ -75,7 +75,7 @@ impl Tap {
         {
             transaction.state = TransactionState::Committed { at: received.at };
             let (sends, commits, traffic) = (transaction.sends.clone(), transaction.commits.clone(), self.kept()?);
-            sends.into_iter().for_each(|send| note_written(traffic, send));
+            sends.into_iter().for_each(|send| note_written(traffic, send, received.at));
             commits.into_iter().for_each(|commit| traffic.note_commit(commit, received.at));
         }
         Some(error)

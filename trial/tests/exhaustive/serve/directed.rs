@@ -19,6 +19,8 @@ enum Trait {
     DoesNotAwaitSends,
     /// Goes on fetching, and processes nothing after ten orders.
     Hangs,
+    /// The same after an error that is not retriable.
+    StopsAtError,
 }
 
 struct Billing {
@@ -48,6 +50,7 @@ impl Billing {
         let request = json!({ "group_id": "billing", "topics": [{ "name": "orders", "partition_indexes": [0] }] });
         let committed = billing.call("OffsetFetch", 7, request, "/error_code", "").await;
         let mut position = committed["topics"][0]["partitions"][0]["committed_offset"].as_i64().unwrap().max(0);
+        let mut has_stopped = false;
         loop {
             let wanted = json!([{
                 "topic": "orders", "partitions": [{ "fetch_offset": position, "partition_max_bytes": 1 << 20 }],
@@ -56,7 +59,7 @@ impl Billing {
             let fetched = billing.call("Fetch", 11, request, "/responses/0/partitions/0/error_code", "").await;
             let end = fetched["responses"][0]["partitions"][0]["high_watermark"].as_i64().unwrap();
             let orders = std::mem::replace(&mut position, end) + 1..=end;
-            if orders.is_empty() || kind == Trait::Hangs && 10 < end {
+            if orders.is_empty() || has_stopped || kind == Trait::Hangs && 10 < end {
                 continue;
             }
             let records: Value =
@@ -66,8 +69,13 @@ impl Billing {
             if kind == Trait::DoesNotAwaitSends {
                 client.send(client.connect(1), "Produce", 9, request);
             } else {
-                let swallowed = if kind == Trait::SwallowsErrors { "UNKNOWN_SERVER_ERROR" } else { "" };
-                billing.call("Produce", 9, request, "/responses/0/partition_responses/0/error_code", swallowed).await;
+                let (error, fatal) = ("/responses/0/partition_responses/0/error_code", "UNKNOWN_SERVER_ERROR");
+                let accepted = if matches!(kind, Trait::SwallowsErrors | Trait::StopsAtError) { fatal } else { "" };
+                let response = billing.call("Produce", 9, request, error, accepted).await;
+                has_stopped = kind == Trait::StopsAtError && response.pointer(error).unwrap() == fatal;
+                if has_stopped {
+                    continue;
+                }
             }
             let offsets = json!([{ "name": "orders", "partitions": [{ "committed_offset": end }] }]);
             let request = json!({ "group_id": "billing", "topics": offsets });
@@ -120,6 +128,13 @@ fn default_faults_expose_a_swallowed_error_and_a_send_that_is_not_awaited() {
     assert_eq!(blamed(&audit, "missing-output"), "fail the next Produce to invoices with UNKNOWN_SERVER_ERROR");
     let audit = test(Trait::DoesNotAwaitSends, FaultProfile::Application, &[AT_LEAST_ONCE], &[]);
     assert!(blamed(&audit, "missing-output").starts_with("hold the next Produce for 6s, then kill application"));
+}
+
+#[test]
+fn a_service_that_stops_at_an_error_is_restarted_although_it_fetches() {
+    let audit = test(Trait::StopsAtError, FaultProfile::Requests, &[AT_LEAST_ONCE], &[]);
+    let text = audit::report::text(&audit);
+    assert!(audit.has_passed() && text.contains("stopped without exiting"), "{text}");
 }
 
 #[test]

@@ -20,8 +20,6 @@ const BETWEEN_FAULTS: std::ops::Range<Duration> = Duration::from_millis(300)..Du
 const REFUSED_MAX: Duration = Duration::from_secs(20);
 /// A process that is told to stop is killed after ten seconds, and its successor must start.
 const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
-/// How long an application may take to resume after an error that is not retriable, before it is restarted.
-const RESUMING_MAX: Duration = Duration::from_secs(20);
 /// How long a run goes on after a fault of the user that had to wait for its request, or that ended late.
 const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
 const FEEDING: Duration = Duration::from_secs(2);
@@ -165,9 +163,10 @@ impl Director<'_> {
             self.wait(SUCCESSOR_MAX, has_successor).await;
         }
         let mark = self.mark();
-        let has_recovered = |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_fetched(traffic));
+        let has_recovered =
+            |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.has_progress(traffic, self.world.now()));
         let has_resumed = |traffic: &Traffic| has_recovered(traffic) || has_successor(traffic);
-        if kind.fails_sends() && !self.wait(RESUMING_MAX + self.state.startup.get(), has_resumed).await {
+        if kind.fails_sends() && !self.wait(PATIENCE_MIN + self.state.startup.get(), has_resumed).await {
             // To stop on such an error loses nothing, and a liveness probe or an operator would restart the process.
             let _it_stays_stopped = self.inject("restart application").await;
             self.state

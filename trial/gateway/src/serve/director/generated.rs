@@ -11,8 +11,8 @@ use crate::serve::{FaultProfile, Plan, TestPlan};
 
 /// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
 const HOLD: Duration = Duration::from_secs(6);
-/// How long an application is given to react to an error that is not retriable.
-const REACTION: Duration = Duration::from_secs(3);
+/// How long an application is given to react to an error that is not retriable, and for its last auto-commit.
+const REACTION: Duration = HOLD;
 /// Longer than the default of `delivery.timeout.ms`, which is two minutes in Java and five in librdkafka.
 const OUTAGE: Duration = Duration::from_secs(310);
 /// How much longer than its `max.poll.interval.ms` a consumer sleeps, and the longest such interval that is tried.
