@@ -7,3 +7,4 @@ mod producers;
 mod reports;
 mod session;
 mod share_consumers;
+mod transactions;

@@ -96,11 +96,13 @@ impl Tap {
         let timeout = Duration::from_millis(request.transaction_timeout_ms.unsigned_abs().into());
         self.transaction_timeouts.insert(id.clone(), timeout);
         let of_id = self.transactions.range((id.clone(), i64::MIN, i16::MIN)..=(id, i64::MAX, i16::MAX));
-        let (fenced, traffic): (Vec<usize>, _) =
-            (of_id.filter(|((_, id, epoch), _)| (*id, *epoch) < new).map(|(_, index)| *index).collect(), self.kept()?);
-        for index in fenced {
+        let (earlier, traffic): (Vec<_>, _) =
+            (of_id.map(|((_, id, epoch), index)| (*id, *epoch, *index)).collect(), self.kept()?);
+        for (id, epoch, index) in earlier {
             let transaction = &mut traffic.transactions[index];
-            if transaction.state == TransactionState::Open {
+            // Each broker has its own block of producer ids, so a later one can be lower.
+            let is_fenced = if id == new.0 { epoch < new.1 } else { transaction.began <= received.pending.sent };
+            if is_fenced && transaction.state == TransactionState::Open {
                 transaction.state = TransactionState::Aborted { at: received.at };
             }
         }

@@ -1,0 +1,28 @@
+//! Which open transactions are the application's mistake.
+
+use protocol::messages::*;
+use protocol::wire::Response;
+
+use crate::session::Fate::Acknowledged;
+use crate::session::Session;
+
+/// With a transaction timeout of eight seconds.
+fn initialize(session: &mut Session, producer_id: i64) -> &mut Session {
+    let request = InitProducerIdRequest::default().with_transactional_id(Some(transactional_id("billing")));
+    let response = InitProducerIdResponse::default().with_producer_id(producer_id.into());
+    session.exchange(4, &request.with_transaction_timeout_ms(8_000), Some(Response::InitProducerId(response)));
+    (session.is_transactional, session.producer.id, session.producer.epoch) = (true, producer_id, 0);
+    session
+}
+
+fn is_left_open(then: impl FnOnce(&mut Session) -> &mut Session) -> bool {
+    let mut session = Session::new();
+    let (audit, _) = then(initialize(&mut session, 2_000).produce("a", Acknowledged)).wait(60).judge(&[]);
+    audit.findings.iter().any(|finding| finding.kind == audit::Kind::OpenTransaction)
+}
+
+#[test]
+fn a_successor_with_a_lower_producer_id_ends_a_transaction_too() {
+    assert!(is_left_open(|session| session));
+    assert!(!is_left_open(|session| initialize(session, 1_000)));
+}
