@@ -40,6 +40,12 @@ impl Traffic {
         self.fault_ends.get(&index).map_or(began, |ends| ends.or(self.ended).unwrap_or(began).max(began))
     }
 
+    /// The most that one fault has taken of this span, if it was active at its start or began just after that.
+    pub(crate) fn longest_fault(&self, from: Time, to: Time) -> Duration {
+        let early = self.faults.iter().enumerate().filter(|(_, fault)| fault.began <= from + AFTEREFFECT);
+        early.map(|(index, fault)| self.fault_end(index).min(to).since(fault.began.max(from))).max().unwrap_or_default()
+    }
+
     /// The fault that ended this client's process, if one did.
     pub(crate) fn killed_by(&self, client: usize) -> Option<usize> {
         let gone = self.gone_early(client)?;

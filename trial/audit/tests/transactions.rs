@@ -26,3 +26,9 @@ fn a_successor_with_a_lower_producer_id_ends_a_transaction_too() {
     assert!(is_left_open(|session| session));
     assert!(!is_left_open(|session| initialize(session, 1_000)));
 }
+
+#[test]
+fn only_a_fault_that_takes_most_of_its_timeout_excuses_a_transaction() {
+    assert!(!is_left_open(|session| session.fault("pause application for 5s")));
+    assert!(is_left_open(|session| session.wait(6).fault("pause application for 5s")));
+}

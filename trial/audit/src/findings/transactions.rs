@@ -28,8 +28,13 @@ pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Fi
             .map_or(String::new(), |timeout| format!("; transaction.timeout.ms is {}", timeout.as_millis()));
         let text =
             format!("transactional id {id} of {client}: open since {}{timeout}", traffic.clock(transaction.began));
-        match traffic.gone_early(transaction.client).filter(|gone| *gone < transaction.began + OPEN_MAX_AT_DEATH) {
+        let began = transaction.began;
+        let was_held_up =
+            transaction.timeout.is_some_and(|timeout| timeout < 2 * traffic.longest_fault(began, began + timeout));
+        let is_early = |gone: &_| *gone < began + OPEN_MAX_AT_DEATH + traffic.longest_fault(began, *gone);
+        match traffic.gone_early(transaction.client).filter(is_early) {
             Some(_) => notes.push(format!("a process that ended left a transaction to its timeout: {text}")),
+            None if was_held_up => notes.push(format!("a fault has made a transaction time out: {text}")),
             None => instances.push(Instance { at: transaction.began, text, cause: Cause::At(transaction.began) }),
         }
     }
