@@ -45,7 +45,7 @@ def test_two_copies_log_in_over_tls_and_each_has_its_process(trial_test, tmp_pat
 
 def test_a_correct_service_survives_the_long_faults(trial_test):
     run = json.loads(trial_test([*SERVICE, "copy"], faults="none", long_faults=True, json=True, **AT_LEAST_ONCE))["runs"][0]
-    assert [fault.split()[0] for fault in run["faults"]] == ["jump", "pause", "partition", "suspend"]
+    assert [fault.split()[0] for fault in run["faults"]] == ["jump", "pause", "partition", "pause", "partition", "suspend"]
     assert run["simulated_seconds"] > 310 + 310 + 720
 
 

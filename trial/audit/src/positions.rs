@@ -35,6 +35,14 @@ pub(crate) struct Positions {
     pub(crate) last_results: BTreeMap<u32, Time>,
     /// Some producer waits for its responses.
     pub(crate) has_acks: bool,
+    /// The topics that were written without waiting for the followers.
+    pub(crate) weakly_acked: BTreeSet<Arc<str>>,
+    /// That of the last Produce.
+    pub(crate) request_timeout: Option<Duration>,
+    /// That of the last member that joined a group.
+    pub(crate) session_timeout: Option<Duration>,
+    /// The last one that each process has initialized.
+    pub(crate) transactional_ids: BTreeMap<u32, Arc<str>>,
     /// The longest rebalance timeout of a group member.
     pub(crate) poll_interval: Option<Duration>,
     /// The indexes of the JoinGroup and SyncGroup exchanges.
@@ -136,6 +144,16 @@ impl Traffic {
     pub(crate) fn may_commit_yet(&self, now: Time) -> bool {
         let is_consumer = !self.positions.fetched.is_empty();
         is_consumer && self.positions.first_input.is_none_or(|first| now < first + COMMIT_INTERVAL_MAX)
+    }
+
+    /// The groups that have read a partition, or been assigned one.
+    pub fn reading_groups(&self) -> BTreeSet<Arc<str>> {
+        self.positions.readers.values().flat_map(BTreeMap::keys).cloned().collect()
+    }
+
+    /// The latest one of each process, the newest process first.
+    pub fn transactional_ids(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.positions.transactional_ids.values().rev()
     }
 
     /// The highest offset of a partition that one of these processes has reached.

@@ -1,6 +1,7 @@
 //! Whether the application has recovered from a fault or finished its work, as far as the traffic shows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
@@ -86,6 +87,18 @@ pub struct Usage {
     pub is_early: bool,
     /// The longest `max.poll.interval.ms` of its group members.
     pub poll_interval: Option<Duration>,
+    /// The latest `session.timeout.ms`.
+    pub session_timeout: Option<Duration>,
+    /// The latest `transaction.timeout.ms`.
+    pub transaction_timeout: Option<Duration>,
+    /// The latest `request.timeout.ms` of a producer.
+    pub request_timeout: Option<Duration>,
+    /// The topics that it writes with `acks=0` or `acks=1`.
+    pub weakly_acked: BTreeSet<Arc<str>>,
+    /// Its consumer groups.
+    pub groups: BTreeSet<Arc<str>>,
+    /// That of its latest transaction.
+    pub transactional_id: Option<Arc<str>>,
 }
 
 impl Usage {
@@ -103,6 +116,12 @@ impl Usage {
             has_acks: positions.has_acks,
             is_early: traffic.may_commit_yet(now),
             poll_interval: positions.poll_interval,
+            session_timeout: positions.session_timeout,
+            transaction_timeout: traffic.transactions.last().and_then(|last| last.timeout),
+            request_timeout: positions.request_timeout,
+            weakly_acked: positions.weakly_acked.clone(),
+            groups: traffic.reading_groups(),
+            transactional_id: traffic.transactions.last().map(|last| last.id.clone()),
         }
     }
 }

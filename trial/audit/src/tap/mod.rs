@@ -158,6 +158,8 @@ impl Tap {
             traffic.processes.entry(origin.process).or_default().connections += usize::from(is_new);
             traffic.positions.joins.extend(is_join(api).then_some(exchange));
             groups::note_session(&mut traffic.clients[client], &pending.request);
+            traffic.positions.session_timeout =
+                traffic.clients[client].session_timeout.or(traffic.positions.session_timeout);
             traffic.positions.poll_interval =
                 traffic.positions.poll_interval.max(groups::poll_interval(&pending.request));
             let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };

@@ -1,6 +1,7 @@
 //! Produce requests and their responses, and the records of the feed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use model::{BatchHeader, Time};
 use protocol::ErrorCode;
@@ -75,6 +76,8 @@ impl Tap {
                         positions.written.entry(send.partition.clone()).or_insert(Written { records: 0, last: sent });
                     *written = Written { records: written.records + send.records.len(), last: sent };
                     positions.has_acks |= acks != 0;
+                    positions.weakly_acked.extend((acks != -1).then(|| topic.clone()));
+                    positions.request_timeout = u64::try_from(request.timeout_ms).ok().map(Duration::from_millis);
                     if acks == 0 {
                         positions.last_work = Some(sent);
                         traffic.note_result(client, sent);

@@ -95,6 +95,8 @@ impl Tap {
         let id: Arc<str> = id.as_str().into();
         let timeout = Duration::from_millis(request.transaction_timeout_ms.unsigned_abs().into());
         self.transaction_timeouts.insert(id.clone(), timeout);
+        let traffic = self.kept()?;
+        traffic.positions.transactional_ids.insert(traffic.clients[received.pending.client].process, id.clone());
         let of_id = self.transactions.range((id.clone(), i64::MIN, i16::MIN)..=(id, i64::MAX, i16::MAX));
         let (earlier, traffic): (Vec<_>, _) =
             (of_id.map(|((_, id, epoch), index)| (*id, *epoch, *index)).collect(), self.kept()?);

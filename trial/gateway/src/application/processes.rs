@@ -147,6 +147,13 @@ impl<'a> Application<'a> {
         for one in &mut self.copies {
             let number = one.number;
             let is_meant = |copy: Option<u32>| copy.is_none_or(|copy| copy == number);
+            let signal = match signal {
+                Signal::PauseProcess { process: 0, lasts } => Signal::Pause { copy: Some(1), lasts },
+                Signal::PauseProcess { process, lasts } if one.processes.last() == Some(&(process as usize)) => {
+                    Signal::Pause { copy: Some(number), lasts }
+                }
+                other => other,
+            };
             match signal {
                 Signal::Kill { copy, down } if is_meant(copy) => one.stop(UnixSignal::KILL, down, machine),
                 Signal::Restart { copy, down } if is_meant(copy) => one.stop(UnixSignal::TERM, down, machine),

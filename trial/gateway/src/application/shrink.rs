@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use audit::Kind;
+use runner::faults::words::without_length;
 use scenarios::Span;
 
 use super::repeat::Given;
@@ -16,7 +17,7 @@ use crate::serve::{FaultProfile, Plan, ScheduledFault};
 
 /// A short run has its fault after this time.
 pub(super) const LEAD: Duration = Duration::from_secs(2);
-/// How long a run goes on after its last fault has begun: longer than any generated one lasts.
+/// How long a run goes on after its last fault has begun, or after a long one has ended.
 pub(super) const TAIL: Duration = Duration::from_secs(7);
 
 /// The run with the fewest faults, if one with fewer than `failed` shows the same kind of finding.
@@ -68,7 +69,7 @@ impl Search<'_> {
         let has_simulated_time = self.failed.simulated_time.is_some();
         let mut plan = Plan { has_simulated_time, has_long_faults: false, ..self.plan.clone() };
         if let Some(test) = &mut plan.test {
-            let lasts = faults.iter().map(|fault| fault.at.0).max().unwrap_or_default() + TAIL;
+            let lasts = faults.iter().map(|fault| fault.at.0 + long_length(fault)).max().unwrap_or_default() + TAIL;
             (test.profile, test.faults, test.lasts) = (FaultProfile::None, faults.clone(), Span(lasts));
         }
         let folder = self.failed.folder.join(format!("faults-{}", faults.len()));
@@ -83,4 +84,10 @@ impl Search<'_> {
         }
         discarded.map_or(Ok(()), |run| results::clear(&run.folder))
     }
+}
+
+/// Zero for a fault that [`TAIL`] covers, and for a suspend, whose end a test awaits by itself.
+fn long_length(fault: &ScheduledFault) -> Duration {
+    let length = without_length(&fault.words).1.map(|span| span.0);
+    length.filter(|length| TAIL <= *length && !fault.words.starts_with("suspend")).unwrap_or_default()
 }

@@ -130,6 +130,8 @@ pub enum Signal {
     Suspend,
     /// It wakes up. The cluster's date has skipped so much time meanwhile.
     Wake { skipped: Duration },
+    /// Suspends the process with this number. Zero stands for that of the first copy.
+    PauseProcess { process: u32, lasts: Duration },
 }
 
 impl Signal {

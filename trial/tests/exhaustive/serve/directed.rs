@@ -118,8 +118,14 @@ fn a_correct_service_passes_every_fault_that_can_affect_it_however_slowly_it_sta
     let audit = test(Trait::SlowToStart, FaultProfile::Standard, &[AT_LEAST_ONCE], &[]);
     assert!(audit.has_passed(), "{}", audit::report::text(&audit));
     let mut verbs: Vec<&str> = audit.traffic.faults.iter().filter_map(|fault| fault.words.split(' ').next()).collect();
+    verbs.pop();
     verbs.sort_unstable();
-    assert_eq!(verbs, ["crash", "deliver", "drop", "drop", "fail", "fail", "hold", "kill", "pause", "restart", "slow"]);
+    let last = &audit.traffic.faults.last().unwrap().words;
+    assert!(last.contains(" for 27s ") || last.contains(" for 33s "), "its requests have a timeout of 30 s: {last}");
+    assert_eq!(
+        verbs,
+        ["crash", "crash", "deliver", "drop", "drop", "fail", "fail", "hold", "kill", "pause", "restart", "slow"]
+    );
 }
 
 #[test]

@@ -160,7 +160,7 @@ impl Outside for Orchestrator {
     fn signal(&mut self, signal: Signal) {
         match signal {
             Signal::Kill { down, .. } | Signal::Restart { down, .. } => self.kill(down),
-            Signal::Pause { lasts, .. } => self.wait(lasts),
+            Signal::Pause { lasts, .. } | Signal::PauseProcess { lasts, .. } => self.wait(lasts),
             Signal::Stop => self.stop(),
             _ => {}
         }

@@ -151,7 +151,7 @@ impl Director<'_> {
         let Planned { words, lasts, .. } = self.hit(kind, generator, stream).await.map_err(Halt::Missed)?;
         match kind {
             Kind::Suspend => self.wait_until_awake().await,
-            Kind::SleepPastPollInterval | Kind::Outage => {
+            _ if kind.waits_for_timeout() => {
                 let end = self.world.now() + lasts;
                 self.hold_input(true).await;
                 self.world.sleep_until(end).await;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use audit::{Checks, Partition, Usage};
+use audit::{Checks, Partition, Usage, topic_name};
 use scenarios::{Scenario, Span};
 use sim::Stream;
 
+use super::timeouts;
 use crate::serve::{FaultProfile, Plan, TestPlan};
 
 /// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
@@ -15,13 +16,13 @@ const HOLD: Duration = Duration::from_secs(6);
 const REACTION: Duration = HOLD;
 /// Longer than the default of `delivery.timeout.ms`, which is two minutes in Java and five in librdkafka.
 const OUTAGE: Duration = Duration::from_secs(310);
-/// How much longer than its `max.poll.interval.ms` a consumer sleeps, and the longest such interval that is tried.
+/// How much longer than its `max.poll.interval.ms` a consumer sleeps.
 const OVERSLEEP: Duration = Duration::from_secs(10);
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(3_600);
 /// Less than the hour by which a broker lets a record's timestamp be ahead.
 const CLOCK_JUMP: &str = "-10min";
 /// Longer than the default retention of records and of offsets, which is a week.
 const SUSPEND: &str = "192h";
+const CUT: &str = r#"partition { split = "all clients", from = "all brokers" }"#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -29,6 +30,8 @@ pub(super) enum Kind {
     IsolateLeader,
     MoveLeader,
     SlowNetwork,
+    CrashGroupCoordinator,
+    CrashTransactionCoordinator,
     DropProduceResponse,
     FailProduce,
     RefuseProduce,
@@ -41,13 +44,23 @@ pub(super) enum Kind {
     Kill,
     Restart,
     Pause,
+    Zombie,
+    PauseNearTimeout { is_long: bool },
+    OutageNearTimeout { is_long: bool },
     JumpClock,
     SleepPastPollInterval,
     Outage,
     Suspend,
 }
 
-const BROKERS: &[Kind] = &[Kind::CrashLeader, Kind::IsolateLeader, Kind::MoveLeader, Kind::SlowNetwork];
+const BROKERS: &[Kind] = &[
+    Kind::CrashLeader,
+    Kind::IsolateLeader,
+    Kind::MoveLeader,
+    Kind::SlowNetwork,
+    Kind::CrashGroupCoordinator,
+    Kind::CrashTransactionCoordinator,
+];
 const REQUESTS: &[Kind] = &[
     Kind::DropProduceResponse,
     Kind::FailProduce,
@@ -57,8 +70,15 @@ const REQUESTS: &[Kind] = &[
     Kind::DropEndTxnResponse,
 ];
 const KILLS: &[Kind] = &[Kind::KillBeforeCommit, Kind::KillAfterCommit, Kind::HoldProduceAndKill, Kind::Kill];
-const SIGNALS: &[Kind] = &[Kind::Restart, Kind::Pause];
-const LONG: &[Kind] = &[Kind::JumpClock, Kind::SleepPastPollInterval, Kind::Outage, Kind::Suspend];
+const SIGNALS: &[Kind] = &[Kind::Restart, Kind::Pause, Kind::Zombie];
+const LONG: &[Kind] = &[
+    Kind::JumpClock,
+    Kind::SleepPastPollInterval,
+    Kind::Outage,
+    Kind::PauseNearTimeout { is_long: true },
+    Kind::OutageNearTimeout { is_long: true },
+    Kind::Suspend,
+];
 
 impl Kind {
     pub(super) fn ends_process(self) -> bool {
@@ -67,14 +87,18 @@ impl Kind {
 
     /// Whether the client library gives up on a record, and reports an error to the application.
     pub(super) fn fails_sends(self) -> bool {
-        matches!(self, Kind::RefuseProduce | Kind::Outage)
+        matches!(self, Kind::RefuseProduce | Kind::Outage | Kind::OutageNearTimeout { is_long: true })
+    }
+
+    /// Whether it lasts for about as long as one of the application's timeouts.
+    pub(super) fn waits_for_timeout(self) -> bool {
+        use Kind::*;
+        matches!(self, Zombie | PauseNearTimeout { .. } | OutageNearTimeout { .. } | SleepPastPollInterval | Outage)
     }
 
     /// Whether it makes the application read again what it has not committed.
     pub(super) fn needs_commit(self) -> bool {
-        self.fails_sends()
-            || self == Kind::SleepPastPollInterval
-            || self.ends_process() && self != Kind::KillAfterCommit
+        self.fails_sends() || self.waits_for_timeout() || self.ends_process() && self != Kind::KillAfterCommit
     }
 }
 
@@ -106,7 +130,10 @@ impl Generator<'_> {
             // It is the likeliest to cause a duplicate, which ends the run.
             group.sort_by_key(|kind| !(*kind == Kind::KillBeforeCommit && self.checks.has_exactly_once()));
         }
-        groups.concat()
+        // One is enough for a seed, since it takes up to a minute.
+        let near = [Kind::PauseNearTimeout { is_long: false }, Kind::OutageNearTimeout { is_long: false }];
+        let near = stream.pick(&near).copied().filter(|_| self.test.profile == FaultProfile::Standard);
+        groups.concat().into_iter().chain(near).collect()
     }
 
     /// They come once each, after the others.
@@ -122,8 +149,21 @@ impl Generator<'_> {
                 writes || !usage.read.is_empty()
             }
             Kind::IsolateLeader | Kind::MoveLeader => !self.partitions(kind, usage).is_empty(),
+            Kind::CrashGroupCoordinator | Kind::CrashTransactionCoordinator => {
+                !coordinators(kind, usage).is_empty() && (writes || !usage.read.is_empty())
+            }
+            Kind::Zombie => {
+                usage.commits
+                    && self.plan.services.len().max(1) < self.test.copies as usize
+                    && timeouts::zombie(usage).is_some()
+            }
+            // A send may expire meanwhile.
+            Kind::PauseNearTimeout { is_long } | Kind::OutageNearTimeout { is_long } => {
+                let is_judged = if writes { !self.judged_outputs(usage).is_empty() } else { usage.commits };
+                is_judged && !timeouts::around(usage, is_long).is_empty()
+            }
             Kind::DropProduceResponse | Kind::FailProduce => writes && usage.has_acks,
-            Kind::SleepPastPollInterval => usage.poll_interval.is_some_and(|interval| interval <= POLL_INTERVAL_MAX),
+            Kind::SleepPastPollInterval => usage.poll_interval.is_some_and(|interval| interval <= timeouts::LONG_MAX),
             Kind::RefuseProduce | Kind::Outage => usage.has_acks && !self.judged_outputs(usage).is_empty(),
             Kind::LateProduce | Kind::HoldProduceAndKill => writes,
             Kind::DropCommitResponse | Kind::KillBeforeCommit => usage.commits,
@@ -148,7 +188,7 @@ impl Generator<'_> {
         let (produce, commit) = (aimed("Produce to", &usage.written), aimed("commit of", &usage.read));
         let output = stream.pick(&busy_topics(&self.judged_outputs(usage))).map(|topic| topic.to_string());
         let tenths = match kind {
-            Kind::CrashLeader => 10..25,
+            Kind::CrashLeader | Kind::CrashGroupCoordinator | Kind::CrashTransactionCoordinator => 10..25,
             // Long enough for a new controller and then a new leader to be elected. Clients still reach the old one.
             Kind::IsolateLeader => 45..55,
             Kind::SlowNetwork | Kind::LateProduce => 10..20,
@@ -161,7 +201,20 @@ impl Generator<'_> {
         let armed = |words: String| Planned { words, lasts, waits_for_request: true };
         Some(match kind {
             Kind::CrashLeader => at_once(format!("crash leader of {partition} for {span}")),
-            Kind::IsolateLeader => at_once(format!("partition {{ split = \"leader of {partition}\" }} for {span}")),
+            Kind::CrashGroupCoordinator | Kind::CrashTransactionCoordinator => {
+                at_once(format!("crash {} for {span}", stream.pick(&coordinators(kind, usage))?))
+            }
+            Kind::IsolateLeader => {
+                let mut topics = busy_topics(&usage.written);
+                topics.retain(|topic| usage.weakly_acked.contains(*topic));
+                match stream.pick(&topics) {
+                    // The leader acknowledges that record alone, and then loses it.
+                    Some(topic) => armed(format!(
+                        "partition {{ split = \"the receiver\" }} for {span} before the next Produce to {topic}"
+                    )),
+                    None => at_once(format!("partition {{ split = \"leader of {partition}\" }} for {span}")),
+                }
+            }
             Kind::MoveLeader => at_once(format!("move leader of {partition}")),
             Kind::SlowNetwork => {
                 at_once(format!("slow {{ of = \"leader of {partition}\", latency = \"50ms..200ms\" }} for {span}"))
@@ -189,14 +242,28 @@ impl Generator<'_> {
             Kind::Kill => at_once(format!("kill {copy} for {span}")),
             Kind::Restart => at_once(format!("restart {copy} for {span}")),
             Kind::Pause => at_once(format!("pause {copy} for {span}")),
+            Kind::Zombie => {
+                let lasts = timeouts::zombie(usage)?;
+                Planned { lasts, ..armed(format!("pause the sender for {} before {commit}", Span(lasts))) }
+            }
+            Kind::PauseNearTimeout { is_long } | Kind::OutageNearTimeout { is_long } => {
+                let lasts = *stream.pick(&timeouts::around(usage, is_long))?;
+                let moments = [
+                    (!usage.written.is_empty()).then(|| format!("before {produce}")),
+                    usage.commits.then(|| format!("before {commit}")),
+                    usage.has_transactions.then(|| "before the next EndTxn".into()),
+                ];
+                let moments: Vec<String> = moments.into_iter().flatten().collect();
+                let what = if let Kind::PauseNearTimeout { .. } = kind { "pause the sender" } else { CUT };
+                Planned { lasts, ..armed(format!("{what} for {} {}", Span(lasts), stream.pick(&moments)?)) }
+            }
             Kind::JumpClock => at_once(format!("jump the clock of application by {CLOCK_JUMP} for {span}")),
             Kind::SleepPastPollInterval => {
                 let lasts = usage.poll_interval? + OVERSLEEP;
                 Planned { lasts, ..at_once(format!("pause {copy} for {}", Span(lasts))) }
             }
             Kind::Outage => {
-                let cut = r#"partition { split = "all clients", from = "all brokers" }"#;
-                let words = format!("{cut} for {} before the next Produce to {}", Span(OUTAGE), output?);
+                let words = format!("{CUT} for {} before the next Produce to {}", Span(OUTAGE), output?);
                 Planned { lasts: OUTAGE, ..armed(words) }
             }
             Kind::Suspend => at_once(format!("suspend application for {SUSPEND}")),
@@ -222,6 +289,15 @@ impl Generator<'_> {
         let judged: Vec<_> = judged.cloned().collect();
         if judged.is_empty() && self.checks.has_command { usage.written.clone() } else { judged }
     }
+}
+
+/// The selectors for such a fault. They allow the same characters as the names of topics.
+fn coordinators(kind: Kind, usage: &Usage) -> Vec<String> {
+    let (role, names): (_, Vec<_>) = match kind {
+        Kind::CrashGroupCoordinator => ("coordinator", usage.groups.iter().collect()),
+        _ => ("transaction coordinator", usage.transactional_id.iter().collect()),
+    };
+    names.into_iter().flat_map(|name| topic_name(name)).map(|name| format!("{role} of {name}")).collect()
 }
 
 /// Skips topics with few records, such as one for dead letters: a fault could wait long for their next request.

@@ -8,6 +8,7 @@
 
 mod faults;
 mod generated;
+mod timeouts;
 mod waiting;
 
 use std::cell::Cell;

@@ -113,6 +113,8 @@ impl Injector {
             // The process must not see the connection reset, and retry, before it is killed.
             Action::Application(Signal::Kill { .. }, _) => (SIGNAL_TIME, Some(Interception::Drop)),
             Action::HoldAndKill { holds, .. } => (holds + SIGNAL_TIME, Some(Interception::Drop)),
+            // As if the process had stopped just before it sent or read the message.
+            Action::Application(Signal::PauseProcess { lasts, .. }, _) => (lasts, None),
             Action::Application(..) | Action::JumpClock { .. } | Action::Suspend(_) => (SIGNAL_TIME, None),
             Action::Cluster { .. } | Action::MoveLeader { .. } | Action::Access { .. } | Action::End(_) => {
                 (Duration::ZERO, None)
@@ -163,7 +165,9 @@ impl Injector {
                 let names: Vec<&str> = self.services.iter().map(|(name, _)| name.as_str()).collect();
                 Err(format!("there is no service {name:?}; choose from: {}", names.join(", ")))
             }
-            Action::Cluster { words, lasts } => cluster_fault(words, *lasts, target).map(drop),
+            Action::Cluster { words, lasts } => {
+                cluster_fault(&words.replace(words::RECEIVER, "broker 1"), *lasts, target).map(drop)
+            }
             Action::Access { fault, .. } => match &self.wire.lock().access.users[..] {
                 [] => Err("the cluster has no users; start it with --security-protocol and --user".into()),
                 users if users.iter().any(|user| user == fault.user()) => Ok(()),
@@ -353,7 +357,10 @@ fn length(action: &Action) -> Option<Duration> {
         Action::Intercept(Interception::FailAlways(_)) => None,
         Action::Intercept(Interception::Delay(time) | Interception::Late(time))
         | Action::Application(
-            Signal::Kill { down: time, .. } | Signal::Restart { down: time, .. } | Signal::Pause { lasts: time, .. },
+            Signal::Kill { down: time, .. }
+            | Signal::Restart { down: time, .. }
+            | Signal::Pause { lasts: time, .. }
+            | Signal::PauseProcess { lasts: time, .. },
             _,
         ) => Some(time),
         Action::HoldAndKill { holds, down } => Some(holds + down),

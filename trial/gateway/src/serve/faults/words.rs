@@ -7,13 +7,14 @@
 //! fail the next Produce with NOT_ENOUGH_REPLICAS
 //! deliver the next Produce 3s late
 //! hold the next Produce for 6s, then kill application
+//! pause the sender for 50s before the next commit
 //! jump the clock of application by -10min for 5s
 //! suspend application for 192h
 //! ```
 
 use std::time::Duration;
 
-use audit::{REFUSABLE, Trigger, error_by_name};
+use audit::{Origin, REFUSABLE, Trigger, error_by_name};
 use protocol::wire::Key;
 use scenarios::{ClockOffset, PartitionName, Selector, Span};
 
@@ -23,6 +24,8 @@ use runner::faults::words::{split, without_length};
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
+/// The broker of the request that a fault waits for.
+pub(crate) const RECEIVER: &str = "the receiver";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Order {
@@ -64,6 +67,15 @@ pub(crate) enum Action {
 }
 
 impl Action {
+    /// Fills in the sender or the receiver of its request.
+    pub(crate) fn aim_at(&mut self, origin: Origin) {
+        match self {
+            Action::Application(Signal::PauseProcess { process, .. }, _) => *process = origin.process,
+            Action::Cluster { words, .. } => *words = words.replace(RECEIVER, &format!("broker {}", origin.broker)),
+            _ => {}
+        }
+    }
+
     pub(crate) fn needs_simulated_time(&self) -> bool {
         matches!(self, Action::JumpClock { .. } | Action::Suspend(_))
     }
@@ -113,6 +125,9 @@ pub(crate) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
     } else {
         (words.as_str(), None)
     };
+    if trigger.is_none() && (action.contains(RECEIVER) || action.contains("the sender")) {
+        return Err("say of which request, for example: pause the sender for 50s before the next commit".into());
+    }
     Ok(Order { action: self::action(action, lasts)?, trigger })
 }
 
@@ -211,6 +226,10 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
             }
             _ => Err("all copies sleep together; write, for example: suspend application for 192h".into()),
         },
+        [verb, "the", "sender"] => match (verb, lasts) {
+            ("pause", Some(Span(lasts))) => Ok(Action::Application(Signal::PauseProcess { process: 0, lasts }, None)),
+            _ => Err("write, for example: pause the sender for 50s before the next commit".into()),
+        },
         [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
             let service =
                 copy.first().filter(|word| word.starts_with(char::is_alphabetic)).map(|name| (*name).to_owned());
@@ -269,6 +288,8 @@ mod tests {
             ("suspend application 2 for 1h", "all copies sleep together"),
             ("suspend application for 10001h", "at most 10000h"),
             ("jump the clock of application by +10001h", "to 10000h"),
+            ("crash the receiver for 1s", "of which request"),
+            ("kill the sender before the next commit", "pause the sender"),
             ("kill application 0", "not a number from 1"),
         ] {
             let error = parse(words, None).unwrap_err();

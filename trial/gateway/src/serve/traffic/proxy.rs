@@ -113,7 +113,7 @@ impl Proxy {
         };
         let interception = match (self.lasting_error(&body), &observed) {
             (Some(code), _) => Some(Interception::Fail(code)),
-            (None, Some(observed)) => self.wire.trigger(Moment::Request, observed, is_possible).await,
+            (None, Some(observed)) => self.wire.trigger(Moment::Request, (self.origin, observed), is_possible).await,
             (None, None) => None,
         };
         match interception {
@@ -175,7 +175,7 @@ impl Proxy {
             is_awaited.then(|| wire.tap.peek(self.origin.connection, &frame.slice(LENGTH_BYTES..))).flatten()
         };
         if let Some(observed) = observed {
-            self.intercept(self.wire.trigger(Moment::Response, &observed, |_| true).await).await?;
+            self.intercept(self.wire.trigger(Moment::Response, (self.origin, &observed), |_| true).await).await?;
         }
         self.deliver(frame).await
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use audit::{Logs, Observed, Tap, Trigger};
+use audit::{Logs, Observed, Origin, Tap, Trigger};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -89,10 +89,10 @@ impl Wire {
     pub(crate) async fn trigger(
         &self,
         moment: Moment,
-        observed: &Observed,
+        (origin, observed): (Origin, &Observed),
         is_possible: impl Fn(&Action) -> bool,
     ) -> Option<Interception> {
-        let armed = {
+        let mut armed = {
             let all = &mut self.lock().armed;
             let counted = all.iter_mut().enumerate().filter(|(_, armed)| armed.moment == moment);
             let due: Vec<usize> =
@@ -100,6 +100,7 @@ impl Wire {
             let first = due.into_iter().find(|index| is_possible(&all[*index].action))?;
             all.remove(first)
         };
+        armed.action.aim_at(origin);
         let (done, interception) = oneshot::channel();
         self.events.send(Event::Triggered(armed, done)).ok()?;
         interception.await.ok().flatten()
