@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::Time;
 
-use crate::traffic::{InjectedFault, Outcome, Traffic};
+use crate::traffic::{InjectedFault, Traffic};
 
 /// How long after its end a fault may still disturb a client. A process that is told to stop has ten seconds.
 const AFTEREFFECT: Duration = Duration::from_secs(12);
@@ -17,6 +17,8 @@ pub(crate) enum Cause {
     At(Time),
     /// The fault that ended or disturbed this client's process between two steps that belong together.
     Interrupted { client: usize, from: Time, to: Time },
+    /// The same, but the process went on to the next record at `passed`. An error before that comes first.
+    Passed { client: usize, from: Time, passed: Time, to: Time },
     /// No fault is needed for it.
     None,
 }
@@ -56,7 +58,10 @@ impl Traffic {
         };
         // A process may be told to stop, and be killed before it has.
         let mut fatal = (0..self.faults.len()).filter(is_fatal);
-        fatal.clone().rfind(|index| self.faults[*index].began <= gone).or_else(|| fatal.next())
+        // It may have lost its connections before the kill. But if it has a successor by then, it has exited.
+        let successor = self.clients.iter().find(|one| !one.is_feed && gone < one.first_request);
+        let is_own = |index: &usize| successor.is_none_or(|next| self.faults[*index].began < next.first_request);
+        fatal.clone().rfind(|index| self.faults[*index].began <= gone).or_else(|| fatal.find(is_own))
     }
 
     /// The last fault that began at or before `time`.
@@ -68,6 +73,9 @@ impl Traffic {
         match cause {
             Cause::At(time) => self.fault_at(time),
             Cause::Interrupted { client, from, to } => self.interruption(client, from, to),
+            Cause::Passed { client, from, passed, to } => {
+                self.fault_of_error(client, from, passed).or_else(|| self.interruption(client, from, to))
+            }
             Cause::None => None,
         }
     }
@@ -82,13 +90,18 @@ impl Traffic {
 
     fn interruption(&self, client: usize, from: Time, to: Time) -> Option<usize> {
         if let Some(gone) = self.gone_early(client).filter(|gone| *gone <= to) {
-            return self.killed_by(client).or_else(|| self.fault_at(gone));
+            let of_exit = || self.fault_of_error(client, from, gone).or_else(|| self.fault_at(gone));
+            return self.killed_by(client).or_else(of_exit);
         }
-        let own = self.exchanges.iter().filter(|one| self.clients[one.client].process == self.clients[client].process);
-        let failed = own.filter(|one| !one.outcome.is_success() && one.outcome != Outcome::Waiting);
-        let mut times = failed.filter_map(|one| one.outcome.at()).filter(|at| (from..=to).contains(at));
-        times.find_map(|at| self.fault_at(at)).or_else(|| {
+        self.fault_of_error(client, from, to).or_else(|| {
             (0..self.faults.len()).find(|index| self.faults[*index].began <= to && from <= self.fault_end(*index))
         })
+    }
+
+    /// The fault behind the first request of this client's process that failed in this span.
+    fn fault_of_error(&self, client: usize, from: Time, to: Time) -> Option<usize> {
+        let own = self.exchanges.iter().filter(|one| self.clients[one.client].process == self.clients[client].process);
+        let times = own.filter(|one| one.outcome.is_failure()).filter_map(|one| one.outcome.at());
+        times.filter(|at| (from..=to).contains(at)).find_map(|at| self.fault_at(at))
     }
 }

@@ -347,6 +347,16 @@ impl Outcome {
         matches!(self, Outcome::Responded { error: 0, .. })
     }
 
+    /// False for the errors that a healthy cluster sends too.
+    pub(crate) fn is_failure(self) -> bool {
+        let routine = [0, ErrorCode::ConcurrentTransactions.code(), ErrorCode::MemberIdRequired.code()];
+        match self {
+            Outcome::Responded { error, .. } => !routine.contains(&error),
+            Outcome::Disconnected { .. } => true,
+            Outcome::Waiting | Outcome::NoResponse => false,
+        }
+    }
+
     pub(crate) fn at(self) -> Option<Time> {
         match self {
             Outcome::Responded { at, .. } | Outcome::Disconnected { at } => Some(at),

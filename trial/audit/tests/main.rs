@@ -3,6 +3,7 @@
 
 mod consumers;
 mod declared;
+mod explanations;
 mod producers;
 mod reports;
 mod session;

@@ -82,6 +82,13 @@ impl Session {
         self.wait(13)
     }
 
+    /// The same without a fault.
+    pub(crate) fn exit(&mut self) -> &mut Session {
+        self.tap.closed(self.process, self.now);
+        self.process += 1;
+        self.wait(1)
+    }
+
     pub(crate) fn fault(&mut self, words: &str) -> &mut Session {
         let fault = InjectedFault { words: words.into(), armed: self.now, began: self.now, ends_process: false };
         self.tap.traffic_mut().unwrap().add_fault(fault, Some(self.now + Duration::from_secs(5)));

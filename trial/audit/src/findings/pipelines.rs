@@ -211,6 +211,9 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
     let reads = traffic.reads.iter().filter(|read| *read.partition.topic == *matched.pipeline.input);
     let last_fetches: BTreeMap<(&Partition, i64), &Read> =
         reads.flat_map(|read| read.records.iter().map(move |(offset, _)| ((&read.partition, *offset), read))).collect();
+    let first_sends: BTreeMap<(&Partition, i64), &Send> = (matched.inputs.iter())
+        .filter_map(|(id, places)| Some(((places[0].partition, places[0].offset), *sends.of(id).first()?)))
+        .collect();
     for (id, place @ Place { partition, offset, .. }) in matched.missing() {
         if logs.has_expired_unread(partition, offset) {
             continue;
@@ -227,9 +230,16 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             continue;
         };
         let (label, name) = (matched.label(id, place), shown(group.as_bytes()));
-        let failed = sends.of(id).last().map(|send| Cause::At(send.outcome.at().unwrap_or(send.sent)));
-        let interrupted =
-            |client, from| failed.unwrap_or(Cause::Interrupted { client, from, to: from + PROCESSING_MAX });
+        let next = first_sends.range((partition, offset)..(partition, i64::MAX)).next().map(|(_, send)| send.sent);
+        let interrupted = |client, from| match (sends.of(id).last(), next) {
+            // It was written, and its transaction failed later.
+            (Some(send), _) if send.outcome.is_success() && send.transaction.is_some() => {
+                Cause::Interrupted { client: send.client, from: send.sent, to: send.sent + PROCESSING_MAX }
+            }
+            (Some(send), _) => Cause::At(send.outcome.at().unwrap_or(send.sent)),
+            (None, Some(passed)) => Cause::Passed { client, from, passed, to: from + PROCESSING_MAX },
+            (None, None) => Cause::Interrupted { client, from, to: from + PROCESSING_MAX },
+        };
         if let Some(records) = traffic.shares.get(&(group.clone(), partition.clone())) {
             let (record, ending) = (records.get(&offset), records.get(&offset).and_then(SharedRecord::ending));
             let how = ending.map_or("never delivered".into(), |(how, at)| format!("{how} at {}", traffic.clock(at)));
