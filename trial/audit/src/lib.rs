@@ -47,6 +47,7 @@ pub mod report;
 mod shares;
 mod tap;
 mod traffic;
+mod trail;
 mod trigger;
 
 pub use checks::Checks;

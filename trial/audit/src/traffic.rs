@@ -26,7 +26,7 @@ pub struct Partition {
     pub index: i32,
 }
 
-/// Each list is in the order of its times. Clients and transactions are referred to by their index.
+/// Each list is in the order of its times. Clients, exchanges and transactions are referred to by their index.
 #[derive(Debug, Default)]
 pub struct Traffic {
     pub(crate) clients: Vec<Client>,
@@ -42,6 +42,8 @@ pub struct Traffic {
     pub(crate) shares: Shares,
     pub(crate) last_share_delivery: Option<Time>,
     pub(crate) positions: Positions,
+    /// By API key: the first version that a client has sent and that the brokers do not serve.
+    pub(crate) unsupported: BTreeMap<i16, i16>,
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
     pub(crate) deleted_groups: BTreeSet<Arc<str>>,
@@ -108,6 +110,8 @@ pub(crate) struct Exchange {
     pub(crate) outcome: Outcome,
     /// For JoinGroup: the session timeout and the rebalance timeout.
     pub(crate) group_timeouts_ms: Option<(i32, i32)>,
+    /// It is an EndTxn that aborts.
+    pub(crate) is_abort: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,6 +132,8 @@ pub(crate) enum Outcome {
 /// One attempt to write a batch.
 #[derive(Debug)]
 pub(crate) struct Send {
+    /// None for the feed.
+    pub(crate) exchange: Option<usize>,
     pub(crate) client: usize,
     pub(crate) partition: Partition,
     pub(crate) acks: i16,
@@ -151,6 +157,7 @@ pub(crate) struct Hashed {
 /// What one fetch returned from one partition.
 #[derive(Debug)]
 pub(crate) struct Read {
+    pub(crate) exchange: usize,
     pub(crate) client: usize,
     pub(crate) connection: u32,
     pub(crate) partition: Partition,
@@ -166,9 +173,12 @@ pub(crate) struct Read {
 
 #[derive(Debug)]
 pub(crate) struct Commit {
+    pub(crate) exchange: usize,
     pub(crate) client: usize,
     pub(crate) group: Arc<str>,
     pub(crate) offsets: Vec<(Partition, i64)>,
+    /// Without the generation or epoch of a member, the coordinator cannot refuse a zombie.
+    pub(crate) has_generation: bool,
     pub(crate) transaction: Option<usize>,
     pub(crate) sent: Time,
     pub(crate) outcome: Outcome,
@@ -199,6 +209,8 @@ pub(crate) struct Transaction {
     /// The indexes of its sends and commits that have succeeded.
     pub(crate) sends: Vec<usize>,
     pub(crate) commits: Vec<usize>,
+    /// The exchanges of its EndTxn requests.
+    pub(crate) ends: Vec<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

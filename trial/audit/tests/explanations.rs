@@ -23,3 +23,34 @@ fn a_loss_is_blamed_on_the_error_that_it_met_and_not_on_a_later_kill() {
         assert!(text.starts_with("missing-output") && text.contains("fault  at 0.0 s: deny"), "{text}");
     }
 }
+
+#[test]
+fn the_wire_shows_a_second_fetch_and_the_acks_that_were_sent() {
+    let mut session = Session::new();
+    session.acks = 1;
+    session.feed(&["a"]).fetch(0).produce("a", Acknowledged).kill().fetch(0).produce("a", Acknowledged).commit(1);
+    let facts = [
+        "at 0.0 s: shop in process 1 fetched it",
+        "at 0.0 s: shop in process 1 sent its output with acks=1, without idempotence: acknowledged",
+        "at 13.0 s: shop in process 2 fetched it again",
+        "at 13.0 s: shop in process 2 sent its output with acks=1, without idempotence: acknowledged",
+        "at 13.0 s: shop in process 2 committed past it: acknowledged",
+    ];
+    assert_eq!(session.judge(&["orders -> invoices: exactly-once"]).0.findings[0].wire, facts);
+}
+
+#[test]
+fn the_advice_leaves_out_what_the_application_does_already() {
+    let text = text(Session::new().feed(&["a"]).fetch(0).produce("a", Denied).commit(1), "at-least-once");
+    assert!(text.contains("the send had failed before the commit") && !text.contains("use acks=all"), "{text}");
+}
+
+#[test]
+fn an_unsupported_version_is_named_unless_it_asks_for_the_versions() {
+    let (mut tap, origin) = (audit::Tap::keeping(), audit::Origin { connection: 1, process: 1, broker: 1 });
+    for [key, version] in [[18, 99], [1, 2]] {
+        tap.request(origin, vec![0, key, 0, version, 0, 0, 0, 1, 0, 0].into(), model::Time::ZERO);
+    }
+    let notes = audit::Audit::new(tap.take_traffic().unwrap(), None, &[]).notes;
+    assert!(matches!(&notes[..], [note] if note.starts_with("a client sent version 2 of Fetch")), "{notes:?}");
+}

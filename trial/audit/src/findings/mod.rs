@@ -1,5 +1,6 @@
 //! What the application did wrong. Each check reports only what no correct application would show.
 
+pub(crate) mod explanation;
 pub(crate) mod pipelines;
 mod reads;
 pub(crate) mod sends;
@@ -20,6 +21,7 @@ use crate::logs::Logs;
 use crate::names::{counted, shown};
 use crate::tap::{PRODUCED_BYTES_MAX, REQUESTS_MAX};
 use crate::traffic::{Send, Traffic};
+use crate::trail::{Subject, Trail};
 
 /// The records that a finding names. It counts the others.
 const EXAMPLES_MAX: usize = 5;
@@ -83,6 +85,10 @@ pub struct Finding {
     /// When it first happened.
     #[serde(skip)]
     pub at: Time,
+    /// What the requests show about the first record, a sentence each.
+    pub wire: Vec<String>,
+    #[serde(skip)]
+    pub(crate) subject: Subject,
 }
 
 /// The verdict on an application.
@@ -140,6 +146,7 @@ impl Audit {
             }
         }
         notes.extend(stalls::long_waits(traffic));
+        notes.extend(traffic.unsupported_versions());
         audit
     }
 
@@ -165,7 +172,7 @@ impl Audit {
         }
         for baseline in &checks.baselines {
             let differences = baseline.differences(&logs.committed_records(traffic, &baseline.topic));
-            let instances = differences.into_iter().map(|text| Instance { at: logs.at, text, cause: Cause::None });
+            let instances = differences.into_iter().map(|text| Instance::new(logs.at, text, Cause::None));
             notes.push(format!("compared {} with the run without faults", baseline.subject()));
             findings.extend(finding(traffic, Kind::DifferentOutput, instances.collect(), |count| {
                 format!("{} has {} from the run without faults", baseline.topic, counted(count, "difference"))
@@ -184,7 +191,18 @@ impl Audit {
     /// Adds the finding that the user's check command has failed. `output` is the end of what it printed.
     pub fn fail_check(&mut self, what: String, output: Vec<String>) {
         let (kind, count, at) = (Kind::FailedCheck, output.len(), self.traffic.ended.unwrap_or(self.traffic.began));
-        self.findings.push(Finding { kind, what, examples: output, count, fault: None, fix: kind.fix(), at });
+        let (wire, subject) = Default::default();
+        self.findings.push(Finding {
+            kind,
+            what,
+            examples: output,
+            count,
+            fault: None,
+            fix: kind.fix(),
+            at,
+            wire,
+            subject,
+        });
     }
 
     /// True if there are no findings and no check was missed.
@@ -291,6 +309,14 @@ struct Instance {
     at: Time,
     text: String,
     cause: Cause,
+    subject: Subject,
+}
+
+impl Instance {
+    /// One that is not about a known record.
+    fn new(at: Time, text: String, cause: Cause) -> Instance {
+        Instance { at, text, cause, subject: Subject::default() }
+    }
 }
 
 /// None without instances. `what` gets their number. The fault is the one that caused the first instance.
@@ -302,6 +328,10 @@ fn finding(
 ) -> Option<Finding> {
     instances.sort_by_key(|instance| instance.at);
     let (&Instance { at, cause, .. }, count) = (instances.first()?, instances.len());
+    let subject = instances[0].subject.clone();
+    let trail = Trail::of(traffic, &subject);
+    let (wire, fix) =
+        (explanation::facts(traffic, &trail), explanation::advice(traffic, kind, &trail).unwrap_or(kind.fix()));
     let examples = instances.into_iter().take(EXAMPLES_MAX).map(|instance| instance.text).collect();
-    Some(Finding { kind, what: what(count), examples, count, fault: traffic.blame(cause), fix: kind.fix(), at })
+    Some(Finding { kind, what: what(count), examples, count, fault: traffic.blame(cause), fix, at, wire, subject })
 }

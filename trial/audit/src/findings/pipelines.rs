@@ -13,11 +13,13 @@ use crate::logs::{Logs, Records};
 use crate::names::{counted, shown};
 use crate::shares::SharedRecord;
 use crate::traffic::{Partition, Read, Send, Traffic};
+use crate::trail::Subject;
 
 /// A process that ends this soon after it has fetched a record may have lost it by that.
 const PROCESSING_MAX: Duration = Duration::from_secs(15);
 /// The places of one input's outputs that a finding lists.
 const PLACES_MAX: usize = 4;
+const SUBJECT_SENDS_MAX: usize = 12;
 const HOW_TO_MATCH: &str = "'by key', 'by header NAME', 'by field NAME' or 'by value'";
 
 #[derive(Default)]
@@ -194,6 +196,13 @@ impl<'a> Sends<'a> {
         Sends { traffic, by_id }
     }
 
+    /// An id that many inputs share can have any number of sends.
+    fn subject(&self, id: &Bytes, input: Place<'_>) -> Subject {
+        let sends = self.of(id);
+        Subject::written_by(&sends[sends.len().saturating_sub(SUBJECT_SENDS_MAX)..])
+            .read_at(input.partition, input.offset)
+    }
+
     fn of(&self, id: &Bytes) -> &[&'a Send] {
         self.by_id.get(id).map_or(&[], Vec::as_slice)
     }
@@ -240,6 +249,7 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             (None, Some(passed)) => Cause::Passed { client, from, passed, to: from + PROCESSING_MAX },
             (None, None) => Cause::Interrupted { client, from, to: from + PROCESSING_MAX },
         };
+        let subject = sends.subject(id, place);
         if let Some(records) = traffic.shares.get(&(group.clone(), partition.clone())) {
             let (record, ending) = (records.get(&offset), records.get(&offset).and_then(SharedRecord::ending));
             let how = ending.map_or("never delivered".into(), |(how, at)| format!("{how} at {}", traffic.clock(at)));
@@ -248,6 +258,7 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
                 at: ending.map_or(traffic.began, |(_, at)| at),
                 text: format!("{label}: {how} in share group {name}"),
                 cause: holder.map_or(Cause::None, |holder| interrupted(holder.client, holder.locked)),
+                subject,
             });
             continue;
         }
@@ -261,7 +272,7 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             (None, None) => Cause::None,
         };
         let text = format!("{label}: {when}; group {name} has committed {committed}");
-        lacking.missing.push(Instance { at: read.map_or(logs.at, |read| read.received), text, cause });
+        lacking.missing.push(Instance { at: read.map_or(logs.at, |read| read.received), text, cause, subject });
     }
     lacking
 }
@@ -284,7 +295,7 @@ fn duplicates(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>) -> Vec<Inst
             from: first.sent,
             to: at,
         });
-        Instance { at, text, cause }
+        Instance { at, text, cause, subject: sends.subject(id, input) }
     };
     matched.duplicates().map(describe).collect()
 }
@@ -306,7 +317,7 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
         let Place { partition, offset, .. } = places[0];
         let text = format!("{} {} at offset {offset} of {partition}", matched.pipeline.output_id, shown(id));
         let at = sends.of(id).first().map_or(logs.at, |send| send.sent);
-        Instance { at, text, cause: Cause::At(at) }
+        Instance { at, text, cause: Cause::At(at), subject: Subject::written_by(sends.of(id)) }
     };
     orphans.into_iter().map(describe).collect()
 }

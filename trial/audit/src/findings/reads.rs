@@ -40,7 +40,7 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
                         shown(group.as_bytes())
                     );
                     let cause = Cause::Interrupted { client: before.client, from: before.received, to: read.sent };
-                    instances.entry((partition, *offset)).or_insert(Instance { at: read.sent, text, cause });
+                    instances.entry((partition, *offset)).or_insert(Instance::new(read.sent, text, cause));
                 }
                 if next <= read.offsets.end {
                     (next, before) = (read.offsets.end, read);
@@ -94,7 +94,7 @@ pub(super) fn after_revocation(traffic: &Traffic) -> Option<Finding> {
                 "{client} lost {partition} at {lost}, and fetched from it {} times until {last}",
                 fetches.len()
             );
-            instances.insert((read.client, partition), Instance { at: *since, text, cause: Cause::At(*since) });
+            instances.insert((read.client, partition), Instance::new(*since, text, Cause::At(*since)));
         }
     }
     finding(traffic, Kind::ReadAfterRevocation, instances.into_values().collect(), |count| {

@@ -14,6 +14,7 @@ use crate::expectation::Guarantee;
 use crate::logs::Logs;
 use crate::names::{counted, error_name, shown};
 use crate::traffic::{Hashed, Outcome, Partition, Send, Traffic};
+use crate::trail::Subject;
 
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 
@@ -117,7 +118,10 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks, notes: &mut
             match is_exactly_once.get(topic) {
                 Some(false) => {}
                 None if !checks.is_empty() => *harmless.entry(topic).or_insert(0) += 1,
-                Some(true) | None => duplicates.push(describe(traffic, failed, &fate)),
+                Some(true) | None => {
+                    let subject = Subject::written_by(&attempts.iter().map(|one| one.send).collect::<Vec<_>>());
+                    duplicates.push(Instance { subject, ..describe(traffic, failed, &fate) });
+                }
             }
         }
         let place = by_time().find(|place| *place.partition == first.send.partition);
@@ -246,6 +250,7 @@ fn describe(traffic: &Traffic, Attempt { send, record, .. }: Attempt<'_>, fate: 
     let (label, client) = (record.label(), &traffic.clients[send.client]);
     Instance {
         at,
+        subject: Subject::written_by(&[send]),
         text: format!("{label} to {} from {client} at {}: {fate}", send.partition, traffic.clock(send.sent)),
         // The leader that loses an acknowledged record was cut off when it wrote it, or crashed just after.
         cause: if send.outcome.is_success() {

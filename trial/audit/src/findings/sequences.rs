@@ -7,6 +7,7 @@ use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::names::counted;
 use crate::traffic::{Send, Traffic};
+use crate::trail::Subject;
 
 /// The attempts that share their sequence numbers, where they do not all have the same records.
 pub(crate) fn conflicts(traffic: &Traffic) -> impl Iterator<Item = Vec<&Send>> {
@@ -38,7 +39,9 @@ pub(super) fn reused(traffic: &Traffic, stored: impl Fn(&Send, i64) -> Option<u6
                     traffic.clock(send.sent)
                 );
                 let cause = Cause::Interrupted { client: send.client, from: sends[0].sent, to: send.sent };
-                instances.insert((&send.partition, offset, record.hash), Instance { at: send.sent, text, cause });
+                let subject = Subject::written_by(&[sends[0], send]);
+                instances
+                    .insert((&send.partition, offset, record.hash), Instance { at: send.sent, text, cause, subject });
             }
         }
     }

@@ -27,7 +27,7 @@ pub(super) fn expired_locks(traffic: &Traffic) -> Option<Finding> {
                     let text = format!(
                         "offset {offset} of {partition}: {client} held it for {held:.1} s, with a lock of {lock:.1} s"
                     );
-                    (!is_excused).then_some(Instance { at, text, cause: Cause::None })
+                    (!is_excused).then_some(Instance::new(at, text, Cause::None))
                 },
             ));
         }

@@ -113,7 +113,7 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, advanced, .. }
             .unwrap_or(traffic.began);
         let mut states: Vec<String> = by_client.values().filter_map(|all| state(traffic, all, end)).collect();
         states.extend(states.is_empty().then(|| "no process of the application had a connection".into()));
-        instances.extend(states.into_iter().map(|text| Instance { at, text, cause: Cause::At(at + STOPPING) }));
+        instances.extend(states.into_iter().map(|text| Instance::new(at, text, Cause::At(at + STOPPING))));
     }
     finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))
 }
@@ -148,11 +148,7 @@ pub(super) fn long_waits(traffic: &Traffic) -> Vec<String> {
 fn waiting(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<Instance> {
     let is_open = |one: &&&Exchange| one.outcome == Outcome::Waiting || one.outcome.at().is_some_and(|at| end < at);
     let oldest = exchanges.iter().find(is_open).filter(|oldest| oldest.sent + long_wait(oldest) <= end)?;
-    Some(Instance {
-        at: oldest.sent,
-        text: describe(traffic, oldest, end.since(oldest.sent)),
-        cause: Cause::At(oldest.sent),
-    })
+    Some(Instance::new(oldest.sent, describe(traffic, oldest, end.since(oldest.sent)), Cause::At(oldest.sent)))
 }
 
 /// kafka-go lets a fetch wait for ten seconds by default.

@@ -35,7 +35,7 @@ pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Fi
         match traffic.gone_early(transaction.client).filter(is_early) {
             Some(_) => notes.push(format!("a process that ended left a transaction to its timeout: {text}")),
             None if was_held_up => notes.push(format!("a fault has made a transaction time out: {text}")),
-            None => instances.push(Instance { at: transaction.began, text, cause: Cause::At(transaction.began) }),
+            None => instances.push(Instance::new(began, text, Cause::At(began))),
         }
     }
     finding(traffic, Kind::OpenTransaction, instances, |count| {

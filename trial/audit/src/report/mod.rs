@@ -27,6 +27,9 @@ pub fn text(audit: &Audit) -> String {
         if finding.examples.len() < finding.count {
             let _ = writeln!(text, "    and {} more", finding.count - finding.examples.len());
         }
+        for fact in &finding.wire {
+            let _ = writeln!(text, "  wire   {fact}");
+        }
         let _ = writeln!(text, "  fault  {}\n  fix    {}", fault(audit, finding), finding.fix);
     }
     for missed in &audit.missed {

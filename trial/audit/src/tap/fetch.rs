@@ -49,6 +49,7 @@ impl Tap {
                     continue;
                 };
                 let mut read = Read {
+                    exchange: received.pending.exchange,
                     client: received.pending.client,
                     connection,
                     partition,

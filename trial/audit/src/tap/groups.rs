@@ -65,7 +65,21 @@ impl Tap {
         };
         if let Some(traffic) = self.kept() {
             pending.commit = Some(traffic.commits.len());
-            traffic.commits.push(Commit { client, group, offsets, transaction, sent, outcome: Outcome::Waiting });
+            let has_generation = match &pending.request {
+                Request::TxnOffsetCommit(request) => 0 <= request.generation_id,
+                Request::OffsetCommit(request) => 0 <= request.generation_id_or_member_epoch,
+                _ => false,
+            };
+            traffic.commits.push(Commit {
+                client,
+                group,
+                offsets,
+                has_generation,
+                exchange: pending.exchange,
+                transaction,
+                sent,
+                outcome: Outcome::Waiting,
+            });
         }
     }
 

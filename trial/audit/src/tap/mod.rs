@@ -1,5 +1,6 @@
 //! Decodes the frames that pass the gateway into [`Traffic`]. It only observes: what it cannot decode, it ignores.
 
+mod errors;
 mod fetch;
 mod groups;
 mod produce;
@@ -13,13 +14,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::Time;
 use model::streams::Topology;
-use protocol::messages::{
-    AnyRequest, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, ShareGroupHeartbeatRequest, TopicName,
-    Uuid,
-};
+use protocol::messages::{AnyRequest, DeleteTopicsRequest, MetadataRequest, TopicName, Uuid};
 use protocol::wire::Key;
 use protocol::wire::{Request, decode_request};
-use protocol::{correlation_id, decode_response};
+use protocol::{RequestError, correlation_id, decode_response};
 
 use self::transactions::Producer;
 use crate::names::shown;
@@ -131,7 +129,7 @@ impl Tap {
     /// A client sent this frame, which is without its length.
     pub fn request(&mut self, origin: Origin, frame: Bytes, now: Time) -> Option<Observed> {
         let bytes = frame.len();
-        let (header, request) = decode_request(frame).ok()?;
+        let (header, request) = decode_request(frame).inspect_err(|error| self.note_unsupported(error)).ok()?;
         let api = protocol::wire::api(header.api_key)?.key;
         self.produced_bytes += if api == Key::Produce { bytes } else { 0 };
         self.limit();
@@ -174,6 +172,7 @@ impl Tap {
                 sent: now,
                 outcome,
                 group_timeouts_ms,
+                is_abort: matches!(&pending.request, Request::EndTxn(end) if !end.committed),
             });
         }
         match api {
@@ -219,16 +218,10 @@ impl Tap {
             Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) => self.committed(&response),
             Request::ShareFetch(request) => self.share_fetched(request, &response),
             Request::ShareAcknowledge(_) => share::acknowledge_error(&response),
-            Request::ShareGroupHeartbeat(_) => {
-                response.decode::<ShareGroupHeartbeatRequest>().map(|all| all.error_code)
-            }
             Request::InitProducerId(request) => self.initialized(request, &response),
             Request::EndTxn(request) => self.transaction_ended(request, &response),
             Request::Metadata(_) => self.learn_topics(&response),
-            Request::FindCoordinator(_) => response.decode::<FindCoordinatorRequest>().map(|found| {
-                first_error(found.coordinators.iter().map(|one| one.error_code).chain([found.error_code]))
-            }),
-            _ => self.membership(&response),
+            _ => errors::first(&response).or_else(|| self.membership(&response)),
         };
         if let Some(traffic) = self.kept() {
             traffic.exchanges[pending.exchange].outcome = Outcome::Responded { at: now, error: error.unwrap_or(0) };
@@ -247,6 +240,15 @@ impl Tap {
             traffic.exchanges[pending.exchange].outcome = outcome;
             traffic.sends[pending.sends].iter_mut().for_each(|send| send.outcome = outcome);
             pending.commit.into_iter().for_each(|commit| traffic.commits[commit].outcome = outcome);
+        }
+    }
+
+    /// A client may try any version of ApiVersions, to learn the others.
+    fn note_unsupported(&mut self, error: &RequestError) {
+        if let (RequestError::UnsupportedVersion { header }, Some(traffic)) = (error, self.kept())
+            && protocol::wire::api(header.api_key).is_some_and(|api| api.key != Key::ApiVersions)
+        {
+            traffic.unsupported.entry(header.api_key).or_insert(header.version);
         }
     }
 

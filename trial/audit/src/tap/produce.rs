@@ -28,6 +28,7 @@ impl Tap {
             if offset.is_some() { Outcome::Responded { at: now, error: 0 } } else { Outcome::Disconnected { at: now } };
         let records = vec![Hashed::new(record)];
         traffic.sends.push(Send {
+            exchange: None,
             client,
             partition,
             acks: -1,
@@ -56,6 +57,7 @@ impl Tap {
                 let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
                 let producer = id.map(|id| (id.as_str().into(), header.producer_id, header.producer_epoch));
                 let send = Send {
+                    exchange: Some(pending.exchange),
                     client,
                     partition: Partition { topic: topic.clone(), index: data.index },
                     acks,

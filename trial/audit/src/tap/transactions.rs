@@ -36,6 +36,7 @@ impl Tap {
             is_aborting: false,
             sends: Vec::new(),
             commits: Vec::new(),
+            ends: Vec::new(),
         });
         self.transactions.insert(producer, index);
         Some(index)
@@ -47,6 +48,7 @@ impl Tap {
             *self.unanswered_ends.entry(producer_of(request)).or_default() += 1;
         }
         let Some(transaction) = self.ended_by(request) else { return };
+        transaction.ends.push(pending.exchange);
         match (transaction.state, request.committed) {
             (TransactionState::Open, true) => transaction.state = TransactionState::Committing,
             (TransactionState::Open, false) => {

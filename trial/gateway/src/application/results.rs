@@ -83,8 +83,9 @@ impl Run {
         // Once the application has failed by itself, whatever else it left undone says nothing.
         let failures = application.failure.as_ref().map_or_else(|| judged.failures(), |failure| format!("{failure}\n"));
         let of_audit = audit.filter(|_| failures.is_empty()).map(report::text);
-        let notes =
-            of_audit.into_iter().chain(application.notes.iter().map(|note| format!("note: {note}\n"))).collect();
+        let unsupported = audit.filter(|_| application.failure.is_some()).map(|all| all.traffic.unsupported_versions());
+        let own = unsupported.into_iter().flatten().chain(application.notes.iter().cloned());
+        let notes = of_audit.into_iter().chain(own.map(|note| format!("note: {note}\n"))).collect();
         let began = audit.map(|audit| audit.traffic.began).unwrap_or_default();
         let scheduled = |fault: &InjectedFault| {
             let at = Duration::from_millis(fault.armed.since(began).as_millis() as u64 / 100 * 100);

@@ -1,0 +1,132 @@
+//! What the wire shows about the first record of a finding, and advice that fits what the application does already.
+
+use super::Kind;
+use crate::names::error_name;
+use crate::traffic::{Outcome, Send, Traffic, TransactionState};
+use crate::trail::Trail;
+
+/// Of each kind of request: the first ones and the last.
+const FACTS_MAX: usize = 3;
+
+/// A sentence each, in the order of their times.
+pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
+    let mut facts = Vec::new();
+    for (index, read) in few(&trail.reads).enumerate() {
+        facts.push((read.received, read.client, format!("fetched it{}", if index == 0 { "" } else { " again" })));
+    }
+    for send in few(&trail.sends) {
+        let what = if trail.input.is_some() { "its output" } else { "it" };
+        let (how, result) = (settings(traffic, send), result(traffic, send.outcome, send.transaction));
+        facts.push((send.sent, send.client, format!("sent {what} {how}: {result}")));
+    }
+    for commit in few(&trail.commits) {
+        let how = match (commit.transaction, commit.has_generation) {
+            (Some(_), true) => " in a transaction",
+            (Some(_), false) => " in a transaction, without its group's generation",
+            (None, _) if uses_transactions(traffic, commit.client) => " outside its transactions",
+            (None, _) => "",
+        };
+        let result = result(traffic, commit.outcome, commit.transaction);
+        facts.push((commit.sent, commit.client, format!("committed past it{how}: {result}")));
+    }
+    facts.sort_by_key(|(at, ..)| *at);
+    let each = facts
+        .into_iter()
+        .map(|(at, client, text)| format!("at {}: {} {text}", traffic.clock(at), traffic.clients[client]));
+    each.chain((trail.sends.is_empty() && !trail.reads.is_empty()).then(|| "no request had an output for it".into()))
+        .collect()
+}
+
+fn few<T>(all: &[T]) -> impl Iterator<Item = &T> {
+    all.iter().take(FACTS_MAX - 1).chain(all.iter().skip(FACTS_MAX - 1).next_back())
+}
+
+/// Such as "with acks=1, without idempotence".
+pub(crate) fn settings(traffic: &Traffic, send: &Send) -> String {
+    let acks = if send.acks == -1 { "all".into() } else { send.acks.to_string() };
+    match (send.transaction, send.sequence) {
+        (Some(_), _) => "in a transaction".into(),
+        _ if uses_transactions(traffic, send.client) => format!("with acks={acks}, outside its transactions"),
+        (None, Some(_)) => format!("with acks={acks} and idempotence"),
+        (None, None) => format!("with acks={acks}, without idempotence"),
+    }
+}
+
+fn result(traffic: &Traffic, outcome: Outcome, transaction: Option<usize>) -> String {
+    match (outcome, transaction.map(|index| traffic.transactions[index].state)) {
+        (Outcome::Responded { error: 0, .. }, None) => "acknowledged",
+        (Outcome::Responded { error: 0, .. }, Some(TransactionState::Committed { .. })) => "committed",
+        (Outcome::Responded { error: 0, .. }, Some(TransactionState::Aborted { .. })) => "aborted",
+        (Outcome::Responded { error: 0, .. }, Some(TransactionState::Committing)) => "its commit was not acknowledged",
+        (Outcome::Responded { error: 0, .. }, Some(TransactionState::Open)) => "left open",
+        (Outcome::Responded { error, .. }, _) => return error_name(error),
+        (Outcome::Disconnected { .. }, _) => "the connection closed",
+        (Outcome::Waiting | Outcome::NoResponse, _) => "no response",
+    }
+    .into()
+}
+
+fn uses_transactions(traffic: &Traffic, client: usize) -> bool {
+    traffic.positions.transactional_ids.contains_key(&traffic.clients[client].process)
+}
+
+/// None if the usual advice fits.
+pub(super) fn advice(
+    traffic: &Traffic,
+    kind: Kind,
+    Trail { reads, sends, commits, .. }: &Trail<'_>,
+) -> Option<&'static str> {
+    let (first, last) = (sends.first()?, sends.last()?);
+    let is_transactional = sends.iter().all(|send| send.transaction.is_some());
+    let has_plain_commit = commits.is_empty() || commits.iter().any(|commit| commit.transaction.is_none());
+    let knew_of_failure = last.outcome.is_failure() && commits.iter().all(|one| last.outcome.at() <= Some(one.sent));
+    Some(match kind {
+        Kind::MissingOutput | Kind::UnprocessedJob if last.acks != -1 && !last.outcome.is_failure() => {
+            Kind::LostAfterAck.fix()
+        }
+        Kind::MissingOutput | Kind::DuplicateOutput if is_transactional && has_plain_commit => {
+            "send the offsets to the transaction that has the output, and turn off enable.auto.commit"
+        }
+        Kind::MissingOutput if is_transactional => {
+            "abort a transaction in which a send has failed, and after an abort seek back to the committed offsets"
+        }
+        Kind::MissingOutput if knew_of_failure => {
+            "the send had failed before the commit: check its result, and retry it or stop without committing"
+        }
+        Kind::DuplicateOutput if is_transactional && commits.iter().any(|commit| !commit.has_generation) => {
+            "give each transaction the consumer's current group metadata, so that the coordinator refuses a process that \
+             has lost its partitions"
+        }
+        Kind::DuplicateOutput if is_transactional => {
+            "output and offsets share a transaction already: abort it when partitions are revoked, read the offsets with \
+             isolation.level=read_committed, and repeat a commit whose result is unknown instead of its work"
+        }
+        Kind::DuplicateOutput if uses_transactions(traffic, first.client) => {
+            "write the output with the transactional producer, in the transaction that has its offsets"
+        }
+        Kind::RetryDuplicate if first.sequence.is_some() => {
+            "idempotence covers only the producer's own retries: raise delivery.timeout.ms, and do not send again"
+        }
+        Kind::DuplicateOutput if reads.len() == 1 && first.outcome.is_failure() && first.sequence.is_none() => {
+            "set enable.idempotence=true; to survive a crash too, write the output and the offsets in one transaction"
+        }
+        Kind::LostSend if last.acks == -1 => {
+            "leave retries on, check the result of every send, and flush the producer before exiting"
+        }
+        _ => return None,
+    })
+}
+
+impl Traffic {
+    /// A sentence for each API of which a client has sent a version that the brokers do not serve.
+    pub fn unsupported_versions(&self) -> impl Iterator<Item = String> {
+        self.unsupported.iter().filter_map(|(key, version)| {
+            let api = protocol::wire::api(*key)?;
+            Some(format!(
+                "a client sent version {version} of {:?}, and the brokers serve {} to {}; upgrade it, or let it \
+                 negotiate its versions",
+                api.key, api.min, api.max
+            ))
+        })
+    }
+}
