@@ -9,7 +9,7 @@ use protocol::records::Record;
 use serde::{Deserialize, Serialize};
 
 const EXAMPLE: &str = "write 'orders -> invoices: exactly-once' or 'at-least-once', optionally followed by \
-                       'times 0..1', and by 'by header NAME', 'by field NAME' or 'by value'";
+                       'times 0..1', by 'by header NAME', 'by field NAME' or 'by value', and by 'in order'";
 
 /// A pipeline with one output record for each input record, in one topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +37,8 @@ pub struct Pipeline {
     pub(crate) times: RangeInclusive<usize>,
     pub(crate) input_id: Id,
     pub(crate) output_id: Id,
+    /// Inputs with the same key must have their outputs in the same order.
+    pub(crate) is_ordered: bool,
 }
 
 /// The delivery semantics expected of a pipeline.
@@ -139,6 +141,8 @@ impl FromStr for Pipeline {
         }
         let input = outputs.remove(0);
         let words: Vec<&str> = rest.split_whitespace().collect();
+        let ordered = words.strip_suffix(&["in", "order"]);
+        let (words, is_ordered) = (ordered.unwrap_or(&words), ordered.is_some());
         let (guarantee, rest) = match words.split_first().unwrap_or((&"", &[])) {
             (&"exactly-once", rest) => (Guarantee::ExactlyOnce, rest),
             (&"at-least-once", rest) => (Guarantee::AtLeastOnce, rest),
@@ -162,7 +166,7 @@ impl FromStr for Pipeline {
             ["as", id @ ..] => Id::parse(id).filter(|(_, rest)| rest.is_empty()).ok_or_else(unexpected)?.0,
             _ => return Err(unexpected()),
         };
-        Ok(Pipeline { input, outputs, guarantee, times, input_id, output_id })
+        Ok(Pipeline { input, outputs, guarantee, times, input_id, output_id, is_ordered })
     }
 }
 
@@ -170,12 +174,12 @@ impl FromStr for Expectation {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Expectation, String> {
-        let Pipeline { input, outputs, guarantee, times, input_id, output_id } = text.parse()?;
-        match (&outputs[..], times == (1..=1) && input_id == output_id, input_id) {
+        let Pipeline { input, outputs, guarantee, times, input_id, output_id, is_ordered } = text.parse()?;
+        match (&outputs[..], times == (1..=1) && input_id == output_id && !is_ordered, input_id) {
             ([output], true, Id::Part(matching)) => {
                 Ok(Expectation { input, output: output.clone(), guarantee, matching })
             }
-            _ => Err("several outputs, 'times', 'as' and 'by value' need an Pipeline".into()),
+            _ => Err("several outputs, 'times', 'as', 'by value' and 'in order' need a Pipeline".into()),
         }
     }
 }
@@ -183,7 +187,7 @@ impl FromStr for Expectation {
 impl From<Expectation> for Pipeline {
     fn from(Expectation { input, output, guarantee, matching }: Expectation) -> Pipeline {
         let (input_id, output_id) = (Id::Part(matching.clone()), Id::Part(matching));
-        Pipeline { input, outputs: vec![output], guarantee, times: 1..=1, input_id, output_id }
+        Pipeline { input, outputs: vec![output], guarantee, times: 1..=1, input_id, output_id, is_ordered: false }
     }
 }
 
@@ -201,7 +205,8 @@ impl fmt::Display for Pipeline {
             (Id::Part(Matching::Key), Id::Part(Matching::Key)) => Ok(()),
             (input, output) if input == output => write!(f, " by {input}"),
             (input, output) => write!(f, " by {input} as {output}"),
-        }
+        }?;
+        f.write_str(if self.is_ordered { " in order" } else { "" })
     }
 }
 

@@ -32,6 +32,16 @@ fn the_number_of_outputs_must_be_in_the_declared_range() {
 }
 
 #[test]
+fn the_first_outputs_of_a_key_must_keep_their_order_if_that_is_declared() {
+    let pipeline = ["orders -> invoices: at-least-once by value in order"];
+    let findings = |invoices| billing(&["a=1", "b=2", "a=3"], invoices).findings(&pipeline);
+    assert_eq!(findings(&["b=2", "a=1", "a=3", "a=1", "a=3"]), NONE);
+    assert_eq!(findings(&["a=3", "a=1", "b=2", "a=3"]), ["reordered-output"]);
+    let (unique_keys, _) = billing(&["a=1", "b=2"], &["a=1", "b=2"]).judge(&pipeline);
+    assert!(unique_keys.missed.concat().contains("whose keys repeat"));
+}
+
+#[test]
 fn a_record_that_failed_may_go_to_a_dead_letter_topic_instead() {
     let with_dead_letter = |pipeline| {
         let mut session = billing(&["a", "b"], &["a"]);
@@ -96,7 +106,7 @@ fn outputs_are_compared_with_those_of_a_run_without_faults() {
 fn declarations_round_trip() {
     for text in [
         "a -> b | c: exactly-once times 0..1",
-        "a -> b: at-least-once times 2.. by value",
+        "a -> b: at-least-once times 2.. by value in order",
         "a -> b: exactly-once times 3 by key as header id",
     ] {
         assert_eq!(text.parse::<Pipeline>().unwrap().to_string(), text);

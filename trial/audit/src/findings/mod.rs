@@ -63,6 +63,8 @@ pub enum Kind {
     FailedCheck,
     /// The client gave two batches the same sequence number.
     ReusedSequence,
+    /// Inputs with the same key have their outputs in another order.
+    ReorderedOutput,
 }
 
 /// A problem in the application, with examples and a suggested fix.
@@ -159,6 +161,7 @@ impl Audit {
                     findings.extend(judged.findings);
                     backlog.unprocessed.extend(judged.unprocessed);
                     notes.extend(judged.note);
+                    missed.extend(judged.missed);
                 }
                 Err(reason) => missed.push(format!("'{pipeline}' was not checked: {reason}")),
             }
@@ -231,6 +234,7 @@ impl Kind {
             Kind::DifferentOutput => "different-output",
             Kind::FailedCheck => "failed-check",
             Kind::ReusedSequence => "reused-sequence",
+            Kind::ReorderedOutput => "reordered-output",
         }
     }
 
@@ -291,6 +295,10 @@ impl Kind {
                 "make each write idempotent, and commit an offset only after its record's effects are durable"
             }
             Kind::ReusedSequence => "this is a bug of the client library: upgrade it, or send one batch at a time",
+            Kind::ReorderedOutput => {
+                "process the records of a key one after another, keep that key, set enable.idempotence=true, and write \
+                 nothing more after a send has failed"
+            }
             Kind::Stall => {
                 "check that the application survives errors and keeps polling, and lower the timeout that it waits for"
             }

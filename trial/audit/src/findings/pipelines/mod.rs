@@ -1,5 +1,7 @@
 //! Compares the output of a declared pipeline with its input, in both directions.
 
+mod order;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -28,6 +30,8 @@ pub(super) struct Judged {
     /// Says how much input has no output and may still get one.
     pub(super) unprocessed: Option<String>,
     pub(super) note: Option<String>,
+    /// Why its order was not checked.
+    pub(super) missed: Option<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -35,6 +39,7 @@ pub(crate) struct Place<'a> {
     partition: &'a Partition,
     offset: i64,
     hash: u64,
+    key: Option<&'a Bytes>,
 }
 
 /// The places of the records with each id.
@@ -121,7 +126,7 @@ fn by_id<'a>(
                      name what input and output share with {HOW_TO_MATCH}"
             )
         })?;
-        by_id.entry(id).or_default().push(Place { partition, offset, hash: one.hash });
+        by_id.entry(id).or_default().push(Place { partition, offset, hash: one.hash, key: one.record.key.as_ref() });
     }
     Ok(by_id)
 }
@@ -176,6 +181,11 @@ pub(super) fn judge(
         }),
     ];
     judged.findings = findings.into_iter().flatten().collect();
+    match pipeline.is_ordered.then(|| order::judge(&sends, &matched)) {
+        Some(Ok(finding)) => judged.findings.extend(finding),
+        Some(Err(reason)) => judged.missed = Some(format!("the order of '{pipeline}' was not checked: {reason}")),
+        None => {}
+    }
     Ok(judged)
 }
 
