@@ -103,6 +103,11 @@ impl Pipeline {
         std::iter::once(&self.input).chain(&self.outputs).map(String::as_str)
     }
 
+    /// Whether it demands the order within a key.
+    pub fn is_ordered(&self) -> bool {
+        self.is_ordered
+    }
+
     pub(crate) fn writes(&self, topic: &str) -> bool {
         self.outputs.iter().any(|output| output == topic)
     }

@@ -25,6 +25,7 @@ mod shrink;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod simulated;
 mod time;
+mod untested;
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod simulated {

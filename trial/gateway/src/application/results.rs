@@ -14,6 +14,7 @@ use super::explore::Exploration;
 use super::processes::Report;
 use super::repeat::{COSTS_FILE, Date, Repeated, SavedCosts, other_name};
 use super::simulated::Costs;
+use super::untested::untested;
 use super::{Options, TimeMode};
 use crate::serve::{Judged, Plan, Recorded, ScheduledFault, Venue};
 use runner::driver::quoted;
@@ -65,6 +66,7 @@ pub(super) struct Run {
     failures: String,
     notes: String,
     inexact: Option<String>,
+    untested: Vec<&'static str>,
     /// The commands that run the application again, and that replay this run. A real cluster does not replay.
     again: String,
     replay: Option<String>,
@@ -99,6 +101,8 @@ impl Run {
         json["simulated_seconds"] = json!(application.simulated_time.map(|time| time.as_secs_f64()));
         json["cluster"] = json!(judged.finished.run.disappointments());
         json["inexact"] = json!(application.inexact);
+        let untested = audit.map(|audit| untested(plan, &audit.traffic)).unwrap_or_default();
+        json["untested"] = json!(untested);
         let ports: Vec<_> = venue.ports().iter().map(u16::to_string).collect();
         let exact = [
             ("--date", Date(venue.epoch).to_string()),
@@ -135,6 +139,7 @@ impl Run {
             failures,
             notes,
             inexact: application.inexact,
+            untested,
             again: plan
                 .test
                 .as_ref()
@@ -255,7 +260,11 @@ impl Results {
         let covered = self.exploration.as_ref().map_or(String::new(), |all| all.text(self.runs.len()));
         match self.failed() {
             Some(failed) => format!("\n{covered}{}junit     {}\n", failed.pointers(), self.junit.display()),
-            None => format!("\n{covered}No findings. {}\n", report::LIMITS),
+            None => {
+                let untested = self.runs.iter().take(1).flat_map(|run| &run.untested);
+                let untested: String = untested.map(|text| format!("untested  {text}\n")).collect();
+                format!("\n{covered}No findings. {}\n{untested}", report::LIMITS)
+            }
         }
     }
 
