@@ -24,6 +24,7 @@ pub(crate) mod shell;
 mod shrink;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod simulated;
+mod status;
 mod time;
 mod untested;
 
@@ -136,13 +137,14 @@ impl Test {
         let _running = self.running.read();
         let (runner, plan) = Runner::new(&self.options, &self.is_interrupted, say)?;
         // In simulated time a thread collects all its children, and the caller's may have others.
-        std::thread::scope(|scope| {
+        let results = std::thread::scope(|scope| {
             scope.spawn(|| runner.run_all(plan)).join().unwrap_or_else(|panic| resume_unwind(panic))
-        })
+        });
+        runner.check_interruption().and(results)
     }
 
-    /// Makes [`Test::run`] return an error, and waits until it has killed its processes. They have process groups of
-    /// their own, so ctrl-c does not reach them.
+    /// Makes [`Test::run`] return an error, and waits until it has killed its processes and saved what it has.
+    /// The processes have groups of their own, so ctrl-c does not reach them.
     pub fn interrupt(&self) {
         self.is_interrupted.store(true, Ordering::SeqCst);
         let _all_are_killed = self.running.write();
@@ -264,7 +266,7 @@ impl<'a> Runner<'a> {
             let jobs: Vec<_> = (0..self.options.jobs.min(count)).map(|_| scope.spawn(work)).collect();
             jobs.into_iter().try_for_each(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic)))
         })?;
-        self.check_interruption().map(|()| runs.into_inner().into_values().collect())
+        Ok(runs.into_inner().into_values().collect())
     }
 
     fn check_interruption(&self) -> miette::Result<()> {

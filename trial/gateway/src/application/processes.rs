@@ -14,6 +14,7 @@ use super::machine::Machine;
 use super::owners::Owners;
 use super::shell::{Environment, last_lines};
 use super::simulated::Costs;
+use super::status::Status;
 use super::{Options, Service};
 use crate::serve::Signal;
 
@@ -31,6 +32,7 @@ pub(super) struct Application<'a> {
     is_service: bool,
     is_batch: bool,
     owners: Owners,
+    status: &'a Status,
     phase: Phase,
     /// Its machine sleeps, so nothing starts or resumes.
     is_suspended: bool,
@@ -85,7 +87,7 @@ struct Copy<'a> {
 }
 
 impl<'a> Application<'a> {
-    pub(super) fn new(options: &'a Options, environment: &Environment, folder: &Path) -> Self {
+    pub(super) fn new(options: &'a Options, environment: &Environment, folder: &Path, status: &'a Status) -> Self {
         let each = options.services.iter().flat_map(|service| (1..=service.copies).map(move |own| (service, own)));
         let copies = (1..).zip(each).map(|(number, (service, own))| {
             let mut environment = environment.with(&service.env);
@@ -105,6 +107,7 @@ impl<'a> Application<'a> {
             is_service,
             is_batch: options.is_batch,
             owners,
+            status,
             phase: Phase::BeforeFaults,
             is_suspended: false,
             report: Report::default(),
@@ -137,6 +140,11 @@ impl<'a> Application<'a> {
 
     pub(super) fn obey(&mut self, signal: Signal, machine: &mut dyn Machine) {
         let now = machine.now();
+        match signal {
+            Signal::Waiting { what, .. } => self.status.waits_for(what),
+            Signal::Faulted => self.status.count_fault(),
+            _ => {}
+        }
         self.is_suspended = signal == Signal::Suspend || self.is_suspended && !matches!(signal, Signal::Wake { .. });
         self.phase = match (signal, self.phase) {
             (Signal::Stop, _) => Phase::Stopping,

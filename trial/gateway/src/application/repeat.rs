@@ -86,7 +86,7 @@ impl Runner<'_> {
 
     /// Finds out whether the run repeats, if that is of interest. Returns the run that counts: the second if only it fails.
     pub(super) fn check_repetition(&self, mut run: Run, plan: &Plan) -> miette::Result<Run> {
-        let Some(costs) = run.costs.take() else { return Ok(run) };
+        let Some(costs) = run.costs.take().filter(|_| self.check_interruption().is_ok()) else { return Ok(run) };
         let Some(saved) = self.saved_for(run.seed) else {
             let is_slow = REAL_PACE_MAX < run.paced;
             if self.options.runs_twice || run.has_failed() && !is_slow {
@@ -112,6 +112,9 @@ impl Runner<'_> {
             first.repeated = Some(Repeated::No);
             return results::clear(&folder).map(|()| first);
         };
+        if self.check_interruption().is_err() {
+            return Ok(first);
+        }
         let is_alike = first.has_failed() == second.has_failed() && second.has_finding(first.first_finding());
         let repeated = Repeated::of(is_alike, first.recording.is_some() && first.recording == second.recording);
         (first.repeated, second.repeated) = (Some(repeated), Some(repeated));

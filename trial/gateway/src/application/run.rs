@@ -15,10 +15,13 @@ use super::processes::{Application, Report};
 use super::repeat::Given;
 use super::results::{self, Run};
 use super::shell::{Environment, Shell, last_lines};
+use super::status::Status;
 use super::time::Attempt;
 use super::{Message, Runner, TimeMode, simulated};
 use crate::real::OpenCluster;
 use crate::serve::{Judged, Plan, Served, Site};
+
+const CONNECTING: &str = "the application to connect";
 
 /// How a run in simulated time starts.
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code, reason = "it never starts there"))]
@@ -35,6 +38,19 @@ impl Runner<'_> {
     /// Runs in the time that the plan says, as [`Runner::run`] describes.
     pub(super) fn attempt(
         &self,
+        seed: u64,
+        plan: &Plan,
+        folder: &Path,
+        given: Given,
+        baselines: Option<&mut Checks>,
+    ) -> miette::Result<Attempt<Run>> {
+        let say = |text: &str| (self.say)(Message::Progress(&format!("seed {seed}: {text}")));
+        Status::watch(say, |status| self.attempt_with(status, seed, plan, folder, given, baselines))
+    }
+
+    fn attempt_with(
+        &self,
+        status: &Status,
         seed: u64,
         plan: &Plan,
         folder: &Path,
@@ -66,8 +82,13 @@ impl Runner<'_> {
         // If a server did not start, its error says more than the application's would.
         cluster.take_if(|_| !served.is_running()).map(OpenCluster::close).transpose()?;
         let mut environment = self.environment(&served, seed, folder)?;
-        let application = Application::new(options, &environment, folder);
-        let set_up = || options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose();
+        let application = Application::new(options, &environment, folder, status);
+        status.waits_for(CONNECTING);
+        let set_up = || {
+            status.waits_for("the setup command");
+            let shell = options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose();
+            self.unless_interrupted(shell.inspect(|_| status.waits_for(CONNECTING)))
+        };
         // What the setup leaves running, such as a database, lives until the run has been checked.
         let (_setup, report) = match frontend {
             None => (set_up()?, run_in_real_time(application, &served, self.is_interrupted).map(Attempt::Done)),
@@ -83,25 +104,42 @@ impl Runner<'_> {
         if let Some(complaint) = served.pace().complaint().filter(|_| self.check_interruption().is_ok()) {
             warn(&format!("{complaint}; lower --jobs or the rate of the feed"));
         }
-        let (mut judged, report) = match (served.finish(), report?) {
+        if self.check_interruption().is_ok() {
+            status.waits_for("the topics to be read and checked");
+        }
+        let (mut judged, mut report) = match (served.finish(), report?) {
             (judged, Attempt::Done(report)) => (judged, report),
             (_, Attempt::NeedsRealTime(reason)) => return Ok(Attempt::NeedsRealTime(reason)),
         };
-        let logs = cluster.map(OpenCluster::close).transpose()?.unwrap_or_default();
+        let logs = self.unless_interrupted(cluster.map(OpenCluster::close).transpose())?.unwrap_or_default();
         if let Some(command) =
             options.check.as_deref().filter(|_| report.failure.is_none() && self.check_interruption().is_ok())
         {
-            self.check(command, &mut judged, &mut environment, folder)?;
+            self.unless_interrupted(self.check(command, &mut judged, &mut environment, folder))?;
+        }
+        if self.check_interruption().is_err() {
+            let (status, folder) = (status.text(), folder.display());
+            report.failure = Some(format!("the test was interrupted, {status}; its log and recording are in {folder}"));
+            // Work that is still under way would look lost.
+            if let Some(audit) = &mut judged.audit {
+                (audit.findings, audit.missed, audit.notes) =
+                    (Vec::new(), Vec::from_iter(report.failure.clone()), Vec::new());
+            }
         }
         if let (Some(checks), Some(audit), Some(logs)) = (baselines, &mut judged.audit, &judged.logs) {
             audit.missed.extend(checks.take_baselines(&audit.traffic, logs).err());
         }
         let run = Run::new(options, (seed, plan, folder, venue), &judged, report, started.elapsed());
-        match run.has_failed() && self.check_interruption().is_ok() {
+        match run.has_failed() {
             true => run.save(options, &judged).and_then(|()| logs.write(folder))?,
             false => results::clear(folder)?,
         }
-        self.check_interruption().map(|()| Attempt::Done(run))
+        Ok(Attempt::Done(run))
+    }
+
+    /// An interruption makes commands fail, and the run must still be saved.
+    fn unless_interrupted<T: Default>(&self, result: miette::Result<T>) -> miette::Result<T> {
+        result.or_else(|error| if self.check_interruption().is_err() { Ok(T::default()) } else { Err(error) })
     }
 
     fn environment(&self, served: &Served, seed: u64, folder: &Path) -> miette::Result<Environment> {

@@ -58,7 +58,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn attempt(&mut self, faults: Vec<ScheduledFault>) -> miette::Result<()> {
-        if self.deadline <= Instant::now() {
+        if self.deadline <= Instant::now() || self.runner.check_interruption().is_err() {
             return Ok(());
         }
         (self.runner.say)(Message::Progress(&format!(

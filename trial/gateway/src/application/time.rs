@@ -43,7 +43,11 @@ impl Runner<'_> {
         if self.has_simulated_time.load(Ordering::Relaxed) {
             let (simulated, is_repetition) = (Plan { has_simulated_time: true, ..plan.clone() }, given.costs.is_some());
             match self.attempt(seed, &simulated, folder, given, baselines.as_deref_mut())? {
-                Attempt::Done(run) if plan.needs_simulated_time() || is_repetition => return Ok(run),
+                Attempt::Done(run)
+                    if plan.needs_simulated_time() || is_repetition || self.check_interruption().is_err() =>
+                {
+                    return Ok(run);
+                }
                 Attempt::Done(run) => return self.compare_with_real_time(run, plan, baselines),
                 Attempt::NeedsRealTime(reason) if plan.needs_simulated_time() => {
                     let help = "leave out --long-faults, and the faults that move the application's clock";
@@ -77,6 +81,9 @@ impl Runner<'_> {
         let Some(reason) = doubt_about(&run) else { return Ok(run) };
         (self.say)(Message::Warning(&format!("seed {} runs again in real time, because {reason}", run.seed)));
         let mut real = self.run_in_real_time(run.seed, plan, &run.sibling_folder("real"), baselines)?;
+        if self.check_interruption().is_err() {
+            return Ok(run);
+        }
         // An application that could not start under the tracer has not been tested.
         if let Some(feature) = run.denied_at_start.filter(|_| run.findings.is_empty() && !real.has_exited) {
             let folder = run.folder.display();

@@ -132,6 +132,8 @@ pub enum Signal {
     Wake { skipped: Duration },
     /// Suspends the process with this number. Zero stands for that of the first copy.
     PauseProcess { process: u32, lasts: Duration },
+    /// From this time of the session on, the test waits for this, such as "the application to connect".
+    Waiting { since: model::Time, what: &'static str },
 }
 
 impl Signal {

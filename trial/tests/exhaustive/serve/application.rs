@@ -217,6 +217,28 @@ fn commands_get_the_address_in_arguments_and_variables_and_the_setup_comes_first
 }
 
 #[test]
+fn an_interrupted_test_keeps_its_files_and_says_what_it_was_waiting_for() {
+    let hangs = "'echo hanging; sleep 1000'";
+    for (file, log, awaited) in [
+        (format!("command = {hangs}"), "application-1.log", "the application to connect"),
+        (format!("command = 'true'\nsetup = {hangs}"), "setup.log", "the setup command"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut options = Options::parse("t.toml", &file, folder.path()).unwrap();
+        options.out = folder.path().into();
+        let (test, log) = (Test::new(options), format!("seed-1/{log}"));
+        let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap_or_default();
+        std::thread::scope(|scope| {
+            scope.spawn(|| assert!(test.run(&|_| {}).is_err()));
+            wait_for("hanging", || read(&log));
+            test.interrupt();
+        });
+        assert!(read("junit.xml").contains(&format!("interrupted, waiting for {awaited}")), "{}", read("junit.xml"));
+        assert!(read(&log).contains("hanging") && Recorded::is_in(&folder.path().join("seed-1")));
+    }
+}
+
+#[test]
 fn the_rust_functions_run_a_test_file_and_keep_a_recording() {
     let folder = tempfile::tempdir().unwrap();
     let mut options =

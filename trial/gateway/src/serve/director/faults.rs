@@ -39,6 +39,7 @@ impl Director<'_> {
         let generated = async {
             let result = self.inject_generated(end).await;
             self.wire.allowance.send_modify(Allowance::release_all);
+            self.announce("the end of the feed");
             result
         };
         let (scheduled, result) = join(scheduled, generated).await;
@@ -136,6 +137,7 @@ impl Director<'_> {
             self.hold_input(true).await;
         }
         if kind.needs_commit() || must_read_all {
+            self.announce("the application to commit before the next fault");
             // The successor would process again what an earlier fault has lost, and hide that.
             let mark = self.mark();
             self.wait(PATIENCE_MIN, |traffic| {
@@ -149,6 +151,7 @@ impl Director<'_> {
         let processes = self.with_traffic(Traffic::process_count);
         let has_successor = |traffic: &Traffic| processes < Some(traffic.process_count());
         let Planned { words, lasts, .. } = self.hit(kind, generator, stream).await.map_err(Halt::Missed)?;
+        self.announce("the end of a fault");
         match kind {
             Kind::Suspend => self.wait_until_awake().await,
             _ if kind.waits_for_timeout() => {
@@ -159,6 +162,7 @@ impl Director<'_> {
             }
             _ => self.world.sleep(lasts).await,
         }
+        self.announce("an output or a commit after the last fault");
         if kind.ends_process() {
             self.wait(SUCCESSOR_MAX, has_successor).await;
         }
@@ -199,6 +203,7 @@ impl Director<'_> {
         };
         if planned.waits_for_request {
             let id = self.inject(&planned.words).await?;
+            self.announce("the request that the next fault is aimed at");
             self.release_input();
             if !self.wait_patiently(self.patience(), || !self.is_armed(id)).await {
                 self.wire.lock().armed.retain(|armed| armed.id != id);

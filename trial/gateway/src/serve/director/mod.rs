@@ -96,6 +96,7 @@ impl Director<'_> {
         }
         let now = self.world.now();
         self.change_traffic(|traffic| traffic.ended = Some(now));
+        self.announce("the application to stop");
         self.link.signal(Signal::Stop);
         std::future::pending().await
     }
@@ -143,6 +144,7 @@ impl Director<'_> {
         if !self.wait(START_MAX, Traffic::has_clients).await {
             return false;
         }
+        self.announce("the application to begin fetching or writing");
         if self.plan.is_batch {
             // It need not fetch from an empty topic.
             self.change_traffic(|traffic| traffic.is_batch = true);
@@ -180,6 +182,7 @@ impl Director<'_> {
                 format!("the application neither fetched nor wrote a record after the fault '{}'", fault.words);
             self.state.remarks.lock().missed.push(reason);
         }
+        self.announce("the application to process and commit the rest of its input");
         self.world.sleep(HEALING).await;
         self.wait_patiently(self.test.drain_max.0, || self.with_traffic(is_over) != Some(false)).await;
     }

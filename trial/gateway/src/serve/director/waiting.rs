@@ -6,13 +6,20 @@ use audit::{Mark, Traffic, Usage, timeouts_end};
 use model::Time;
 
 use super::Director;
+use crate::serve::Signal;
 
 const POLL: Duration = Duration::from_millis(50);
 /// The least time that the application gets for a step, whatever `--drain` says: more than any default commit interval.
 pub(super) const PATIENCE_MIN: Duration = Duration::from_secs(40);
 
 impl Director<'_> {
+    /// Tells the user what the test waits for, if that takes long.
+    pub(super) fn announce(&self, what: &'static str) {
+        self.link.signal(Signal::Waiting { since: self.world.now(), what });
+    }
+
     pub(super) async fn wait_for_work(&self, since: Time) -> bool {
+        self.announce("the application to fetch or write a record");
         self.wait_patiently(self.patience(), || self.with_traffic(Traffic::last_work).flatten() > Some(since)).await
     }
 
