@@ -44,6 +44,8 @@ pub struct Traffic {
     pub(crate) positions: Positions,
     /// By API key: the first version that a client has sent and that the brokers do not serve.
     pub(crate) unsupported: BTreeMap<i16, i16>,
+    /// By broker: its roles from each time on. Only a test has them.
+    pub(crate) roles: BTreeMap<u32, Vec<(Time, Vec<String>)>>,
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
     pub(crate) deleted_groups: BTreeSet<Arc<str>>,
@@ -295,6 +297,14 @@ impl Traffic {
     pub fn open_transaction_timeout(&self) -> Option<Duration> {
         let is_open = |one: &&Transaction| matches!(one.state, TransactionState::Open | TransactionState::Committing);
         self.transactions.iter().filter(is_open).filter_map(|transaction| transaction.timeout).max()
+    }
+
+    /// Records what a broker is now, in phrases such as "leads orders/0".
+    pub fn note_roles(&mut self, broker: u32, roles: &[&str], now: Time) {
+        let known = self.roles.entry(broker).or_default();
+        if known.last().is_none_or(|(_, last)| last != roles) {
+            known.push((now, roles.iter().map(|role| (*role).to_owned()).collect()));
+        }
     }
 
     /// The sends of the application, without those of the feed.

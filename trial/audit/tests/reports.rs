@@ -23,6 +23,19 @@ fn a_key_is_escaped_in_html_terminal_and_xml_output() {
 }
 
 #[test]
+fn the_page_opens_at_the_cause_of_a_duplicate_with_the_log_of_that_moment() {
+    let mut session = Session::new();
+    session.wait(30).feed(&["a"]).fetch(0).produce("a", Acknowledged).kill().fetch(0).produce("a", Acknowledged);
+    let (audit, _) = session.commit(1).judge(&["orders -> invoices: exactly-once"]);
+    let log = [(1, "starting"), (30, "<b>billing a")]
+        .map(|(at, text)| (model::Time::ZERO + Duration::from_secs(at), text.into()));
+    let page = report::page_with_log("", &audit, &[], &log);
+    let parts =
+        ["Around 30.0 s", "&lt;b&gt;billing a", "offset 0 of invoices/0", "Fault begins", "offset 1 of invoices/0"];
+    assert!(parts.map(|part| page.find(part).unwrap()).is_sorted() && !page.contains("starting"), "{page}");
+}
+
+#[test]
 fn an_expectation_round_trips() {
     for text in
         ["a -> b: exactly-once", "a.b -> c-d: at-least-once by header id", "a -> b: exactly-once by field order.id"]

@@ -2,15 +2,21 @@
 
 mod junit;
 mod page;
+mod sequence;
+mod story;
+mod timeline;
 
 use std::fmt::Write;
 
 use serde_json::{Value, json};
 
 pub use self::junit::{TestCase, junit};
-pub use self::page::page;
+pub use self::page::{page, page_with_log};
 use crate::findings::{Audit, Finding};
 use crate::names::counted;
+
+/// A line that the application has printed, with its time in the session.
+pub type LogLine = (model::Time, String);
 
 /// What no audit can tell.
 pub const LIMITS: &str = "The wire does not show records that never left the client, or what the application did with \

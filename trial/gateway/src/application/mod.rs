@@ -7,12 +7,14 @@
 //! time, repeat           which of the two a seed gets, and whether it repeats
 //! explore                one fault at each request of a processing cycle
 //! shrink, results        the smallest failing run, and what is printed and saved
+//! status, untested       what a run waits for, and what a pass has not tried
 //! ```
 #![allow(clippy::disallowed_methods, reason = "the application is real processes, and its results are real files")]
 
 mod explore;
 mod feeds;
 mod file;
+mod log_times;
 mod machine;
 mod options;
 mod owners;

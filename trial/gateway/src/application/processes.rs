@@ -10,6 +10,7 @@ use std::time::Duration;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use rustix::process::Signal as UnixSignal;
 
+use super::log_times::LogTimes;
 use super::machine::Machine;
 use super::owners::Owners;
 use super::shell::{Environment, last_lines};
@@ -45,6 +46,7 @@ pub(super) struct Report {
     /// The application failed without a fault to explain it.
     pub(super) failure: Option<String>,
     pub(super) notes: Vec<String>,
+    pub(super) log_times: LogTimes,
     /// None in real time.
     pub(super) simulated_time: Option<Duration>,
     /// The addresses of the other services that it has used in simulated time.
@@ -102,6 +104,7 @@ impl<'a> Application<'a> {
         });
         let copies: Vec<_> = copies.collect();
         let (owners, is_service) = (Owners::new(copies.len() as u32), !options.feeds.is_empty());
+        let log_times = LogTimes::new(copies.iter().map(|copy| copy.log.clone()));
         Application {
             copies,
             is_service,
@@ -110,7 +113,7 @@ impl<'a> Application<'a> {
             status,
             phase: Phase::BeforeFaults,
             is_suspended: false,
-            report: Report::default(),
+            report: Report { log_times, ..Report::default() },
         }
     }
 
@@ -141,7 +144,10 @@ impl<'a> Application<'a> {
     pub(super) fn obey(&mut self, signal: Signal, machine: &mut dyn Machine) {
         let now = machine.now();
         match signal {
-            Signal::Waiting { what, .. } => self.status.waits_for(what),
+            Signal::Waiting { since, what } => {
+                self.status.waits_for(what);
+                self.report.log_times.anchor(now, since);
+            }
             Signal::Faulted => self.status.count_fault(),
             _ => {}
         }
@@ -185,6 +191,7 @@ impl<'a> Application<'a> {
 
     /// Does what is due, and notices the processes that have ended.
     pub(super) fn tend(&mut self, machine: &mut dyn Machine) -> miette::Result<()> {
+        self.report.log_times.sample(machine.now());
         let awake = if self.is_suspended { 0 } else { self.copies.len() };
         (0..awake).try_for_each(|index| self.tend_copy(index, machine))
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use audit::report::{self, TestCase};
+use audit::report::{self, LogLine, TestCase};
 use audit::{Cycle, Finding, InjectedFault};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use scenarios::Span;
@@ -192,7 +192,7 @@ impl Run {
     }
 
     /// Adds the costs, the report and the history to the recording of a failure.
-    pub(super) fn save(&self, options: &Options, judged: &Judged) -> miette::Result<()> {
+    pub(super) fn save(&self, options: &Options, judged: &Judged, log: &[LogLine]) -> miette::Result<()> {
         SavedCosts::write(self)?;
         let mut history = Vec::new();
         judged.finished.history.write(&mut history).into_diagnostic()?;
@@ -202,7 +202,7 @@ impl Run {
         let purpose = "Replay this run without it, and write a report of what the brokers did";
         commands.extend(self.replay.iter().map(|replay| (purpose, format!("{replay} --report runs/replay"))));
         let title = format!("{}, seed {}", options.title(), self.seed);
-        write_file(&self.folder.join(PAGE), report::page(&title, audit, &commands).as_bytes())
+        write_file(&self.folder.join(PAGE), report::page_with_log(&title, audit, &commands, log).as_bytes())
     }
 
     fn json(&self) -> Value {

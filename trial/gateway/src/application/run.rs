@@ -129,9 +129,10 @@ impl Runner<'_> {
         if let (Some(checks), Some(audit), Some(logs)) = (baselines, &mut judged.audit, &judged.logs) {
             audit.missed.extend(checks.take_baselines(&audit.traffic, logs).err());
         }
+        let log_times = std::mem::take(&mut report.log_times);
         let run = Run::new(options, (seed, plan, folder, venue), &judged, report, started.elapsed());
         match run.has_failed() {
-            true => run.save(options, &judged).and_then(|()| logs.write(folder))?,
+            true => run.save(options, &judged, &log_times.lines()).and_then(|()| logs.write(folder))?,
             false => results::clear(folder)?,
         }
         Ok(Attempt::Done(run))

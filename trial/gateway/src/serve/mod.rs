@@ -35,6 +35,7 @@ mod feed;
 pub(crate) mod network;
 mod plan;
 mod recording;
+mod roles;
 mod served;
 mod session;
 mod stored;

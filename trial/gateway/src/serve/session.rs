@@ -17,7 +17,7 @@ use super::stored::resume;
 use super::traffic::access;
 use super::traffic::gateway::{self, Link};
 use super::traffic::wire::{Event, Wire};
-use super::{Command, Gate, Output, Plan, control, feed};
+use super::{Command, Gate, Output, Plan, control, feed, roles};
 use runner::Finished;
 use runner::cluster;
 use runner::driver::drive::Workload;
@@ -136,7 +136,7 @@ async fn steps(
         }
     });
     let injector = Injector::new(world.clone(), wire.clone(), link.clone(), plan);
-    let mut commands = Commands { events, wire: wire.clone(), link, addresses, injector };
+    let mut commands = Commands { events, wire: wire.clone(), link, addresses, injector, is_test: plan.test.is_some() };
     tokio::select! {
         biased;
         () = commands.run(simulation, &mut workload) => {}
@@ -219,6 +219,7 @@ struct Commands {
     link: Link,
     addresses: Vec<SocketAddr>,
     injector: Injector,
+    is_test: bool,
 }
 
 impl Commands {
@@ -229,8 +230,12 @@ impl Commands {
                 biased;
                 event = self.events.recv() => event,
                 () = workload.next_fault() => None,
+                () = simulation.world.sleep(roles::INTERVAL), if self.is_test => None,
             };
             let Some(view) = workload.step(simulation) else { return };
+            if let Some(traffic) = self.wire.lock().tap.traffic_mut().filter(|_| self.is_test) {
+                roles::note(traffic, workload, &view);
+            }
             let mut target = Target { simulation, workload, view: &view };
             let (number, command) = match event {
                 Some(Event::Command(number, command)) => (number, command),
