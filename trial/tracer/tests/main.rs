@@ -236,6 +236,15 @@ fn a_sleep_between_two_requests_passes_for_the_service_too() {
 }
 
 #[test]
+fn a_reset_by_a_service_is_no_end_of_file() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port().to_string();
+    // Closing with unread data resets the connection.
+    std::thread::spawn(move || listener.accept().unwrap().0.read_exact(&mut [0]));
+    Run::start_with(1, &["expect_reset", &port], Vec::new()).finish();
+}
+
+#[test]
 fn a_traced_udp_server_is_no_outside_service() {
     let mut run = Run::start("own_datagrams");
     run.finish();

@@ -362,6 +362,10 @@ static void socket_timeouts(void) {
     TAKES(0, write(client, "a", 1) + write(client, "b", 1) == recv(accepted, large, 2, MSG_WAITALL));
     CHECK(write(accepted, "c", 1) == read(client, large, 1));
   }
+  for (int i = 0; i < 5 && is_simulated(); i++) {
+    int beyond_backlog = socket(AF_INET, SOCK_STREAM, 0);
+    TAKES(0, setsockopt(beyond_backlog, SOL_SOCKET, SO_SNDTIMEO, &timeout, 16) == 0 && connect(beyond_backlog, (void *)&address, 16) == 0);
+  }
   CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0 && setsockopt(pair[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, 16) == 0);
   TAKES(1, (size_t)write(pair[0], large, sizeof large) < sizeof large);
   TAKES(1, FAILS(write(pair[0], large, sizeof large), EAGAIN));
@@ -469,6 +473,11 @@ static void poll_job(void) {
   }
 }
 
+static void expect_reset(void) {
+  int file = connect_to_service();
+  CHECK(write(file, "ab", 2) == 2 && FAILS(read(file, large, 1), ECONNRESET));
+}
+
 static void own_datagrams(void) {
   struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
   int server = socket(AF_INET, SOCK_DGRAM, 0), loose = socket(AF_INET, SOCK_DGRAM, 0), connected = socket(AF_INET, SOCK_DGRAM, 0);
@@ -568,6 +577,6 @@ int main(int count, char **words) {
   PROGRAM(sleep_once) PROGRAM(children) PROGRAM(spins) PROGRAM(print_random) PROGRAM(print_wall_wait) PROGRAM(request)
   PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
   PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
-  PROGRAM(poll_job) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
+  PROGRAM(poll_job) PROGRAM(expect_reset) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
   return 2;
 }

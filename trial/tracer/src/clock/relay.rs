@@ -131,7 +131,10 @@ impl Relay {
     /// Reads what the service has sent. `due` gets the real time of its arrival, if the kernel knows that.
     pub(super) fn collect(&mut self, due: impl Fn(Option<Instant>) -> i64) {
         while self.can_collect() {
-            let date = self.local.as_ref().and_then(|_| sys::arrival(self.far.socket.as_fd()));
+            // Without data, a peek would consume the error of a reset.
+            let has_data =
+                self.local.is_some() && rustix::io::ioctl_fionread(&self.far.socket).is_ok_and(|bytes| 0 < bytes);
+            let date = has_data.then(|| sys::arrival(self.far.socket.as_fd())).flatten();
             let age = date.and_then(|date| (SystemTime::UNIX_EPOCH + date).elapsed().ok());
             let arrival = age.and_then(|age| Instant::now().checked_sub(age));
             let Some(part) = self.far.receive() else { return };

@@ -132,6 +132,10 @@ impl Sockets {
                 let length = call.pass(&ADDRESS_BYTES_MAX.to_ne_bytes())?;
                 return Ok(Action::RunFirst(libc::SYS_getsockname, [first, length + 8, length, 0, 0, 0]));
             }
+            // The kernel would drop a connection attempt beyond the backlog, and repeat it in real time.
+            libc::SYS_listen if descriptor.has_protocol("TCP") => {
+                return Ok(Action::Replace(libc::SYS_listen, [first, i32::MAX as u64, 0, 0, 0, 0]));
+            }
             // A second connect only asks for the result of the first.
             libc::SYS_connect if is_new => return self.connect(call, inode, now),
             libc::SYS_bind => socket.is_bound = true,
