@@ -84,3 +84,16 @@ fn a_pause_and_a_kill_reach_a_child_that_has_left_the_process_group() {
     drop(server);
     assert!(matches!(state(), None | Some('Z')));
 }
+
+#[test]
+fn a_server_finishes_its_shutdown_after_its_start_script_has_died() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new("sh");
+    let line = "(trap 'sleep 0.3; : > clean; exit' TERM; : > ready; while :; do sleep 0.05; done); exit 1";
+    command.args(["-c", line]).current_dir(&folder);
+    let server = Server::start(command, Arc::new(Disk::new(folder.path().into()).into()), [].into()).unwrap();
+    eventually(|| folder.path().join("ready").metadata().ok());
+    server.terminate();
+    eventually(|| server.status());
+    assert!(folder.path().join("clean").exists());
+}

@@ -47,6 +47,7 @@ struct Processes {
     /// That of the first process, once all have ended.
     status: Option<ExitStatus>,
     is_killed: bool,
+    is_terminated: bool,
 }
 
 impl Server {
@@ -72,7 +73,7 @@ impl Server {
         result.recv().map_err(io::Error::other)?.map(|()| server)
     }
 
-    /// That of the command. What it has left running is killed first.
+    /// That of the command. What it has left running is killed first, or awaited after [`Server::terminate`].
     pub fn status(&self) -> Option<ExitStatus> {
         lock(&self.processes).status
     }
@@ -87,7 +88,9 @@ impl Server {
 
     /// Asks for a clean shutdown, with SIGTERM.
     pub fn terminate(&self) {
-        lock(&self.processes).signal(libc::SIGTERM);
+        let processes = &mut *lock(&self.processes);
+        processes.is_terminated = true;
+        processes.signal(libc::SIGTERM);
     }
 }
 
@@ -145,7 +148,10 @@ fn trace(first: Pid, processes: &Mutex<Processes>, disk: &Mutex<Disk>, ports: &B
                 processes.threads.remove(&thread);
                 if thread == first {
                     status = Some(ended);
-                    processes.kill();
+                    // A start script dies of the signal at once, while its server shuts down.
+                    if !processes.is_terminated {
+                        processes.kill();
+                    }
                 }
                 continue;
             }
