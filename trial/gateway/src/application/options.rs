@@ -205,6 +205,12 @@ impl Options {
         {
             return refuse("listen", "only one seed at a time can have a fixed port".into(), "leave out --jobs");
         }
+        if self.ports.iter().enumerate().any(|(index, port)| *port == 0 || self.ports[..index].contains(port)) {
+            return refuse("ports", "a port is zero, or is given twice".into(), "give each its own");
+        }
+        if self.listen.zip(self.ports.first()).is_some_and(|(address, first)| ![0, *first].contains(&address.port())) {
+            return refuse("ports", "--ports begins with another port than --listen".into(), "leave out one of them");
+        }
         if self.is_batch && self.feeds.is_empty() {
             return refuse("batch", "a batch job needs input".into(), "add a feed");
         }

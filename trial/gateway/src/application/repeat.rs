@@ -5,7 +5,7 @@ use std::fmt;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::str::FromStr;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use miette::{IntoDiagnostic, miette};
 use model::Timestamp;
@@ -24,6 +24,9 @@ const COSTS_FORMAT: u32 = 1;
 const COSTS_BYTES_MAX: u64 = 1 << 30;
 /// A failure that has waited longer for other services is reported without a second run.
 const REAL_PACE_MAX: Duration = Duration::from_secs(15);
+/// The limits of the search for a failure that the costs of `--costs` have not repeated.
+const SIMILAR_RUNS_MAX: u32 = 10;
+const SIMILAR_TIME_MAX: Duration = Duration::from_secs(60);
 /// The years 1971 to 2199. Programs keep nanoseconds in 64 bits, and a test may last for a year.
 const DATES: std::ops::Range<u64> = 31_536_000..7_258_118_400;
 
@@ -97,11 +100,27 @@ impl Runner<'_> {
             }
             return Ok(run);
         };
+        let is_exact = run.recording.as_ref() == Some(&saved.recording);
+        let (diverged_at, began, mut runs) = (run.diverged_at.filter(|_| !is_exact), Instant::now(), 1);
+        // A similar run can miss a race, and its pass must not look like a fix.
+        while !is_exact && !run.has_failed() && runs < SIMILAR_RUNS_MAX && began.elapsed() < SIMILAR_TIME_MAX {
+            (self.say)(Message::Progress("this run differs from the first, and has passed; trying another"));
+            let (plan, given) = (Plan { has_simulated_time: true, ..plan.clone() }, Given::like(&run.venue));
+            let Attempt::Done(next) = self.attempt(run.seed, &plan, &run.folder, given, None)? else { break };
+            (run, runs) = (next, runs + 1);
+        }
         let is_alike = run.has_failed() && run.has_finding(saved.finding.as_deref());
-        run.repeated = Some(Repeated::of(is_alike, run.recording.as_ref() == Some(&saved.recording)));
-        run.add_note(
-            "it is the second run, with the costs of the first; leave out --costs to test a changed application",
-        );
+        run.repeated = Some(Repeated::of(is_alike && runs == 1, is_exact));
+        if let Some(at) = diverged_at {
+            let why = "the programs, their files, their paths and the environment must be the same";
+            run.add_note(&format!("the second run took another course after {:.3} s; {why}", at.as_secs_f64()));
+        }
+        run.add_note(&match runs {
+            1 => "it is the second run, with the costs of the first; leave out --costs to test a changed application"
+                .into(),
+            _ if run.has_failed() => format!("this is the last of {runs} similar runs, and the others passed"),
+            _ => format!("{runs} similar runs passed, so the failure is fixed or rare"),
+        });
         Ok(run)
     }
 

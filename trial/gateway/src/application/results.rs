@@ -104,11 +104,13 @@ impl Run {
         let untested = audit.map(|audit| untested(plan, &audit.traffic)).unwrap_or_default();
         json["untested"] = json!(untested);
         let ports: Vec<_> = venue.ports().iter().map(u16::to_string).collect();
-        let exact = [
+        let mut exact = vec![
             ("--date", Date(venue.epoch).to_string()),
             ("--ports", ports.join(",")),
             ("--costs", folder.join(COSTS_FILE).display().to_string()),
         ];
+        // The application sees this path.
+        exact.extend((options.out != Options::default().out).then(|| ("--out", options.out.display().to_string())));
         let exact = if plan.has_simulated_time { &exact[..] } else { &[] };
         Run {
             seed,

@@ -76,8 +76,8 @@ impl Runner<'_> {
         };
         let opened = Served::open(&self.scenario, seed, plan, site, open_cluster);
         let (served, frontend) = opened.map_err(|error| miette!("{error}"))?;
-        if costs.is_some() && !ports.is_empty() && served.venue().ports() != ports {
-            warn("a port of the earlier run is in use, so this one has other ports and may differ");
+        if (costs.is_some() || !options.ports.is_empty()) && !ports.is_empty() && served.venue().ports() != ports {
+            warn("one of its ports is in use, so this run has other ports and may differ");
         }
         // If a server did not start, its error says more than the application's would.
         cluster.take_if(|_| !served.is_running()).map(OpenCluster::close).transpose()?;

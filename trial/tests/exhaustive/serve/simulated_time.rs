@@ -71,6 +71,13 @@ fn options_that_need_simulated_time_are_refused_without_it() {
         let (code, printed) = test_in(&[("t.toml", format!("command = 'true'\n{file}").as_bytes())], &["t.toml"]);
         assert!(code == Some(2) && printed.contains(words), "{file}: {printed}");
     }
+    for (ports, words) in
+        [("9001,9001,9002,9003", "given twice"), ("9002,9003,9004,9005", "another port than --listen")]
+    {
+        let (code, printed) =
+            test_in(&[], &["--time", "simulated", "--listen", "127.0.0.1:9001", "--ports", ports, "--", "true"]);
+        assert!(code == Some(2) && printed.contains(words), "{printed}");
+    }
     trial::with_cluster(&[], |cluster| {
         assert!(cluster.fault("jump the clock of application by +1h").unwrap_err().contains("--time simulated"));
     });
