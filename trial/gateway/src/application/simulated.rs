@@ -112,7 +112,8 @@ fn why_slow(real: Duration, simulated: Duration, [before, after]: [&Usage; 2]) -
             format!("the application computed for {:.1} s, one thread at a time", time.as_secs_f64())
         }
         time => format!(
-            "the machine is busy, or the cluster has much traffic; the application got {:.1} s of CPU",
+            "the application computed for {:.1} s and made {calls} traced system calls; the rest went to a disk, the \
+             cluster or other programs",
             time.as_secs_f64()
         ),
     };

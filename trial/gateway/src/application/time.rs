@@ -106,6 +106,9 @@ impl Runner<'_> {
 /// Why simulated time may be to blame for a failure. Timing cannot make a correct application lose or duplicate a
 /// record, but it can stop one.
 fn doubt_about(run: &Run) -> Option<String> {
+    if run.has_exited && run.faults.is_empty() {
+        return Some("the application failed without a fault".into());
+    }
     let depends_on_time = |kind| matches!(kind, Kind::Stall | Kind::OpenTransaction | Kind::ExpiredLock);
     if !run.has_failed() || run.has_cluster_failed || run.findings.iter().any(|one| !depends_on_time(one.kind)) {
         return None;
