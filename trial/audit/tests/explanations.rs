@@ -54,3 +54,11 @@ fn an_unsupported_version_is_named_unless_it_asks_for_the_versions() {
     let notes = audit::Audit::new(tap.take_traffic().unwrap(), None, &[]).notes;
     assert!(matches!(&notes[..], [note] if note.starts_with("a client sent version 2 of Fetch")), "{notes:?}");
 }
+
+#[test]
+fn outputs_without_an_input_are_all_counted_and_not_blamed_on_aborts_that_never_happened() {
+    let mut session = Session::new();
+    session.feed(&["a"]).fetch(0).produce("a", Acknowledged).produce("z=1", Acknowledged).produce("z=2", Acknowledged);
+    let text = text(session.commit(1), "at-least-once");
+    assert!(text.contains("has 2 records without") && text.contains("no input was aborted"), "{text}");
+}

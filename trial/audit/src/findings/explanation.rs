@@ -110,6 +110,11 @@ pub(super) fn advice(
         Kind::DuplicateOutput if reads.len() == 1 && first.outcome.is_failure() && first.sequence.is_none() => {
             "set enable.idempotence=true; to survive a crash too, write the output and the offsets in one transaction"
         }
+        Kind::UnexpectedOutput
+            if traffic.reads.iter().all(|read| read.offsets.end - read.offsets.start == read.records.len() as i64) =>
+        {
+            "no input was aborted, so check how the application gives an output its id, or name another id with 'by'"
+        }
         Kind::LostSend if last.acks == -1 => {
             "leave retries on, check the result of every send, and flush the producer before exiting"
         }

@@ -323,11 +323,15 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
         let explained: BTreeSet<_> = explained.map(|place| (place.partition, place.offset)).collect();
         orphans.retain(|(_, places)| !explained.contains(&(places[0].partition, places[0].offset)));
     }
-    let describe = |(id, places): (&Bytes, &Vec<Place<'_>>)| {
-        let Place { partition, offset, .. } = places[0];
+    let describe = |id: &Bytes, &Place { partition, offset, .. }: &Place<'_>| {
         let text = format!("{} {} at offset {offset} of {partition}", matched.pipeline.output_id, shown(id));
         let at = sends.of(id).first().map_or(logs.at, |send| send.sent);
-        Instance { at, text, cause: Cause::At(at), subject: Subject::written_by(sends.of(id)) }
+        Instance {
+            at,
+            text,
+            cause: Cause::At(at),
+            subject: Subject::written_by(sends.of(id).get(..1).unwrap_or_default()),
+        }
     };
-    orphans.into_iter().map(describe).collect()
+    orphans.into_iter().flat_map(|(id, places)| places.iter().map(move |place| describe(id, place))).collect()
 }
