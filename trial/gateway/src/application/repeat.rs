@@ -93,6 +93,7 @@ impl Runner<'_> {
         let Some(saved) = self.saved_for(run.seed) else {
             let is_slow = REAL_PACE_MAX < run.paced;
             if self.options.runs_twice || run.has_failed() && !is_slow {
+                (self.say)(Message::Progress(&format!("seed {} {}; running it again", run.seed, run.outcome())));
                 return self.repeat(run, costs, plan);
             }
             if run.has_failed() {
