@@ -106,3 +106,20 @@ test("without script the finding and the invariants can be read", async () => {
   assert.ok((await page.locator("details summary").count()) > 3);
   await done();
 });
+
+for (const width of widths) {
+  test(`the report of an application opens at its fault, zooms, and keeps its log as text, ${width} pixels wide`, async () => {
+    const { page, done } = await open("test/seed-1/report.html", { viewport: { width, height: 900 } });
+    const axis = page.locator(".zoom > div:visible .axis");
+    assert.match(await axis.innerText(), /1\.8\ss\s+2\ss\s+2\.2\ss/);
+    await page.getByLabel("1 s", { exact: true }).focus();
+    await page.keyboard.press("ArrowRight");
+    assert.match(await axis.innerText(), /2\ss\s+4\ss/);
+    const own = await page.locator(".message.own").allInnerTexts();
+    assert.match(own.join("\n"), /Fetch: offset[^]*Produce: offset[^]*OffsetCommit: the connection closed[^]*Produce: offset/);
+    assert.match(await page.locator(".roles").first().innerText(), /coordinates group/);
+    assert.match(await page.locator(".sequence").innerText(), /Fault begins: kill[^]*process 2 starts[^]*<img src=x/);
+    assert.ok(await page.evaluate(() => document.body.scrollWidth <= document.documentElement.clientWidth));
+    await done();
+  });
+}
