@@ -1,7 +1,7 @@
 """The application of test_application.py: `service.py INPUT OUTPUT MODE` writes one record for each that it reads.
 
 The mode `copy` copies them, `total` sums the field `amount` by key, and `uncommitted` also copies aborted records. `latest` copies them, and
-starts at the end of a partition without an offset.
+starts at the end of a partition without an offset. `batch` exits after its first commit, and `acks` writes with acks=1.
 """
 
 import json
@@ -20,7 +20,7 @@ if files := os.environ.get("TRIAL_CLIENT_FILES"):
 isolation = "read_uncommitted" if mode == "uncommitted" else "read_committed"
 group = {"group.id": target, "auto.offset.reset": "earliest", "enable.auto.commit": False, "session.timeout.ms": 6000, "isolation.level": isolation}
 group |= {"auto.offset.reset": "latest"} if mode == "latest" else {}
-consumer, producer = Consumer(settings | group), Producer(settings | {"enable.idempotence": True})
+consumer, producer = Consumer(settings | group), Producer(settings | ({"acks": 1} if mode == "acks" else {"enable.idempotence": True}))
 state, stop = Path(os.environ["TRIAL_STATE_DIR"]), []
 totals = json.loads((state / "totals").read_text()) if (state / "totals").exists() else {}
 signal.signal(signal.SIGTERM, lambda *_: stop.append(True))
@@ -38,6 +38,8 @@ while not stop:
         if totals:
             (state / "totals").write_text(json.dumps(totals))
         consumer.commit(asynchronous=False)
+        if mode == "batch":
+            break
 consumer.close()
 time.sleep(0.5)
 with (state / "stopped").open("a") as file:

@@ -81,3 +81,19 @@ def test_it_needs_no_privileges(trial_test):
         command = ["./trial", "test", "--time", "simulated", "--feed", "orders: 20/s", "--faults", "brokers", "--json", "--", *consumer]
         run = json.loads(subprocess.run(command, cwd=folder, capture_output=True, check=True, **user).stdout)["runs"][0]
     assert (run["passed"], run["time"]) == (True, "simulated")
+
+
+def test_a_batch_job_is_started_again_after_each_success(trial_test):
+    printed = trial_test([*SERVICE, "batch"], batch=True, faults="none", for_="10s", **AT_LEAST_ONCE)
+    assert "untested  a second copy" in printed
+
+
+def test_a_zombie_is_paused_until_its_session_has_expired(trial_test):
+    options = AT_LEAST_ONCE | {"feed": "orders: 4/s"}
+    run = json.loads(trial_test([*SERVICE, "copy"], copies=2, faults="application", for_="1s", json=True, **options))["runs"][0]
+    assert "pause the sender for 16s before the next commit" in run["faults"]
+
+
+def test_one_seed_of_the_broker_faults_finds_weak_acks(trial_test):
+    printed = failure_of(trial_test, "acks", faults="brokers", for_="1s", drain="5s", **AT_LEAST_ONCE | {"feed": "orders: 2/s"})
+    assert re.search(r"lost-after-ack.*with acks=1.*fault .*the receiver", printed, re.DOTALL)
