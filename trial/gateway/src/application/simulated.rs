@@ -24,8 +24,9 @@ use crate::serve::{Frontend, Output, Served, Signal, TICK, Turn};
 /// How many ticks may pass before the loop looks for an interruption, and for clients that it does not trace.
 const TICKS_BETWEEN_TURNS_MAX: u64 = 200;
 
-/// How often the loop checks whether it has to say why it is slow.
+/// How often the loop checks whether it has to say why it is slow, and how often once it has said so.
 const SPEED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const SPEED_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 struct Loop<'a> {
     application: Application<'a>,
@@ -55,7 +56,7 @@ pub(super) fn run(
         };
     clock.adopt_files_since(prepared_since);
     costs.into_iter().for_each(|costs| clock.repeat(costs));
-    let mut last_check = Some((Instant::now(), clock.now(), clock.usage()));
+    let (mut last_check, mut interval) = ((Instant::now(), clock.now(), clock.usage()), SPEED_CHECK_INTERVAL);
     let has_untraced_client = frontend.sockets.has_clients();
     let mut state = Loop {
         application,
@@ -79,13 +80,14 @@ pub(super) fn run(
             state.frontend.end();
             break;
         }
-        if let Some((real, simulated, before)) = last_check.take_if(|(real, ..)| SPEED_CHECK_INTERVAL < real.elapsed())
-        {
+        let (real, simulated, before) = &last_check;
+        if interval < real.elapsed() {
             let (now, usage) = (state.clock.now(), state.clock.usage());
-            match why_slow(real.elapsed(), now - simulated, [&before, &usage]) {
-                Some(reason) => warn(&reason),
-                None => last_check = Some((Instant::now(), now, usage)),
+            if let Some(reason) = why_slow(real.elapsed(), now - *simulated, [before, &usage]) {
+                warn(&reason);
+                interval = SPEED_RECHECK_INTERVAL;
             }
+            last_check = (Instant::now(), now, usage);
         }
         let deadline = [state.clock.next_deadline(), state.application.next_deadline()].into_iter().flatten().min();
         let tick = deadline.map_or(u64::MAX, |at| first_tick + at.as_nanos().div_ceil(TICK.as_nanos()) as u64);
