@@ -20,6 +20,8 @@ class Deviation:
     @property
     def share_of_bound(self) -> float:
         """Above 1, the durations disagree."""
+        if PARTS[self.part].follows_outside_clock and self.seconds < self.reference:
+            return 0
         shorter, longer = sorted([self.seconds, self.reference])
         return (longer - shorter) / (shorter * (FACTORS[PARTS[self.part].kind] - 1) + SLACK_SECONDS)
 

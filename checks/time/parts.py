@@ -26,6 +26,8 @@ class Part:
     """Runs once at the start, and is not measured."""
     has_timeout: bool = False
     needs_main_thread: bool = False
+    follows_outside_clock: bool = False
+    """That clock runs ahead while the simulation is slower than real time, so the part may end early."""
     seconds_range: tuple[float, float] = (0.2, 0.4)
     sleep_seconds: float = 0
     """What a computing part takes besides its CPU time."""
@@ -40,7 +42,7 @@ PARTS = {
         Part(calling.tls_chunked, Kind.OUTSIDE, calling.tls_context, has_timeout=True),
         Part(calling.http_chunked, Kind.OUTSIDE, has_timeout=True),
         Part(calling.http_short_calls, Kind.OUTSIDE),
-        Part(calling.poll_job, Kind.OUTSIDE),
+        Part(calling.poll_job, Kind.OUTSIDE, follows_outside_clock=True),
         Part(calling.asyncio_calls, Kind.OUTSIDE, has_timeout=True),
         Part(calling.rcvtimeo_call, Kind.OUTSIDE, has_timeout=True),
         Part(calling.postgres_sleep, Kind.OUTSIDE, calling.database),
