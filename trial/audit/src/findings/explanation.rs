@@ -94,12 +94,12 @@ pub(super) fn advice(
             "the send had failed before the commit: check its result, and retry it or stop without committing"
         }
         Kind::DuplicateOutput if is_transactional && commits.iter().any(|commit| !commit.has_generation) => {
-            "give each transaction the consumer's current group metadata, so that the coordinator refuses a process that \
-             has lost its partitions"
+            "give each transaction the consumer's current group metadata, so that the coordinator refuses a process \
+             that has lost its partitions"
         }
         Kind::DuplicateOutput if is_transactional => {
-            "output and offsets share a transaction already: abort it when partitions are revoked, read the offsets with \
-             isolation.level=read_committed, and repeat a commit whose result is unknown instead of its work"
+            "output and offsets share a transaction already: abort it when partitions are revoked, read the offsets \
+             with isolation.level=read_committed, and repeat a commit whose result is unknown instead of its work"
         }
         Kind::DuplicateOutput if uses_transactions(traffic, first.client) => {
             "write the output with the transactional producer, in the transaction that has its offsets"

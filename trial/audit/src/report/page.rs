@@ -62,7 +62,7 @@ fn moment(audit: &Audit, number: usize, finding: &Finding, log: &[LogLine]) -> M
             }
         }
         h3 { "Requests and responses" }
-        p.limits { "Those that concern the finding are bold. Of the others and of the log, only the nearest are shown." }
+        p.limits { "Those of the finding are bold. Of the others and of the log, only the nearest are shown." }
         (sequence::diagram(traffic, &story))
     }
 }

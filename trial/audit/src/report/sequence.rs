@@ -40,7 +40,8 @@ pub(super) fn diagram(traffic: &Traffic, story: &Story<'_>) -> Markup {
             true => (response(traffic, index), format!("from {broker} to {process}")),
         };
         html! {
-            div.message.response[is_response].failed[is_response && outcome.is_failure()].own[story.own.contains(&index)]
+            div.message.response[is_response].failed[is_response && outcome.is_failure()]
+                .own[story.own.contains(&index)]
                 style=(format!("--from: {from}; --to: {to}")) title=(title) { (text) i {} }
         }
     };

@@ -1,5 +1,5 @@
-//! Repeats a run in simulated time: at once, or in a later command. Besides its seed it needs its date, its ports and the
-//! costs that it has measured.
+//! Repeats a run in simulated time: at once, or in a later command. Besides its seed it needs its date, its ports and
+//! the costs that it has measured.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -87,7 +87,7 @@ impl Runner<'_> {
         inside().unwrap_or(usual)
     }
 
-    /// Finds out whether the run repeats, if that is of interest. Returns the run that counts: the second if only it fails.
+    /// Finds out whether the run repeats, if that is of interest. Returns the second run if only that fails.
     pub(super) fn check_repetition(&self, mut run: Run, plan: &Plan) -> miette::Result<Run> {
         let Some(costs) = run.costs.take().filter(|_| self.check_interruption().is_ok()) else { return Ok(run) };
         let Some(saved) = self.saved_for(run.seed) else {

@@ -73,7 +73,7 @@ impl Runner<'_> {
         }
     }
 
-    /// Adds the result in real time to a failure that may depend on the clock. The failure stands: it may be a rare one.
+    /// Adds the result in real time to a failure that may depend on the clock. The failure stands: it may be rare.
     fn compare_with_real_time(&self, mut run: Run, plan: &Plan, baselines: Option<&mut Checks>) -> miette::Result<Run> {
         if let Some(service) = run.outside_services.first().filter(|_| run.has_failed()) {
             run.add_note(&format!("{service} does not share the clock: waits for input did not pass for it"));

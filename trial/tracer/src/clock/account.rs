@@ -1,7 +1,7 @@
 //! What a thread owes for its work. All times are in nanoseconds.
 //!
-//! Its CPU time and its waits for a disk are added up. It pays by staying stopped while that much simulated time passes.
-//! The fixed costs of its calls and its reads of the clock count as payments too.
+//! Its CPU time and its waits for a disk are added up. It pays by staying stopped while that much simulated time
+//! passes. The fixed costs of its calls and its reads of the clock count as payments too.
 
 use super::costs::Cost;
 

@@ -1,4 +1,5 @@
-//! What each file descriptor refers to. Files are known by their inodes, which stay the same through dup, fork and exec.
+//! What each file descriptor refers to. Files are known by their inodes, which stay the same through dup, fork and
+//! exec.
 
 use std::collections::BTreeMap;
 use std::fs::Metadata;

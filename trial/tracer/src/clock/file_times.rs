@@ -1,7 +1,7 @@
 //! The times of files, as `stat` and `statx` report them. On disk they stay real.
 //!
-//! The kernel's stamps are too coarse to translate: one of its ticks can span simulated minutes. So the tracer notes the
-//! simulated time of each change that it sees, and translates only the stamps of other changes.
+//! The kernel's stamps are too coarse to translate: one of its ticks can span simulated minutes. So the tracer notes
+//! the simulated time of each change that it sees, and translates only the stamps of other changes.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

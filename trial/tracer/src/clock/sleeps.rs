@@ -1,7 +1,7 @@
 //! The time that threads sleep between their requests to outside services.
 //!
-//! A thread that polls a job, or backs off from a rate limit, counts on its sleep having passed for the service too. That
-//! shows only at its next request, so the sleep is skipped, and made up for then.
+//! A thread that polls a job, or backs off from a rate limit, counts on its sleep having passed for the service too.
+//! That shows only at its next request, so the sleep is skipped, and made up for then.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
