@@ -91,8 +91,11 @@ impl Account {
             self.read_cost = FAST_READ_COST;
             return 0;
         };
-        (self.debt, self.read_cost) = (0, READ_COST);
-        i64::from(microseconds) * 1_000
+        let paid = i64::from(microseconds) * 1_000;
+        // A repeated run may preempt the thread later. The rest is still owed if that run then takes another course.
+        let rest = if let Cost::Preempted(..) = cost { (self.debt - paid).max(0) } else { 0 };
+        (self.debt, self.read_cost) = (rest, READ_COST);
+        paid
     }
 
     pub(super) fn kept_others_waiting(&mut self) {
@@ -112,5 +115,18 @@ impl Account {
             slice: (self.slice + self.slice / 4).min(SLICE_MAX),
             ..Account::default()
         };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_beyond_a_recorded_preemption_is_still_owed() {
+        let mut account = Account::default();
+        account.add(200_000_000);
+        assert_eq!(account.pay(Cost::Preempted(50_000, 0)), 50_000_000);
+        assert_eq!(account.due(Place::Step), Some(Cost::Work(150_000)));
     }
 }
