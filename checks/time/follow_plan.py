@@ -82,5 +82,7 @@ def main(plan: Plan, log: TextIO) -> None:
 
 
 if __name__ == "__main__":
-    with open(sys.argv[2], "a") as file:
+    # `trial` adds a run in real time to a stall in simulated time. Its durations are not simulated ones.
+    is_extra = Path(os.environ["TRIAL_STATE_DIR"]).parent.name.startswith("real-")
+    with open(os.devnull if is_extra else sys.argv[2], "a") as file:
         main(Plan.read(Path(sys.argv[1])), file)
