@@ -7,6 +7,7 @@ import sys
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from parts import PARTS, Kind
 from plan import RECORDS, Measurement, Mistake, Plan
 
 VERDICTS = {
@@ -16,7 +17,9 @@ VERDICTS = {
     Mistake.OVERRUN: "duplicate-output",
     Mistake.HANG: "stall",
 }
-RUN_SECONDS_MAX = 120
+RUN_SECONDS_MAX = 300
+SLOWDOWN = 12
+"""In real time, computing takes this much longer if all jobs share one core."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +65,7 @@ def run(trial: Path, plan: Plan, clock: str, folder: Path) -> Outcome:
 
 def drain_seconds(plan: Plan) -> float:
     """A run with a missing output or a stall uses its whole drain. The others end early."""
-    work = RECORDS * sum(min(step.seconds, step.timeout) for step in plan.steps)
+    work = RECORDS * sum(min(step.seconds, step.timeout) * (SLOWDOWN if PARTS[step.part].kind is Kind.COMPUTING else 1) for step in plan.steps)
     match plan.mistake:
         case Mistake.SHORT_TIMEOUT | Mistake.SHORT_DEADLINE:
             return 4 + work
