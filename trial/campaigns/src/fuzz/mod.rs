@@ -305,7 +305,7 @@ impl<'a> Fuzz<'a> {
         let scenario = runner::real::possible_part(self.settings.profile.scenario(seed));
         let file = self.settings.out.folder.join(format!("seed-{seed}")).join(GENERATED_FILE);
         let mut finished = (real.run)(&scenario, seed, &file)?;
-        runner::real::incomplete::allow_faults_without_node(&mut finished);
+        runner::driver::incomplete::allow_faults_without_node(&mut finished);
         let response = Response::Completed(Box::new(RunResult::of(&finished)));
         let findings = &mut *self.findings.lock();
         self.state.lock().write(&findings.add(seed, &response, None, self.settings.reaching))?;

@@ -151,7 +151,7 @@ async fn steps(
     commands.injector.give_up_armed();
     let Remarks { mut missed, notes } = director.map(Director::finish).unwrap_or_default();
     missed.extend(commands.injector.missed);
-    missed.extend(runner::real::incomplete::faults_without_node(&workload.faults).into_iter().chain(
+    missed.extend(runner::driver::incomplete::faults_without_node(&workload.faults).into_iter().chain(
         workload.faults.unmet_conditions().map(|condition| format!("a fault never began; it waited for: {condition}")),
     ));
     let ended = world.now();
@@ -165,7 +165,7 @@ async fn steps(
     let before_expiry = std::mem::take(&mut wire.lock().before_expiry);
     let (mut audit, logs) = judge(simulation, workload, (traffic, before_expiry), &checks, is_checked).await;
     audit.missed.extend(missed);
-    audit.missed.extend(runner::real::incomplete::faults_without_file(simulation));
+    audit.missed.extend(runner::driver::incomplete::faults_without_file(simulation));
     audit.notes.extend(notes);
     Ok(Some((audit, logs)))
 }

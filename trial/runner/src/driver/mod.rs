@@ -15,6 +15,7 @@ mod external;
 mod forks;
 pub(crate) mod goals;
 mod heap;
+pub mod incomplete;
 mod judge;
 mod monitor;
 pub mod recover;
@@ -131,9 +132,9 @@ async fn all_steps(simulation: &mut Simulation) -> Result<(), String> {
     let mut workload = Workload::start(simulation, cluster);
     workload.run(simulation).await;
     simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
-    let without_node = simulation.real.as_ref().map(|_| real::incomplete::faults_without_node(&workload.faults));
+    let without_node = simulation.real.as_ref().map(|_| incomplete::faults_without_node(&workload.faults));
     recover::recover(simulation, workload).await;
-    for fault in without_node.into_iter().flatten().chain(real::incomplete::faults_without_file(simulation)) {
+    for fault in without_node.into_iter().flatten().chain(incomplete::faults_without_file(simulation)) {
         simulation.miss(format!("incomplete: {fault}"));
     }
     Ok(())

@@ -5,7 +5,6 @@
 //! so `metadata` asks them for leaders and in-sync sets. `limits` says what such a run cannot do or check.
 
 #[doc(hidden)]
-pub mod incomplete;
 mod limits;
 mod metadata;
 

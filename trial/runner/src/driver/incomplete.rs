@@ -1,8 +1,8 @@
 //! Faults that had no effect on a real cluster. A run with one proves less than its scenario says, so it does not pass.
 
-use crate::Finished;
-use crate::driver::Simulation;
+use super::Simulation;
 use crate::faults::Faults;
+use crate::results::Finished;
 
 const NO_NODE: &str = "never hit a node";
 
