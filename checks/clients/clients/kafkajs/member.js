@@ -31,7 +31,14 @@ async function main() {
   // After a refused commit kafkajs reads the records again. The test expects them to be committed at the exit.
   const uncommitted = new Map()
   process.on('SIGTERM', async () => {
-    while (mine.some((partition) => uncommitted.has(partition))) await new Promise((wake) => setTimeout(wake, 50))
+    // A commit may have lost only its response, or another member may have made it. Then nothing is read again.
+    const admin = kafka.admin()
+    if (uncommitted.size > 0) await admin.connect()
+    while (uncommitted.size > 0) {
+      const [{ partitions }] = await admin.fetchOffsets({ groupId, topics: [topic] })
+      if (!partitions.some(({ partition, offset }) => mine.includes(partition) && Number(offset) < uncommitted.get(partition))) break
+      await new Promise((wake) => setTimeout(wake, 50))
+    }
     await consumer.disconnect()
     process.exit(0)
   })
