@@ -144,6 +144,18 @@ fn a_service_that_stops_at_an_error_is_restarted_although_it_fetches() {
 }
 
 #[test]
+fn a_service_that_exits_before_the_end_of_its_feed_does_not_pass() {
+    let mut plan = Plan::default();
+    plan.test = Some(TestPlan { lasts: "1h".parse().unwrap(), ..test_plan(FaultProfile::None, &[]) });
+    let judged = session(CLUSTER, 1, &plan, |client| async move {
+        let work = Box::pin(Billing::run(client.clone(), Trait::Correct));
+        futures_util::future::select(work, Box::pin(client.sleep(5_000))).await;
+    });
+    let failures = judged.failures();
+    assert!(judged.finished.is_as_expected() && failures.contains("before the end of the feed"), "{failures}");
+}
+
+#[test]
 fn the_first_duplicate_ends_a_run_and_names_its_kill() {
     let audit = test(Trait::Correct, FaultProfile::Application, &["orders -> invoices: exactly-once"], &[]);
     assert!(blamed(&audit, "duplicate-output").starts_with("kill application between a fetch and its commit"));

@@ -128,7 +128,11 @@ impl Director<'_> {
             }
         }
         if traffic.has_clients() && traffic.ended.is_none() && !self.test.feeds.is_empty() && !self.plan.is_batch {
-            remarks.notes.push(format!("{ended}; if it is meant to exit when it has read what exists, pass --batch"));
+            let help = "if it is meant to exit when it has read what exists, pass --batch";
+            match self.state.is_feed_over.get() {
+                true => remarks.notes.push(format!("{ended}; {help}")),
+                false => missed.push(format!("{ended}, before the end of the feed; {help}")),
+            }
         }
         remarks
     }
