@@ -83,6 +83,11 @@ impl Traffic {
         known.end = known.end.max(offsets.end);
     }
 
+    /// Whether the application has had an output or a new offset committed.
+    pub fn has_results(&self) -> bool {
+        !self.positions.last_results.is_empty()
+    }
+
     pub(crate) fn note_result(&mut self, client: usize, now: Time) {
         self.positions.last_results.insert(self.clients[client].process, now);
     }

@@ -23,6 +23,7 @@ const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
 /// How long a run goes on after a fault of the user that had to wait for its request, or that ended late.
 const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
 const FEEDING: Duration = Duration::from_secs(2);
+const FIRST_RESULT_MAX: Duration = Duration::from_secs(3);
 
 /// Why no more faults are generated.
 pub(super) enum Halt {
@@ -91,6 +92,8 @@ impl Director<'_> {
                 "no fault was injected, because the application neither fetched nor wrote a record".into(),
             ));
         }
+        // An application that cannot process its first record must not look like the victim of a fault.
+        self.wait(FIRST_RESULT_MAX, Traffic::has_results).await;
         while let Some(kind) = self.next_kind(&generator, &mut stream).await {
             let rest = || self.state.deck.lock().len();
             self.play(kind, &generator, &mut stream).await.map_err(|halt| match halt {

@@ -133,7 +133,10 @@ impl Generator<'_> {
         // One is enough for a seed, since it takes up to a minute.
         let near = [Kind::PauseNearTimeout { is_long: false }, Kind::OutageNearTimeout { is_long: false }];
         let near = stream.pick(&near).copied().filter(|_| self.test.profile == FaultProfile::Standard);
-        groups.concat().into_iter().chain(near).collect()
+        let mut deck: Vec<Kind> = groups.concat().into_iter().chain(near).collect();
+        // No other fault shows whether a zombie is fenced, so a client that hangs must not keep it from being played.
+        deck.sort_by_key(|kind| !(*kind == Kind::Zombie && self.checks.has_exactly_once()));
+        deck
     }
 
     /// They come once each, after the others.
