@@ -37,6 +37,7 @@ mod expectation;
 mod findings;
 mod history;
 pub mod json_lines;
+mod labels;
 mod logs;
 mod names;
 mod positions;

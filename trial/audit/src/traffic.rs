@@ -114,6 +114,8 @@ pub(crate) struct Exchange {
     pub(crate) group_timeouts_ms: Option<(i32, i32)>,
     /// It is an EndTxn that aborts.
     pub(crate) is_abort: bool,
+    /// For an InitProducerId that continues an earlier producer: its id and epoch.
+    pub(crate) continues: Option<(i64, i16)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,6 +173,16 @@ pub(crate) struct Read {
     pub(crate) records: Vec<(i64, u64)>,
     /// It also had records of transactions whose outcome the response does not tell.
     pub(crate) has_undecided: bool,
+    /// The other records, with their offsets.
+    pub(crate) hidden: Vec<(i64, Record, Hidden)>,
+}
+
+/// Why a fetched record is not known to be committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hidden {
+    Marker,
+    Aborted,
+    Undecided,
 }
 
 #[derive(Debug)]
@@ -180,7 +192,7 @@ pub(crate) struct Commit {
     pub(crate) group: Arc<str>,
     pub(crate) offsets: Vec<(Partition, i64)>,
     /// Without the generation or epoch of a member, the coordinator cannot refuse a zombie.
-    pub(crate) has_generation: bool,
+    pub(crate) generation: Option<i32>,
     pub(crate) transaction: Option<usize>,
     pub(crate) sent: Time,
     pub(crate) outcome: Outcome,
@@ -423,5 +435,15 @@ impl fmt::Display for Partition {
 impl fmt::Display for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.name)
+    }
+}
+
+impl fmt::Display for Hidden {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Hidden::Marker => "is a transaction marker",
+            Hidden::Aborted => "is listed as aborted, since the request had read_committed",
+            Hidden::Undecided => "is from a transaction, and the request had read_uncommitted",
+        })
     }
 }

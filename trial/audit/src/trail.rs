@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::traffic::{Commit, Partition, Read, Send, Traffic};
+use crate::traffic::{Commit, Hidden, Partition, Read, Send, Traffic};
 
 /// Of a commit that a process repeats without success.
 const COMMIT_ATTEMPTS_MAX: usize = 3;
@@ -55,6 +55,12 @@ impl<'a> Trail<'a> {
             }
         }
         trail
+    }
+
+    /// Why its input is not committed, if the first fetch has shown that.
+    pub(crate) fn hidden(&self) -> Option<Hidden> {
+        let (_, input) = self.input?;
+        self.reads.first()?.hidden.iter().find(|(offset, ..)| offset == input).map(|(.., why)| *why)
     }
 
     /// Those of its requests, and of the ends of their transactions.

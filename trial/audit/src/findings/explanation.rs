@@ -1,8 +1,11 @@
 //! What the wire shows about the first record of a finding, and advice that fits what the application does already.
 
+use model::Time;
+
 use super::Kind;
+use crate::labels::request;
 use crate::names::error_name;
-use crate::traffic::{Outcome, Send, Traffic, TransactionState};
+use crate::traffic::{Exchange, Hidden, Outcome, Send, Traffic, TransactionState};
 use crate::trail::Trail;
 
 /// Of each kind of request: the first ones and the last.
@@ -12,7 +15,12 @@ const FACTS_MAX: usize = 3;
 pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
     let mut facts = Vec::new();
     for (index, read) in few(&trail.reads).enumerate() {
-        facts.push((read.received, read.client, format!("fetched it{}", if index == 0 { "" } else { " again" })));
+        let text = match (index, trail.hidden()) {
+            (0, Some(why)) => format!("fetched its input, which {why}"),
+            (0, None) => "fetched it".into(),
+            _ => "fetched it again".into(),
+        };
+        facts.push((read.received, read.client, text));
     }
     for send in few(&trail.sends) {
         let what = if trail.input.is_some() { "its output" } else { "it" };
@@ -20,7 +28,7 @@ pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
         facts.push((send.sent, send.client, format!("sent {what} {how}: {result}")));
     }
     for commit in few(&trail.commits) {
-        let how = match (commit.transaction, commit.has_generation) {
+        let how = match (commit.transaction, commit.generation.is_some()) {
             (Some(_), true) => " in a transaction",
             (Some(_), false) => " in a transaction, without its group's generation",
             (None, _) if uses_transactions(traffic, commit.client) => " outside its transactions",
@@ -52,7 +60,7 @@ pub(crate) fn settings(traffic: &Traffic, send: &Send) -> String {
     }
 }
 
-fn result(traffic: &Traffic, outcome: Outcome, transaction: Option<usize>) -> String {
+pub(super) fn result(traffic: &Traffic, outcome: Outcome, transaction: Option<usize>) -> String {
     match (outcome, transaction.map(|index| traffic.transactions[index].state)) {
         (Outcome::Responded { error: 0, .. }, None) => "acknowledged",
         (Outcome::Responded { error: 0, .. }, Some(TransactionState::Committed { .. })) => "committed",
@@ -74,7 +82,7 @@ fn uses_transactions(traffic: &Traffic, client: usize) -> bool {
 pub(super) fn advice(
     traffic: &Traffic,
     kind: Kind,
-    Trail { reads, sends, commits, .. }: &Trail<'_>,
+    trail @ Trail { reads, sends, commits, .. }: &Trail<'_>,
 ) -> Option<&'static str> {
     let (first, last) = (sends.first()?, sends.last()?);
     let is_transactional = sends.iter().all(|send| send.transaction.is_some());
@@ -93,7 +101,7 @@ pub(super) fn advice(
         Kind::MissingOutput if knew_of_failure => {
             "the send had failed before the commit: check its result, and retry it or stop without committing"
         }
-        Kind::DuplicateOutput if is_transactional && commits.iter().any(|commit| !commit.has_generation) => {
+        Kind::DuplicateOutput if is_transactional && commits.iter().any(|commit| commit.generation.is_none()) => {
             "give each transaction the consumer's current group metadata, so that the coordinator refuses a process \
              that has lost its partitions"
         }
@@ -110,6 +118,9 @@ pub(super) fn advice(
         Kind::DuplicateOutput if reads.len() == 1 && first.outcome.is_failure() && first.sequence.is_none() => {
             "set enable.idempotence=true; to survive a crash too, write the output and the offsets in one transaction"
         }
+        Kind::UnexpectedOutput if matches!(trail.hidden(), Some(Hidden::Aborted | Hidden::Marker)) => {
+            "the client library must not deliver such a record: upgrade it, or use another for transactional input"
+        }
         Kind::UnexpectedOutput
             if traffic.reads.iter().all(|read| read.offsets.end - read.offsets.start == read.records.len() as i64) =>
         {
@@ -123,6 +134,15 @@ pub(super) fn advice(
 }
 
 impl Traffic {
+    /// The last request of the application that was refused, which may be why it has stopped.
+    pub fn last_refusal(&self, since: Time) -> Option<String> {
+        let is_refused = |one: &Exchange| matches!(one.outcome, Outcome::Responded { .. }) && one.outcome.is_failure();
+        let index = self.exchanges.iter().rposition(is_refused).filter(|index| since <= self.exchanges[*index].sent)?;
+        let Exchange { client, sent, outcome, .. } = self.exchanges[index];
+        let (client, error, request) = (&self.clients[client], result(self, outcome, None), request(self, index));
+        Some(format!("the last error was {error} at {}, when {client} sent {request}", self.clock(sent)))
+    }
+
     /// A sentence for each API of which a client has sent a version that the brokers do not serve.
     pub fn unsupported_versions(&self) -> impl Iterator<Item = String> {
         self.unsupported.iter().filter_map(|(key, version)| {

@@ -284,8 +284,7 @@ impl Kind {
                  raise share.record.lock.duration.ms on the group"
             }
             Kind::UnexpectedOutput => {
-                "set isolation.level=read_committed, so that the consumer does not process aborted records; if it is \
-                 set, upgrade the client library"
+                "set isolation.level=read_committed, so that the consumer does not process aborted records"
             }
             Kind::DifferentOutput => {
                 "write the output, the state and the offsets in one transaction; if a field may differ between runs, \

@@ -6,6 +6,7 @@ use std::time::Duration;
 use model::Time;
 use protocol::wire::Key;
 
+use super::explanation::result;
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::checks::Checks;
@@ -13,7 +14,7 @@ use crate::logs::Logs;
 use crate::names::{counted, error_name, shown};
 use crate::positions::COMMIT_INTERVAL_MAX;
 use crate::progress::last_progress;
-use crate::traffic::{Exchange, Outcome, Traffic};
+use crate::traffic::{Exchange, Outcome, Partition, Traffic};
 
 /// Longer than any fault of the built-in profiles, and than the usual `fetch.max.wait.ms`.
 const LONG_WAIT: Duration = Duration::from_secs(10);
@@ -21,7 +22,7 @@ const LONG_WAIT: Duration = Duration::from_secs(10);
 const REPEATS_MIN: usize = 3;
 const NOTES_MAX: usize = 5;
 /// The fault that stops an application may begin just after its last progress.
-const STOPPING: Duration = Duration::from_secs(1);
+pub(super) const STOPPING: Duration = Duration::from_secs(1);
 
 /// The input that the application had not processed in the end.
 #[derive(Default)]
@@ -30,8 +31,10 @@ pub(super) struct Backlog {
     pub(super) unprocessed: Vec<String>,
     /// Some of it is in topics that the application writes itself.
     pub(super) has_own_records: bool,
-    /// When an offset was last committed on a partition that has some of it.
+    /// When an offset was last committed for a record from before the drain.
     advanced: Option<Time>,
+    /// The first record of the partition that has stood still for longest, and since when it has.
+    first: Option<(Time, Partition, i64)>,
 }
 
 impl Backlog {
@@ -49,13 +52,16 @@ impl Backlog {
             for (group, reader) in readers {
                 let committed = logs.committed.get(group).and_then(|offsets| offsets.get(partition)).copied();
                 let from = traffic.processed(group, partition, committed, ended);
-                if log.records.range(from..).next().is_none() {
-                    continue;
-                }
-                backlog.has_own_records |= !is_judged && traffic.positions.written.contains_key(partition);
                 let old_end = drain.ends.get(partition).copied().unwrap_or(0);
+                // A client may finish one partition before it begins the next.
+                let is_old = log.records.range(old_end..from.max(old_end)).next().is_none();
+                backlog.advanced = backlog.advanced.max(reader.advanced.filter(|at| is_old && drain.at < *at));
+                let Some((offset, _)) = log.records.range(from..).next() else { continue };
+                backlog.has_own_records |= !is_judged && traffic.positions.written.contains_key(partition);
                 let lag = log.records.range(from..old_end.max(from)).count();
-                backlog.advanced = backlog.advanced.max(reader.advanced.filter(|_| 0 < lag));
+                if let Some(since) = reader.advanced.filter(|_| 0 < lag) {
+                    backlog.first = backlog.first.into_iter().chain([(since, partition.clone(), *offset)]).min();
+                }
                 if 0 < lag && !is_judged {
                     *lags.entry((group, &partition.topic)).or_default() += lag;
                 }
@@ -81,7 +87,7 @@ impl Backlog {
     }
 }
 
-pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, advanced, .. }: Backlog) -> Option<Finding> {
+pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, first, .. }: Backlog) -> Option<Finding> {
     let (end, positions) = (traffic.ended?, &traffic.positions);
     let fed = positions.ends.iter().filter(|(partition, _)| positions.fed.contains(partition));
     let unfetched = fed.map(|(partition, end)| (partition, end - traffic.fetched_by(partition, |_| true)));
@@ -106,16 +112,59 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, advanced, .. }
         // The other partitions may have gone on for long.
         let last_read =
             traffic.reads.iter().rfind(|read| !read.offsets.is_empty() && unfetched.contains_key(&read.partition));
-        let at = last_read
-            .map(|read| read.received)
-            .or(advanced)
+        // If all partitions stand still, the first may only have been waiting for its turn.
+        let last_result = positions.last_results.values().max().copied();
+        let at = (last_result.filter(|last| traffic.drain.as_ref().is_some_and(|drain| *last + LONG_WAIT < drain.at)))
+            .or(first.as_ref().map(|(since, ..)| *since).into_iter().chain(last_read.map(|read| read.received)).min())
             .or_else(|| last_progress(traffic))
             .unwrap_or(traffic.began);
         let mut states: Vec<String> = by_client.values().filter_map(|all| state(traffic, all, end)).collect();
         states.extend(states.is_empty().then(|| "no process of the application had a connection".into()));
         instances.extend(states.into_iter().map(|text| Instance::new(at, text, Cause::At(at + STOPPING))));
     }
-    finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))
+    let mut found = finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))?;
+    found.wire.extend(first.map(|(since, partition, offset)| standstill(traffic, since, &partition, offset)));
+    found.wire.extend(by_client.values().filter_map(|exchanges| unfinished_transaction(traffic, exchanges, end)));
+    found.wire.extend(traffic.last_refusal(found.at));
+    Some(found)
+}
+
+/// Whether the consumer stopped fetching, or what it has fetched was not processed.
+fn standstill(traffic: &Traffic, since: Time, partition: &Partition, offset: i64) -> String {
+    let read = traffic.reads.iter().rfind(|read| read.partition == *partition && read.offsets.contains(&offset));
+    let fetched = read.map_or("was never fetched".into(), |read| {
+        format!("was last fetched at {} by {}", traffic.clock(read.received), traffic.clients[read.client])
+    });
+    format!("{partition} was last committed at {}; its next record, offset {offset}, {fetched}", traffic.clock(since))
+}
+
+/// The step of a transaction at which a client has stopped.
+fn unfinished_transaction(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String> {
+    let steps = exchanges.iter().rev().take_while(|one| !(ends_transaction(one.api) && one.outcome.is_success()));
+    let steps: Vec<_> = steps.filter_map(|one| Some((one, step_after(one.api)?))).collect();
+    steps.first().filter(|(last, _)| last.sent + LONG_WAIT <= end)?;
+    // The offsets and the records take their steps side by side.
+    let lacks = |next: Key| next != Key::EndTxn && steps.iter().all(|(one, _)| one.api != next);
+    let (last, next) = steps.iter().find(|(_, next)| lacks(*next)).or(steps.first())?;
+    let client = &traffic.clients[last.client];
+    traffic.positions.transactional_ids.get(&client.process)?;
+    let (at, api, broker) = (traffic.clock(last.sent), last.api, last.broker);
+    let next = if last.outcome.is_success() { format!("{next:?}") } else { "retry".into() };
+    let result = result(traffic, last.outcome, None);
+    Some(format!("at {at}: {client} sent {api:?} to broker {broker}: {result}; no {next} followed"))
+}
+
+fn ends_transaction(api: Key) -> bool {
+    matches!(api, Key::InitProducerId | Key::EndTxn)
+}
+
+fn step_after(api: Key) -> Option<Key> {
+    match api {
+        Key::AddPartitionsToTxn => Some(Key::Produce),
+        Key::AddOffsetsToTxn => Some(Key::TxnOffsetCommit),
+        Key::Produce | Key::TxnOffsetCommit | Key::EndTxn => Some(Key::EndTxn),
+        _ => None,
+    }
 }
 
 /// Names the partitions to which a producer has tried to write all through the drain, without any success.
@@ -192,7 +241,7 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
             ));
         }
     }
-    let lost = exchanges.iter().rev().find_map(|one| {
+    let lost = exchanges.iter().rev().filter(|one| one.outcome.at() < Some(end)).find_map(|one| {
         let Outcome::Disconnected { at } = one.outcome else { return None };
         let is_back =
             exchanges.iter().rev().take_while(|later| at < later.sent).any(|later| later.broker == one.broker);

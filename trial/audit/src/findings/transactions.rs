@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use model::Time;
+
+use super::stalls::STOPPING;
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::names::{counted, shown};
-use crate::traffic::{Traffic, TransactionState};
+use crate::traffic::{Traffic, Transaction, TransactionState};
 
 /// A transaction that began this shortly before the end may have been about to commit.
 const OPEN_MIN: Duration = Duration::from_secs(5);
@@ -35,7 +38,7 @@ pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Fi
         match traffic.gone_early(transaction.client).filter(is_early) {
             Some(_) => notes.push(format!("a process that ended left a transaction to its timeout: {text}")),
             None if was_held_up => notes.push(format!("a fault has made a transaction time out: {text}")),
-            None => instances.push(Instance::new(began, text, Cause::At(began))),
+            None => instances.push(Instance::new(began, text, Cause::At(last_step(traffic, transaction)))),
         }
     }
     finding(traffic, Kind::OpenTransaction, instances, |count| {
@@ -44,4 +47,11 @@ pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Fi
             counted(count, "transaction")
         )
     })
+}
+
+/// When its next step was due.
+fn last_step(traffic: &Traffic, transaction: &Transaction) -> Time {
+    let sends = transaction.sends.iter().map(|index| traffic.sends[*index].sent);
+    let commits = transaction.commits.iter().map(|index| traffic.commits[*index].sent);
+    sends.chain(commits).max().unwrap_or(transaction.began) + STOPPING
 }

@@ -32,6 +32,10 @@ pub fn page_with_log(title: &str, audit: &Audit, commands: &[(&str, String)], lo
                 h2 { (finding.kind.name()) }
                 p { (finding.what) "." }
                 ul { @for example in &finding.examples { li { (example) } } }
+                @if !finding.wire.is_empty() {
+                    p { b { "On the wire:" } }
+                    ul { @for fact in &finding.wire { li { (fact) } } }
+                }
                 p { b { "Fault:" } " " (fault(audit, finding)) }
                 p { b { "Usual fix:" } " " (finding.fix) "." }
             }

@@ -5,15 +5,11 @@ use std::fmt;
 
 use maud::{Markup, html};
 use model::Time;
-use protocol::wire::Key;
 
 use super::story::{Event, Story};
-use crate::findings::explanation::settings;
-use crate::names::{counted, error_name, shown};
-use crate::traffic::{Outcome, Traffic};
-
-/// Of the partitions of one request.
-const PARTS_MAX: usize = 3;
+use crate::labels::{request, response};
+use crate::names::shown;
+use crate::traffic::Traffic;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Lifeline {
@@ -74,56 +70,6 @@ fn roles(traffic: &Traffic, lifeline: Lifeline, time: Time) -> Markup {
     let changes = if let Lifeline::Broker(id) = lifeline { traffic.roles.get(&id) } else { None };
     let current = changes.and_then(|all| all.iter().rfind(|(at, _)| *at <= time));
     html! { div { @for role in current.iter().flat_map(|(_, roles)| roles) { div { (shown(role.as_bytes())) } } } }
-}
-
-fn request(traffic: &Traffic, index: usize) -> String {
-    let (exchange, mut parts) = (&traffic.exchanges[index], Vec::new());
-    for send in traffic.sends.iter().filter(|send| send.exchange == Some(index)) {
-        let records = match &send.records[..] {
-            [only] => only.label(),
-            all => counted(all.len(), "record"),
-        };
-        let sequence = send.sequence.map(|(_, epoch, number)| format!(", epoch {epoch}, sequence {number}"));
-        parts.push(format!(
-            "{records} to {} {}{}",
-            send.partition,
-            settings(traffic, send),
-            sequence.unwrap_or_default()
-        ));
-    }
-    for commit in traffic.commits.iter().filter(|commit| commit.exchange == index) {
-        parts.extend((!commit.has_generation).then(|| "no generation".into()));
-        parts.extend(commit.offsets.iter().map(|(partition, offset)| format!("{partition} at {offset}")));
-    }
-    parts.extend((exchange.api == Key::EndTxn).then(|| if exchange.is_abort { "abort" } else { "commit" }.into()));
-    parts.extend((exchange.outcome == Outcome::Waiting).then(|| "it got no response".into()));
-    labelled(exchange.api, parts)
-}
-
-fn response(traffic: &Traffic, index: usize) -> String {
-    let exchange = &traffic.exchanges[index];
-    let mut parts = match exchange.outcome {
-        Outcome::Responded { error: 0, .. } => Vec::new(),
-        Outcome::Responded { error, .. } => vec![error_name(error)],
-        _ => vec!["the connection closed without a response".into()],
-    };
-    let sends = traffic.sends.iter().filter(|send| send.exchange == Some(index));
-    parts.extend(sends.filter_map(|send| Some(format!("offset {} of {}", send.base_offset?, send.partition))));
-    for read in traffic.reads.iter().filter(|read| read.exchange == index && !read.offsets.is_empty()) {
-        parts.push(match (read.offsets.start, read.offsets.end - 1) {
-            (first, last) if first == last => format!("offset {first} of {}", read.partition),
-            (first, last) => format!("offsets {first} to {last} of {}", read.partition),
-        });
-    }
-    labelled(exchange.api, parts)
-}
-
-fn labelled(api: Key, mut parts: Vec<String>) -> String {
-    if PARTS_MAX + 1 < parts.len() {
-        let more = parts.split_off(PARTS_MAX).len();
-        parts.push(format!("and {more} more"));
-    }
-    if parts.is_empty() { format!("{api:?}") } else { format!("{api:?}: {}", parts.join("; ")) }
 }
 
 impl fmt::Display for Lifeline {

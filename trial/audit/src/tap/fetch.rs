@@ -11,7 +11,7 @@ use protocol::records::batch_records;
 use protocol::wire::Request;
 
 use super::{Observed, Pending, Received, Tap, first_error};
-use crate::traffic::{Hashed, Partition, Read};
+use crate::traffic::{Hashed, Hidden, Partition, Read};
 
 const READ_COMMITTED: i8 = 1;
 
@@ -58,6 +58,7 @@ impl Tap {
                     offsets: *from..*from,
                     records: Vec::new(),
                     has_undecided: false,
+                    hidden: Vec::new(),
                 };
                 let mut records = Vec::new();
                 add_records(&mut read, &mut records, data, request.isolation_level);
@@ -65,6 +66,9 @@ impl Tap {
                 // The first response shows where the consumer began, even without records.
                 if !std::mem::replace(is_reported, true) || !read.offsets.is_empty() {
                     let traffic = self.kept()?;
+                    // Only the first fetch keeps them, or a consumer that reads in a loop would fill the memory.
+                    let known = traffic.fetched_by(&read.partition, |_| true);
+                    read.hidden.retain(|(offset, ..)| known <= *offset);
                     traffic.note_fetch(read.client, &read.partition, read.offsets.clone(), read.received);
                     if let Some(fetched) = &mut traffic.fetched_records {
                         fetched.entry(read.partition.clone()).or_default().extend(records);
@@ -90,17 +94,25 @@ fn add_records(read: &mut Read, committed: &mut Vec<(i64, Hashed)>, data: &Parti
         while later.first().is_some_and(|(first_offset, _)| *first_offset < end) {
             aborting.extend(later.pop_first().map(|(_, producer)| producer));
         }
-        if header.is_control() {
+        let hidden = if header.is_control() {
             if Marker::of(&header, batch).is_some_and(|marker| !marker.is_commit) {
                 aborting.remove(&header.producer_id);
             }
+            Some(Hidden::Marker)
         } else if header.is_transactional() && isolation_level != READ_COMMITTED {
             read.has_undecided = true;
-        } else if !(header.is_transactional() && aborting.contains(&header.producer_id)) {
-            let mut records = Vec::new();
-            let _whole_batches_decode = batch_records(&header, bytes.slice_ref(batch), &mut records);
-            let wanted = records.into_iter().filter(|stored| read.offsets.start <= stored.offset.0);
-            committed.extend(wanted.map(|stored| (stored.offset.0, Hashed::new(stored.record))));
+            Some(Hidden::Undecided)
+        } else {
+            (header.is_transactional() && aborting.contains(&header.producer_id)).then_some(Hidden::Aborted)
+        };
+        // A copy, so that a record that is kept does not keep its whole response.
+        let batch = if hidden.is_some() { Bytes::copy_from_slice(batch) } else { bytes.slice_ref(batch) };
+        let mut records = Vec::new();
+        let _whole_batches_decode = batch_records(&header, batch, &mut records);
+        let wanted = records.into_iter().filter(|stored| read.offsets.start <= stored.offset.0);
+        match hidden {
+            Some(why) => read.hidden.extend(wanted.map(|stored| (stored.offset.0, stored.record, why))),
+            None => committed.extend(wanted.map(|stored| (stored.offset.0, Hashed::new(stored.record)))),
         }
     }
 }

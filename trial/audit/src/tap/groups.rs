@@ -65,16 +65,16 @@ impl Tap {
         };
         if let Some(traffic) = self.kept() {
             pending.commit = Some(traffic.commits.len());
-            let has_generation = match &pending.request {
-                Request::TxnOffsetCommit(request) => 0 <= request.generation_id,
-                Request::OffsetCommit(request) => 0 <= request.generation_id_or_member_epoch,
-                _ => false,
+            let generation = match &pending.request {
+                Request::TxnOffsetCommit(request) => request.generation_id,
+                Request::OffsetCommit(request) => request.generation_id_or_member_epoch,
+                _ => -1,
             };
             traffic.commits.push(Commit {
                 client,
                 group,
                 offsets,
-                has_generation,
+                generation: (0 <= generation).then_some(generation),
                 exchange: pending.exchange,
                 transaction,
                 sent,

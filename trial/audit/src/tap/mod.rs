@@ -173,6 +173,12 @@ impl Tap {
                 outcome,
                 group_timeouts_ms,
                 is_abort: matches!(&pending.request, Request::EndTxn(end) if !end.committed),
+                continues: match &pending.request {
+                    Request::InitProducerId(init) if 0 <= init.producer_id.0 => {
+                        Some((init.producer_id.0, init.producer_epoch))
+                    }
+                    _ => None,
+                },
             });
         }
         match api {

@@ -323,14 +323,21 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
         let explained: BTreeSet<_> = explained.map(|place| (place.partition, place.offset)).collect();
         orphans.retain(|(_, places)| !explained.contains(&(places[0].partition, places[0].offset)));
     }
+    let Pipeline { input, input_id, .. } = matched.pipeline;
+    let reads = sends.traffic.reads.iter().rev().filter(|read| *read.partition.topic == **input);
+    let hidden: BTreeMap<_, _> = reads
+        .flat_map(|read| read.hidden.iter().map(move |(offset, record, _)| (record, (&read.partition, *offset))))
+        .filter_map(|(record, place)| Some((input_id.of(record)?, place)))
+        .collect();
     let describe = |id: &Bytes, &Place { partition, offset, .. }: &Place<'_>| {
         let text = format!("{} {} at offset {offset} of {partition}", matched.pipeline.output_id, shown(id));
         let at = sends.of(id).first().map_or(logs.at, |send| send.sent);
-        Instance {
-            at,
-            text,
-            cause: Cause::At(at),
-            subject: Subject::written_by(sends.of(id).get(..1).unwrap_or_default()),
+        let subject = Subject::written_by(sends.of(id).get(..1).unwrap_or_default());
+        match hidden.get(id) {
+            Some((input, offset)) => {
+                Instance { at, text, cause: Cause::None, subject: subject.read_at(input, *offset) }
+            }
+            None => Instance { at, text, cause: Cause::At(at), subject },
         }
     };
     orphans.into_iter().flat_map(|(id, places)| places.iter().map(move |place| describe(id, place))).collect()
