@@ -58,9 +58,15 @@ pub(crate) struct Arguments {
     /// [default: real]
     #[arg(long, value_name = "CLOCK")]
     time: Option<TimeMode>,
+    /// In simulated time, how late timers may fire; 10ms speeds up an application that spins or wakes up very often
+    #[arg(long, value_name = "SPAN", value_parser = |text: &str| text.parse::<Span>().map_err(|error| error.message))]
+    timer_slack: Option<Span>,
     /// In simulated time, also run the seeds that pass a second time, and say whether each repeats
     #[arg(long)]
     twice: bool,
+    /// Run every seed, also after a failure, and neither repeat nor shrink the failures
+    #[arg(long)]
+    keep_going: bool,
     /// The application exits when it has processed what exists; start it again five seconds later
     #[arg(long)]
     batch: bool,
@@ -180,6 +186,7 @@ impl Arguments {
         }
         options.has_long_faults |= self.long_faults;
         options.runs_twice |= self.twice;
+        options.keeps_going |= self.keep_going;
         options.is_batch |= self.batch;
         (options.date, options.ports, options.costs) = (self.date, self.ports.clone(), self.costs.clone());
         options.time = self.time.unwrap_or(options.time);
@@ -199,6 +206,7 @@ impl Arguments {
         options.jobs = self.jobs.unwrap_or(options.jobs);
         options.lasts = self.lasts.unwrap_or(options.lasts);
         options.drain = self.drain.unwrap_or(options.drain);
+        options.timer_slack = self.timer_slack.map_or(options.timer_slack, |span| span.0);
         options.shrink_for = self.shrink_for.map_or(options.shrink_for, |span| span.0);
         (options.out, options.program) = (self.out.clone(), program());
         Ok(options)

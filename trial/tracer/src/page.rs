@@ -26,6 +26,8 @@ pub(crate) const NO_CLOCK: i32 = i32::MAX;
 /// The position of the space for arguments that the tracer gives to a call.
 pub(crate) const SCRATCH: u64 = 1024;
 pub(crate) const SECOND: i64 = 1_000_000_000;
+/// Linux's default timer slack.
+pub(crate) const DEFAULT_SLACK: i64 = 50_000;
 
 /// The clocks that move in different ways. See clock_gettime(2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +58,8 @@ pub(crate) struct Page {
     words: SharedWords,
     /// By [`Base`].
     offsets: [i64; 3],
+    /// Timers end at the next multiple of this after their deadline.
+    pub(crate) slack: i64,
 }
 
 impl Page {
@@ -63,7 +67,7 @@ impl Page {
         let mut file = File::from(memfd_create("trial-clock", MemfdFlags::CLOEXEC)?);
         file.write_all(sys::vdso())?;
         file.set_len(2 * PAGE_BYTES as u64)?;
-        Ok(Page { words: SharedWords::map(&file, PAGE_BYTES)?, file, offsets: [0; 3] })
+        Ok(Page { words: SharedWords::map(&file, PAGE_BYTES)?, file, offsets: [0; 3], slack: DEFAULT_SLACK })
     }
 
     /// A process opens it by name, because its parent may have closed all inherited descriptors.

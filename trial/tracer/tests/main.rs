@@ -312,3 +312,16 @@ fn a_program_that_cannot_be_started_gives_the_usual_error() {
     let mut clock = Clock::new(1, DATE, Vec::new()).unwrap();
     assert_eq!(clock.spawn(&mut Command::new("./no-such-program")).unwrap_err().kind(), std::io::ErrorKind::NotFound);
 }
+
+#[test]
+fn a_timer_slack_thins_out_short_waits_empty_polls_and_reads_of_the_clock() {
+    for (timeout_ms, rounds_max) in [(Some("1"), 101), (Some("0"), 120), (None, 20_000)] {
+        let words: Vec<_> = ["print_polls_in_a_second"].into_iter().chain(timeout_ms).collect();
+        let [exact, coarse] = [0, 10].map(|slack_ms| {
+            let mut clock = Clock::new(1, DATE, Vec::new()).unwrap();
+            clock.set_timer_slack(Duration::from_millis(slack_ms));
+            Run::start_on(clock, &words).finish().parse::<u32>().unwrap()
+        });
+        assert!(5 * rounds_max < exact && (50..=rounds_max).contains(&coarse), "{words:?}: {exact} and {coarse}");
+    }
+}

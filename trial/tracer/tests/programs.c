@@ -290,6 +290,14 @@ static void spins(void) {
   }
 }
 
+static void print_polls_in_a_second(void) {
+  int count = 0;
+  for (int64_t end = now(CLOCK_MONOTONIC) + SECOND; now(CLOCK_MONOTONIC) < end; count++) {
+    if (arguments[3]) poll(NULL, 0, atoi(arguments[3]));
+  }
+  printf("%d", count);
+}
+
 static void distinct_reads(void) {
   int64_t last = 0;
   for (int i = 0; i < 100000; i++) {
@@ -578,5 +586,6 @@ int main(int count, char **words) {
   PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
   PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
   PROGRAM(poll_job) PROGRAM(expect_reset) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
+  PROGRAM(print_polls_in_a_second)
   return 2;
 }

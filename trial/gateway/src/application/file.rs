@@ -43,6 +43,8 @@ struct File {
     #[serde(default)]
     twice: bool,
     #[serde(default)]
+    keep_going: bool,
+    #[serde(default)]
     batch: bool,
     #[serde(rename = "for")]
     lasts: Option<Span>,
@@ -59,6 +61,7 @@ struct File {
     jwks: Option<PathBuf>,
     audience: Texts,
     shrink_for: Option<Span>,
+    timer_slack: Option<Span>,
     on: Option<String>,
     #[serde(rename = "override")]
     overrides: Texts,
@@ -122,6 +125,7 @@ impl Options {
             explores: file.explore,
             time: reader.one(&file.time, FromStr::from_str)?.unwrap_or_default(),
             runs_twice: file.twice,
+            keeps_going: file.keep_going,
             is_batch: file.batch,
             settings: reader.all(&file.set, setting)?,
             listen: reader.one(&file.listen, |text| {
@@ -130,6 +134,7 @@ impl Options {
             security: reader.security(&file, directory)?,
             lasts: file.lasts.map_or(default.lasts, |span| span.0),
             drain: file.drain.map_or(default.drain, |span| span.0),
+            timer_slack: file.timer_slack.map_or(default.timer_slack, |span| span.0),
             shrink_for: file.shrink_for.map_or(default.shrink_for, |span| span.0),
             seed: file.seed.unwrap_or(default.seed),
             seeds: file.seeds.unwrap_or(default.seeds),

@@ -244,16 +244,19 @@ impl<'a> Runner<'a> {
         // No thread counts that far, so only the first failure sees a lower number.
         const STOPPED: u64 = u64::MAX / 2;
         let (next, runs) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
+        let stops = |run: &Run| {
+            let is_last = run.has_failed() && (!self.options.keeps_going || self.check_interruption().is_err());
+            is_last && next.swap(STOPPED, Ordering::Relaxed) < STOPPED
+        };
         let run_one = |index| {
             let Case { seed, name, folder, plan } = case(index);
             let run =
                 self.run((seed, self.given(seed)), &plan, &self.options.out.join(self.folder_name(folder)), None)?;
-            let was_first = run.has_failed() && next.swap(STOPPED, Ordering::Relaxed) < STOPPED;
+            let was_first = stops(&run);
             let mut run = self.check_repetition(run, &plan)?;
             run.name = name;
             (self.say)(Message::Run(&run.text()));
-            let is_first = was_first || run.has_failed() && next.swap(STOPPED, Ordering::Relaxed) < STOPPED;
-            if is_first && !self.options.explores {
+            if (was_first || stops(&run)) && !self.options.explores {
                 run.shrunk = shrink::shrink(self, &plan, &run)?.map(Box::new);
             }
             runs.lock().insert(index, run);

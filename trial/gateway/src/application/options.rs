@@ -20,6 +20,8 @@ use runner::driver::quoted;
 pub const SEEDS_MAX: u64 = 1_000_000;
 /// The most runs that may execute at once.
 pub const JOBS_MAX: u64 = 64;
+/// With more, the short waits of a client would add up to its timeouts.
+const TIMER_SLACK_MAX: Duration = Duration::from_millis(50);
 /// Of all services together.
 pub const COPIES_MAX: u32 = 64;
 
@@ -53,8 +55,12 @@ pub struct Options {
     pub is_batch: bool,
     /// The application's clock. Default: real time.
     pub time: TimeMode,
+    /// In simulated time, how late timers may fire. Less than 50 µs counts as that.
+    pub timer_slack: Duration,
     /// In simulated time, repeat the seeds that pass too.
     pub runs_twice: bool,
+    /// Run every seed, also after a failure, and neither repeat nor shrink the failures.
+    pub keeps_going: bool,
     /// In simulated time, when the cluster starts. Default: now.
     pub date: Option<Date>,
     /// In simulated time, the bootstrap port and then that of each broker, if they are free. Default: any.
@@ -137,7 +143,9 @@ impl Default for Options {
             has_long_faults: false,
             explores: false,
             time: TimeMode::Real,
+            timer_slack: Duration::ZERO,
             runs_twice: false,
+            keeps_going: false,
             is_batch: false,
             date: None,
             ports: Vec::new(),
@@ -190,6 +198,10 @@ impl Options {
             if !(1..=max).contains(&value) {
                 return refuse(key, format!("{value} {key} are not possible"), &format!("choose from 1 to {max}"));
             }
+        }
+        if TIMER_SLACK_MAX < self.timer_slack {
+            let help = format!("choose at most {}", Span(TIMER_SLACK_MAX));
+            return refuse("timer_slack", format!("a timer slack of {} is too long", Span(self.timer_slack)), &help);
         }
         if let Some(fault) = self.faults.iter().find(|fault| self.lasts <= fault.at.0) {
             let message = format!("the fault '{fault}' comes after the end of the test");
@@ -359,6 +371,7 @@ impl Options {
             all("--audience", security.flat_map(|security| &security.audiences)),
             self.on.iter().flat_map(On::flags).collect(),
             all("--time", [self.time]),
+            all("--timer-slack", [Span(self.timer_slack)]),
             all("--drain", [Span(self.drain)]),
         ];
         flags.concat()

@@ -85,8 +85,9 @@ impl Run {
         // Once the application has failed by itself, whatever else it left undone says nothing.
         let failures = application.failure.as_ref().map_or_else(|| judged.failures(), |failure| format!("{failure}\n"));
         let of_audit = audit.filter(|_| failures.is_empty()).map(report::text);
-        let unsupported = audit.filter(|_| application.failure.is_some()).map(|all| all.traffic.unsupported_versions());
-        let own = unsupported.into_iter().flatten().chain(application.notes.iter().cloned());
+        let of_exit = audit.filter(|_| application.failure.is_some()).map(|audit| &audit.traffic).into_iter();
+        let own = of_exit.flat_map(|traffic| traffic.unsupported_versions().chain(traffic.last_refusal(traffic.began)));
+        let own = own.chain(application.notes.iter().cloned());
         let notes = of_audit.into_iter().chain(own.map(|note| format!("note: {note}\n"))).collect();
         let began = audit.map(|audit| audit.traffic.began).unwrap_or_default();
         let scheduled = |fault: &InjectedFault| {
@@ -261,7 +262,12 @@ impl Results {
     pub fn conclusion(&self) -> String {
         let covered = self.exploration.as_ref().map_or(String::new(), |all| all.text(self.runs.len()));
         match self.failed() {
-            Some(failed) => format!("\n{covered}{}junit     {}\n", failed.pointers(), self.junit.display()),
+            Some(failed) => {
+                let count = self.runs.iter().filter(|run| run.has_failed()).count();
+                let several = format!("{count} of {} runs failed. For {}:\n", self.runs.len(), failed.name);
+                let several = if 1 < count { &several } else { "" };
+                format!("\n{covered}{several}{}junit     {}\n", failed.pointers(), self.junit.display())
+            }
             None => {
                 let untested = self.runs.iter().take(1).flat_map(|run| &run.untested);
                 let untested: String = untested.map(|text| format!("untested  {text}\n")).collect();

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io::BufWriter;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use audit::{Checks, json_lines};
 use miette::{IntoDiagnostic, WrapErr, miette};
@@ -27,6 +27,7 @@ const CONNECTING: &str = "the application to connect";
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code, reason = "it never starts there"))]
 pub(super) struct Start<'a> {
     pub(super) seed: u64,
+    pub(super) timer_slack: Duration,
     /// Those of a run to repeat.
     pub(super) costs: Option<simulated::Costs>,
     /// The real time before the setup command.
@@ -95,7 +96,7 @@ impl Runner<'_> {
             Some(mut frontend) => {
                 let (setup, turn) = frontend.serve_during(options.setup.as_ref().map(|_| set_up));
                 let setup = setup.transpose()?.flatten();
-                let start = Start { seed, costs, prepared_since, warn: &warn };
+                let start = Start { seed, timer_slack: options.timer_slack, costs, prepared_since, warn: &warn };
                 let run = |turn| simulated::run((application, start), (&served, frontend, turn), self.is_interrupted);
                 (setup, turn.map_or_else(|| Ok(Attempt::Done(Report::default())), run))
             }

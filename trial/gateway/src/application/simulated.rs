@@ -43,7 +43,7 @@ struct Loop<'a> {
 
 /// Returns when every copy has ended for good. The calling thread must have no other children.
 pub(super) fn run(
-    (application, Start { seed, costs, prepared_since, warn }): (Application<'_>, Start<'_>),
+    (application, Start { seed, timer_slack, costs, prepared_since, warn }): (Application<'_>, Start<'_>),
     (served, frontend, mut turn): (&Served, Frontend, Turn),
     is_interrupted: &AtomicBool,
 ) -> miette::Result<Attempt<Report>> {
@@ -54,6 +54,7 @@ pub(super) fn run(
             Ok(clock) => clock,
             Err(reason) => return Ok(Attempt::NeedsRealTime(reason)),
         };
+    clock.set_timer_slack(timer_slack);
     clock.adopt_files_since(prepared_since);
     costs.into_iter().for_each(|costs| clock.repeat(costs));
     let (mut last_check, mut interval) = ((Instant::now(), clock.now(), clock.usage()), SPEED_CHECK_INTERVAL);
@@ -108,7 +109,7 @@ fn why_slow(real: Duration, simulated: Duration, [before, after]: [&Usage; 2]) -
     let cause = match cpu_time {
         _ if real < 2 * simulated => return None,
         _ if real.as_micros() < 50 * u128::from(calls) => {
-            format!("the application made {calls} system calls, each of which is traced")
+            format!("the application made {calls} system calls, each of which is traced; try --timer-slack 10ms")
         }
         time if real < 2 * time => {
             format!("the application computed for {:.1} s, one thread at a time", time.as_secs_f64())

@@ -4,6 +4,7 @@
 //! passes. The fixed costs of its calls and its reads of the clock count as payments too.
 
 use super::costs::Cost;
+use crate::page::DEFAULT_SLACK;
 
 /// Less is carried over, since each payment is an entry in the journal.
 const PAYMENT_MIN: i64 = 250_000;
@@ -19,12 +20,18 @@ const SLICE_MIN: i64 = 2_000_000;
 const IDLE_CALLS_MAX: u32 = 8;
 /// What each further one costs. Tracing it takes about as long.
 const IDLE_CALL_COST: i64 = 20_000;
+/// A thread that reads the clock so often, without a wait of `REST_MIN`, counts as spinning.
+const BUSY_READS_MAX: i64 = 1_000;
+const REST_MIN: i64 = 1_000_000;
+/// So many further reads cost what the timer slack has been raised by.
+const READS_PER_SLACK: i64 = 100;
 
 pub(super) struct Account {
     pub(super) debt: i64,
     pub(super) read_cost: i64,
     slice: i64,
     idle_calls: u32,
+    busy_reads: i64,
 }
 
 /// Where a thread is when it is asked to pay.
@@ -48,7 +55,7 @@ impl Place {
 
 impl Default for Account {
     fn default() -> Account {
-        Account { debt: 0, read_cost: READ_COST, slice: SLICE_MAX, idle_calls: 0 }
+        Account { debt: 0, read_cost: READ_COST, slice: SLICE_MAX, idle_calls: 0, busy_reads: 0 }
     }
 }
 
@@ -102,10 +109,27 @@ impl Account {
         self.slice = (self.slice / 4).max(SLICE_MIN);
     }
 
-    /// Returns for how long the thread has to stay stopped, if it is polling.
-    pub(super) fn called_in_vain(&mut self) -> Option<i64> {
+    /// Returns for how long the thread has to stay stopped, if it is polling. With a raised timer slack, that doubles
+    /// from call to call.
+    pub(super) fn called_in_vain(&mut self, slack: i64) -> Option<i64> {
         self.idle_calls = self.idle_calls.saturating_add(1);
-        (IDLE_CALLS_MAX < self.idle_calls).then_some(IDLE_CALL_COST).inspect(|cost| self.add(-cost))
+        let factor = 2_i64.saturating_pow(self.idle_calls.checked_sub(IDLE_CALLS_MAX + 1)?);
+        let cost = IDLE_CALL_COST.saturating_mul(factor).min(IDLE_CALL_COST + slack - DEFAULT_SLACK);
+        self.add(-cost);
+        Some(cost)
+    }
+
+    /// Its reads of the clock have moved the time by `paid`.
+    pub(super) fn read_clock(&mut self, paid: i64, slack: i64) {
+        let reads = paid / self.read_cost;
+        self.busy_reads += reads;
+        self.add((self.busy_reads - BUSY_READS_MAX).min(reads).max(0) * ((slack - DEFAULT_SLACK) / READS_PER_SLACK));
+    }
+
+    pub(super) fn waited(&mut self, time: i64) {
+        if REST_MIN <= time {
+            self.busy_reads = 0;
+        }
     }
 
     /// An overpayment ends here, so that it makes no later work free.
@@ -113,6 +137,7 @@ impl Account {
         *self = Account {
             debt: self.debt.max(0),
             slice: (self.slice + self.slice / 4).min(SLICE_MAX),
+            busy_reads: self.busy_reads,
             ..Account::default()
         };
     }

@@ -131,6 +131,11 @@ impl Clock {
         clock.scheduler.unsupported.take().map_or(Ok(clock), Err)
     }
 
+    /// Lets timers, and polls in a loop that find nothing, end up to this late. Less than 50 µs counts as that.
+    pub fn set_timer_slack(&mut self, slack: Duration) {
+        self.scheduler.syscalls.page.slack = nanoseconds(slack).max(page::DEFAULT_SLACK);
+    }
+
     /// Uses the costs of an earlier run instead of measuring them. Call it before [`Clock::spawn`].
     pub fn repeat(&mut self, costs: Costs) {
         let journal = &mut self.scheduler.syscalls.journal;

@@ -203,7 +203,10 @@ impl Scheduler {
             self.stop_cost = (self.stop_cost + if used < overhead { -30 } else { 10 }).clamp(1, 20 * STEP_COST);
         }
         self.usage.cpu_time += duration(used);
-        self.thread(id)?.account.add((used - overhead).max(0) - (now - std::mem::replace(paid_until, now)));
+        let (paid, slack) = (now - std::mem::replace(paid_until, now), self.syscalls.page.slack);
+        let account = &mut self.thread(id)?.account;
+        account.add((used - overhead).max(0) - paid);
+        account.read_clock(paid, slack);
         Ok(())
     }
 
@@ -320,7 +323,9 @@ impl Scheduler {
     fn leave(&mut self, id: Pid, result: i64) -> nix::Result<Next> {
         let (now, thread) = (self.now(), self.threads.all.get_mut(&id).ok_or(Errno::ESRCH)?);
         if let Some(running) = thread.running.take() {
-            let cost = running.was_in_vain(result).then(|| thread.account.called_in_vain()).flatten();
+            thread.account.waited(now - running.began_at);
+            let cost =
+                running.was_in_vain(result).then(|| thread.account.called_in_vain(self.syscalls.page.slack)).flatten();
             thread.interrupted = self.syscalls.leave(running, result)?;
             if let Some(cost) = cost {
                 return Ok(Next::Stay(State::Working(now + cost)));

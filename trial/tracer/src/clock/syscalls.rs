@@ -62,7 +62,7 @@ pub(super) struct Running {
     pub(super) is_wait: bool,
     action: Action,
     creates_file: bool,
-    began_at: i64,
+    pub(super) began_at: i64,
     /// The bytes that it has transferred before a restart.
     done: u64,
 }

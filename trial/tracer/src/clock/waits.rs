@@ -8,9 +8,6 @@ use crate::calls::{Format, Kind, Timed};
 use crate::page::{Base, Page};
 use crate::tracee;
 
-/// Timers end at the next multiple of this after their deadline, as with Linux's default timer slack.
-const SLACK: i64 = 50_000;
-
 #[derive(Clone, Copy)]
 pub(super) struct Deadline {
     pub(super) base: Base,
@@ -35,7 +32,7 @@ pub(super) enum Timeout {
 impl Deadline {
     /// The nanoseconds until its timer fires.
     pub(super) fn due_in(self, page: &Page) -> i64 {
-        ((self.at / SLACK).saturating_add(1).saturating_mul(SLACK) - page.now(self.base)).max(0)
+        ((self.at / page.slack).saturating_add(1).saturating_mul(page.slack) - page.now(self.base)).max(0)
     }
 
     pub(super) fn left(self, page: &Page) -> i64 {
