@@ -1,5 +1,7 @@
 //! What the wire shows about the first record of a finding, and advice that fits what the application does already.
 
+use std::collections::BTreeSet;
+
 use model::Time;
 
 use super::Kind;
@@ -134,10 +136,15 @@ pub(super) fn advice(
 }
 
 impl Traffic {
-    /// The last request of the application that was refused, which may be why it has stopped.
+    /// The last request that was refused, and that its client did not repeat with success. It may be why that stopped.
     pub fn last_refusal(&self, since: Time) -> Option<String> {
-        let is_refused = |one: &Exchange| matches!(one.outcome, Outcome::Responded { .. }) && one.outcome.is_failure();
-        let index = self.exchanges.iter().rposition(is_refused).filter(|index| since <= self.exchanges[*index].sent)?;
+        let mut answered = BTreeSet::new();
+        let is_refused = |one: &Exchange| {
+            let is_last =
+                matches!(one.outcome, Outcome::Responded { .. }) && answered.insert((one.client, one.api as i16));
+            is_last && one.outcome.is_failure() && since <= one.sent
+        };
+        let index = self.exchanges.iter().rposition(is_refused)?;
         let Exchange { client, sent, outcome, .. } = self.exchanges[index];
         let (client, error, request) = (&self.clients[client], result(self, outcome, None), request(self, index));
         Some(format!("the last error was {error} at {}, when {client} sent {request}", self.clock(sent)))

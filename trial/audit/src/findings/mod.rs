@@ -7,6 +7,7 @@ pub(crate) mod sends;
 pub(crate) mod sequences;
 mod shares;
 mod stalls;
+mod standstill;
 mod transactions;
 
 use std::collections::BTreeSet;

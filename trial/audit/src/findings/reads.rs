@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use model::Time;
 
+use super::explanation::result;
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::logs::Logs;
@@ -97,9 +98,16 @@ pub(super) fn after_revocation(traffic: &Traffic) -> Option<Finding> {
             instances.insert((read.client, partition), Instance::new(*since, text, Cause::At(*since)));
         }
     }
-    finding(traffic, Kind::ReadAfterRevocation, instances.into_values().collect(), |count| {
+    let mut found = finding(traffic, Kind::ReadAfterRevocation, instances.into_values().collect(), |count| {
         format!("a consumer kept reading {} that it no longer owned", counted(count, "partition"))
-    })
+    })?;
+    // A member that the coordinator has fenced gets no other notice.
+    let notice = traffic.exchanges.iter().find(|one| one.outcome.at() == Some(found.at) && one.outcome.is_failure());
+    found.wire.extend(notice.map(|one| {
+        let (client, error) = (&traffic.clients[one.client], result(traffic, one.outcome, None));
+        format!("at {}: {client} got {error} in response to {:?}", traffic.clock(found.at), one.api)
+    }));
+    Some(found)
 }
 
 impl<'a> Ownership<'a> {

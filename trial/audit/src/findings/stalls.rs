@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::Time;
 use protocol::wire::Key;
 
-use super::explanation::result;
+use super::standstill::{LONG_WAIT, NextRecord, STOPPING, unfinished_transaction};
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::checks::Checks;
@@ -14,15 +14,13 @@ use crate::logs::Logs;
 use crate::names::{counted, error_name, shown};
 use crate::positions::COMMIT_INTERVAL_MAX;
 use crate::progress::last_progress;
-use crate::traffic::{Exchange, Outcome, Partition, Traffic};
+use crate::traffic::{Exchange, Outcome, Traffic};
 
-/// Longer than any fault of the built-in profiles, and than the usual `fetch.max.wait.ms`.
-const LONG_WAIT: Duration = Duration::from_secs(10);
 /// A client that gets the same error this often in a row is stuck on it.
 const REPEATS_MIN: usize = 3;
 const NOTES_MAX: usize = 5;
-/// The fault that stops an application may begin just after its last progress.
-pub(super) const STOPPING: Duration = Duration::from_secs(1);
+/// Each is looked up in all the traffic.
+const PARTITIONS_MAX: usize = 32;
 
 /// The input that the application had not processed in the end.
 #[derive(Default)]
@@ -33,8 +31,8 @@ pub(super) struct Backlog {
     pub(super) has_own_records: bool,
     /// When an offset was last committed for a record from before the drain.
     advanced: Option<Time>,
-    /// The first record of the partition that has stood still for longest, and since when it has.
-    first: Option<(Time, Partition, i64)>,
+    /// Of each partition that has some of it.
+    next: Vec<NextRecord>,
 }
 
 impl Backlog {
@@ -59,8 +57,8 @@ impl Backlog {
                 let Some((offset, _)) = log.records.range(from..).next() else { continue };
                 backlog.has_own_records |= !is_judged && traffic.positions.written.contains_key(partition);
                 let lag = log.records.range(from..old_end.max(from)).count();
-                if let Some(since) = reader.advanced.filter(|_| 0 < lag) {
-                    backlog.first = backlog.first.into_iter().chain([(since, partition.clone(), *offset)]).min();
+                if let Some(committed) = reader.advanced.filter(|_| 0 < lag) {
+                    backlog.next.push(NextRecord { partition: partition.clone(), offset: *offset, committed });
                 }
                 if 0 < lag && !is_judged {
                     *lags.entry((group, &partition.topic)).or_default() += lag;
@@ -87,7 +85,7 @@ impl Backlog {
     }
 }
 
-pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, first, .. }: Backlog) -> Option<Finding> {
+pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, mut next, .. }: Backlog) -> Option<Finding> {
     let (end, positions) = (traffic.ended?, &traffic.positions);
     let fed = positions.ends.iter().filter(|(partition, _)| positions.fed.contains(partition));
     let unfetched = fed.map(|(partition, end)| (partition, end - traffic.fetched_by(partition, |_| true)));
@@ -108,6 +106,8 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, first, .. }: B
             "a client was still waiting for a response at the end".into()
         });
     }
+    next.sort_by_key(|record| record.committed);
+    let first = next.iter().take(PARTITIONS_MAX).min_by_key(|record| record.due(traffic));
     if instances.is_empty() {
         // The other partitions may have gone on for long.
         let last_read =
@@ -115,7 +115,7 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, first, .. }: B
         // If all partitions stand still, the first may only have been waiting for its turn.
         let last_result = positions.last_results.values().max().copied();
         let at = (last_result.filter(|last| traffic.drain.as_ref().is_some_and(|drain| *last + LONG_WAIT < drain.at)))
-            .or(first.as_ref().map(|(since, ..)| *since).into_iter().chain(last_read.map(|read| read.received)).min())
+            .max(first.map(|record| record.due(traffic)).or(last_read.map(|read| read.received)))
             .or_else(|| last_progress(traffic))
             .unwrap_or(traffic.began);
         let mut states: Vec<String> = by_client.values().filter_map(|all| state(traffic, all, end)).collect();
@@ -123,48 +123,10 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, first, .. }: B
         instances.extend(states.into_iter().map(|text| Instance::new(at, text, Cause::At(at + STOPPING))));
     }
     let mut found = finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))?;
-    found.wire.extend(first.map(|(since, partition, offset)| standstill(traffic, since, &partition, offset)));
-    found.wire.extend(by_client.values().filter_map(|exchanges| unfinished_transaction(traffic, exchanges, end)));
+    found.wire.extend(first.map(|record| record.describe(traffic)));
+    found.wire.extend(by_client.keys().filter_map(|client| unfinished_transaction(traffic, *client)));
     found.wire.extend(traffic.last_refusal(found.at));
     Some(found)
-}
-
-/// Whether the consumer stopped fetching, or what it has fetched was not processed.
-fn standstill(traffic: &Traffic, since: Time, partition: &Partition, offset: i64) -> String {
-    let read = traffic.reads.iter().rfind(|read| read.partition == *partition && read.offsets.contains(&offset));
-    let fetched = read.map_or("was never fetched".into(), |read| {
-        format!("was last fetched at {} by {}", traffic.clock(read.received), traffic.clients[read.client])
-    });
-    format!("{partition} was last committed at {}; its next record, offset {offset}, {fetched}", traffic.clock(since))
-}
-
-/// The step of a transaction at which a client has stopped.
-fn unfinished_transaction(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String> {
-    let steps = exchanges.iter().rev().take_while(|one| !(ends_transaction(one.api) && one.outcome.is_success()));
-    let steps: Vec<_> = steps.filter_map(|one| Some((one, step_after(one.api)?))).collect();
-    steps.first().filter(|(last, _)| last.sent + LONG_WAIT <= end)?;
-    // The offsets and the records take their steps side by side.
-    let lacks = |next: Key| next != Key::EndTxn && steps.iter().all(|(one, _)| one.api != next);
-    let (last, next) = steps.iter().find(|(_, next)| lacks(*next)).or(steps.first())?;
-    let client = &traffic.clients[last.client];
-    traffic.positions.transactional_ids.get(&client.process)?;
-    let (at, api, broker) = (traffic.clock(last.sent), last.api, last.broker);
-    let next = if last.outcome.is_success() { format!("{next:?}") } else { "retry".into() };
-    let result = result(traffic, last.outcome, None);
-    Some(format!("at {at}: {client} sent {api:?} to broker {broker}: {result}; no {next} followed"))
-}
-
-fn ends_transaction(api: Key) -> bool {
-    matches!(api, Key::InitProducerId | Key::EndTxn)
-}
-
-fn step_after(api: Key) -> Option<Key> {
-    match api {
-        Key::AddPartitionsToTxn => Some(Key::Produce),
-        Key::AddOffsetsToTxn => Some(Key::TxnOffsetCommit),
-        Key::Produce | Key::TxnOffsetCommit | Key::EndTxn => Some(Key::EndTxn),
-        _ => None,
-    }
 }
 
 /// Names the partitions to which a producer has tried to write all through the drain, without any success.
@@ -245,7 +207,9 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
         let Outcome::Disconnected { at } = one.outcome else { return None };
         let is_back =
             exchanges.iter().rev().take_while(|later| at < later.sent).any(|later| later.broker == one.broker);
-        Some((!is_back).then_some((one.broker, at)))
+        let is_needed =
+            traffic.roles.get(&one.broker).and_then(|all| all.last()).is_none_or(|(_, own)| !own.is_empty());
+        Some((is_needed && !is_back).then_some((one.broker, at)))
     });
     let connection = lost.flatten().map_or(String::new(), |(broker, at)| {
         format!(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use model::Time;
 
-use super::stalls::STOPPING;
+use super::standstill::{STOPPING, unfinished_transaction};
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::names::{counted, shown};
@@ -19,7 +19,7 @@ const OPEN_MAX_AT_DEATH: Duration = Duration::from_secs(45);
 /// timeout does, as with Kafka Streams. That delays consumers and loses nothing, so it gets a note.
 pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Finding> {
     let end = traffic.ended?;
-    let mut instances = Vec::new();
+    let (mut instances, mut first) = (Vec::new(), None);
     for transaction in traffic.transactions.iter().filter(|one| one.state == TransactionState::Open) {
         let is_empty = transaction.sends.is_empty() && transaction.commits.is_empty();
         if is_empty || end < transaction.began + OPEN_MIN {
@@ -38,15 +38,20 @@ pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Fi
         match traffic.gone_early(transaction.client).filter(is_early) {
             Some(_) => notes.push(format!("a process that ended left a transaction to its timeout: {text}")),
             None if was_held_up => notes.push(format!("a fault has made a transaction time out: {text}")),
-            None => instances.push(Instance::new(began, text, Cause::At(last_step(traffic, transaction)))),
+            None => {
+                first.get_or_insert(transaction.client);
+                instances.push(Instance::new(began, text, Cause::At(last_step(traffic, transaction))));
+            }
         }
     }
-    finding(traffic, Kind::OpenTransaction, instances, |count| {
+    let mut found = finding(traffic, Kind::OpenTransaction, instances, |count| {
         format!(
             "the application left {} open, which holds back read_committed consumers",
             counted(count, "transaction")
         )
-    })
+    })?;
+    found.wire.extend(unfinished_transaction(traffic, first?));
+    Some(found)
 }
 
 /// When its next step was due.

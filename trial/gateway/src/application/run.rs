@@ -123,9 +123,12 @@ impl Runner<'_> {
             report.failure = Some(format!("the test was interrupted, {status}; its log and recording are in {folder}"));
             // Work that is still under way would look lost.
             if let Some(audit) = &mut judged.audit {
-                (audit.findings, audit.missed, audit.notes) =
-                    (Vec::new(), Vec::from_iter(report.failure.clone()), Vec::new());
+                (audit.findings, audit.notes) = (Vec::new(), Vec::new());
             }
+        }
+        // What it has left undone follows from its failure.
+        if let Some((audit, failure)) = judged.audit.as_mut().zip(report.failure.as_ref()) {
+            audit.missed = failure.split("; the end of").take(1).map(String::from).collect();
         }
         if let (Some(checks), Some(audit), Some(logs)) = (baselines, &mut judged.audit, &judged.logs) {
             audit.missed.extend(checks.take_baselines(&audit.traffic, logs).err());
