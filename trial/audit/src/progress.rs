@@ -99,6 +99,8 @@ pub struct Usage {
     pub groups: BTreeSet<Arc<str>>,
     /// That of its latest transaction.
     pub transactional_id: Option<Arc<str>>,
+    /// The request with which its first transaction began.
+    pub opening: Option<Key>,
 }
 
 impl Usage {
@@ -121,6 +123,10 @@ impl Usage {
             request_timeout: positions.request_timeout,
             weakly_acked: positions.weakly_acked.clone(),
             groups: traffic.reading_groups(),
+            opening: traffic.transactions.first().and_then(|first| {
+                let mut own = traffic.exchanges.iter().filter(|one| one.client == first.client).map(|one| one.api);
+                own.find(|api| matches!(api, Key::AddPartitionsToTxn | Key::AddOffsetsToTxn | Key::Produce))
+            }),
             transactional_id: traffic.transactions.last().map(|last| last.id.clone()),
         }
     }

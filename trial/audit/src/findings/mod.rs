@@ -148,6 +148,7 @@ impl Audit {
                 None => findings.extend(stalls::judge(traffic, backlog)),
             }
         }
+        notes.extend(transactions::without_generation(traffic));
         notes.extend(stalls::long_waits(traffic));
         notes.extend(traffic.unsupported_versions());
         audit

@@ -54,6 +54,18 @@ pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Fi
     Some(found)
 }
 
+/// Says so if members of a group commit in transactions that its coordinator cannot refuse.
+pub(super) fn without_generation(traffic: &Traffic) -> Option<String> {
+    let commit = traffic.commits.iter().find(|one| one.transaction.is_some() && one.generation.is_none())?;
+    traffic.has_member(&commit.group).then(|| {
+        format!(
+            "the transactions of group {} carry no generation; with several copies, only a transactional id for each \
+             input partition fences a zombie",
+            shown(commit.group.as_bytes())
+        )
+    })
+}
+
 /// When its next step was due.
 fn last_step(traffic: &Traffic, transaction: &Transaction) -> Time {
     let sends = transaction.sends.iter().map(|index| traffic.sends[*index].sent);
