@@ -36,6 +36,11 @@ impl Traffic {
         self.fault_ends.entry(index).and_modify(|ends| *ends = Some(ends.map_or(now, |ends| ends.min(now))));
     }
 
+    /// The fault with a length that ends last, and when.
+    pub fn last_fault_end(&self) -> Option<(Time, &str)> {
+        self.fault_ends.iter().filter_map(|(index, ends)| Some(((*ends)?, &*self.faults[*index].words))).max()
+    }
+
     /// When a fault ended. One that never did lasted as long as the session.
     pub(crate) fn fault_end(&self, index: usize) -> Time {
         let began = self.faults[index].began;

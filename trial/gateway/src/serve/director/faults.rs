@@ -22,6 +22,8 @@ const REFUSED_MAX: Duration = Duration::from_secs(20);
 const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
 /// How long a run goes on after a fault of the user that had to wait for its request, or that ended late.
 const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
+/// How long after `--for` a fault of the user may end.
+const OVERTIME_MAX: Duration = Duration::from_secs(600);
 const FEEDING: Duration = Duration::from_secs(2);
 const FIRST_RESULT_MAX: Duration = Duration::from_secs(3);
 
@@ -57,6 +59,9 @@ impl Director<'_> {
             self.wait_until_awake().await;
             self.world.sleep(AFTER_LATE_FAULT).await;
         }
+        if result.is_ok() && !self.test.faults.is_empty() {
+            self.outlast_faults().await;
+        }
         self.wire.allowance.send_modify(if matches!(result, Err(Halt::Duplicate)) {
             Allowance::abandon
         } else {
@@ -64,6 +69,21 @@ impl Director<'_> {
         });
         let _the_run_is_over = self.wire.events.send(Event::Heal);
         result
+    }
+
+    /// A fault that is cut short may not reach the timeout that it was meant for.
+    async fn outlast_faults(&self) {
+        let last = self.with_traffic(|traffic| traffic.last_fault_end().map(|(end, words)| (end, words.to_owned())));
+        match last.flatten().filter(|(end, _)| self.world.now() < *end) {
+            Some((end, words)) if self.world.now() + OVERTIME_MAX < end => {
+                self.state.remarks.lock().missed.push(format!("the fault '{words}' was cut short; raise --for"));
+            }
+            Some((end, _)) => {
+                self.announce("the end of a fault");
+                self.world.sleep_until(end + FEEDING).await;
+            }
+            None => {}
+        }
     }
 
     async fn inject_scheduled(&self, fault: &ScheduledFault, began: Time) -> Option<u32> {
