@@ -175,6 +175,14 @@ impl Audit {
         if traffic.sends.iter().any(|send| traffic.clients[send.client].is_feed && !send.outcome.is_success()) {
             return missed.push("the outputs were not compared, because the feed could not write every record".into());
         }
+        let is_unchecked = |topic: &str| !checks.has_command && checks.pipelines.iter().all(|one| one.input != topic);
+        let mut uncommitted = traffic.reads.iter().filter(|read| read.has_undecided).map(|read| &read.partition);
+        if let Some(input) = uncommitted.find(|one| traffic.positions.fed.contains(one) && is_unchecked(&one.topic)) {
+            missed.push(format!(
+                "aborted input was not checked: {input} was fetched with read_uncommitted, so the run without faults \
+                 has processed it too; set isolation.level=read_committed"
+            ));
+        }
         for baseline in &checks.baselines {
             let differences = baseline.differences(&logs.committed_records(traffic, &baseline.topic));
             let instances = differences.into_iter().map(|text| Instance::new(logs.at, text, Cause::None));

@@ -164,7 +164,7 @@ pub(super) fn judge(
         (unprocessed > 0).then(|| format!("{unprocessed} of the {all} records of {input} were not processed"));
     let (too_few, too_many) = match (*pipeline.times.start(), *pipeline.times.end()) {
         (..=1, 1) => ("without an output".into(), "one output".into()),
-        (min, max) => (format!("with fewer than {}", counted(min, "output")), counted(max, "output")),
+        (min, max) => (format!("with fewer than {}", counted(min.max(1), "output")), counted(max, "output")),
     };
     let findings = [
         finding(traffic, Kind::MissingOutput, missing, |count| {
@@ -233,7 +233,13 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
     let first_sends: BTreeMap<(&Partition, i64), &Send> = (matched.inputs.iter())
         .filter_map(|(id, places)| Some(((places[0].partition, places[0].offset), *sends.of(id).first()?)))
         .collect();
-    for (id, place @ Place { partition, offset, .. }) in matched.missing() {
+    // An attempt to write its output shows that a record has passed the filter.
+    let is_filter = *matched.pipeline.times.start() == 0;
+    let is_dropped = |id: &Bytes| is_filter && !matched.outputs.contains_key(id) && !sends.of(id).is_empty();
+    let dropped = matched.inputs.iter().filter(|(id, places)| places.len() == 1 && is_dropped(id));
+    let mut missing: Vec<_> = matched.missing().chain(dropped.map(|(id, places)| (id, places[0]))).collect();
+    missing.sort_by_key(|(_, place)| place.offset);
+    for (id, place @ Place { partition, offset, .. }) in missing {
         if logs.has_expired_unread(partition, offset) {
             continue;
         }
@@ -245,7 +251,7 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             .filter(|(group, _)| readers.is_empty() || readers.iter().any(|(own, _)| own == group));
         let committed = groups.filter_map(|(group, offsets)| Some((*offsets.get(partition)?, group))).min();
         let Some((committed, group)) = committed.filter(|(committed, _)| offset < *committed && !is_under_way) else {
-            lacking.unprocessed += 1;
+            lacking.unprocessed += usize::from(!is_filter);
             continue;
         };
         let (label, name) = (matched.label(id, place), shown(group.as_bytes()));
