@@ -24,6 +24,8 @@ const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
 const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
 /// How long after `--for` a fault of the user may end.
 const OVERTIME_MAX: Duration = Duration::from_secs(600);
+/// The feed waits for an application that takes longer to commit its backlog.
+const CATCHING_UP: Duration = Duration::from_secs(10);
 const FEEDING: Duration = Duration::from_secs(2);
 const FIRST_RESULT_MAX: Duration = Duration::from_secs(3);
 
@@ -163,10 +165,14 @@ impl Director<'_> {
             self.announce("the application to commit before the next fault");
             // The successor would process again what an earlier fault has lost, and hide that.
             let mark = self.mark();
-            self.wait(PATIENCE_MIN, |traffic| {
-                mark.as_ref().is_none_or(|mark| mark.is_committed(traffic, self.world.now()))
-            })
-            .await;
+            let is_committed =
+                |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_committed(traffic, self.world.now()));
+            // Each kill leaves a session timeout of input. A slow application must not have all of it left for the drain.
+            if !self.wait(CATCHING_UP, is_committed).await {
+                self.wire.allowance.send_modify(|allowance| allowance.is_held = true);
+                self.wait(PATIENCE_MIN, is_committed).await;
+                self.wire.allowance.send_modify(|allowance| allowance.is_held = must_read_all);
+            }
         }
         if self.with_traffic(|traffic| has_duplicate(traffic, self.checks)) == Some(true) {
             return Err(Halt::Duplicate);
