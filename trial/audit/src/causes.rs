@@ -79,6 +79,8 @@ impl Traffic {
             Cause::At(time) => self.fault_at(time),
             Cause::Interrupted { client, from, to } => self.interruption(client, from, to),
             Cause::Passed { client, from, passed, to } => {
+                // Only its end can take a record from a process that has gone on.
+                let to = if self.gone_early(client).is_some_and(|gone| gone <= to) { to } else { passed };
                 self.fault_of_error(client, from, passed).or_else(|| self.interruption(client, from, to))
             }
             Cause::None => None,

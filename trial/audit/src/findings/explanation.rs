@@ -1,6 +1,7 @@
 //! What the wire shows about the first record of a finding, and advice that fits what the application does already.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use model::Time;
 
@@ -12,10 +13,16 @@ use crate::trail::Trail;
 
 /// Of each kind of request: the first ones and the last.
 const FACTS_MAX: usize = 3;
+/// A later response is shown with its own time.
+const PROMPT_MAX: Duration = Duration::from_secs(2);
 
 /// A sentence each, in the order of their times.
 pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
     let mut facts = Vec::new();
+    let late = |sent: Time, outcome: Outcome| {
+        let at = outcome.at().filter(|at| sent + PROMPT_MAX < *at);
+        at.map_or(String::new(), |at| format!(" at {}", traffic.clock(at)))
+    };
     for (index, read) in few(&trail.reads).enumerate() {
         let text = match (index, trail.hidden()) {
             (0, Some(why)) => format!("fetched its input, which {why}"),
@@ -27,7 +34,7 @@ pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
     for send in few(&trail.sends) {
         let what = if trail.input.is_some() { "its output" } else { "it" };
         let (how, result) = (settings(traffic, send), result(traffic, send.outcome, send.transaction));
-        facts.push((send.sent, send.client, format!("sent {what} {how}: {result}")));
+        facts.push((send.sent, send.client, format!("sent {what} {how}: {result}{}", late(send.sent, send.outcome))));
     }
     for commit in few(&trail.commits) {
         let how = match (commit.transaction, commit.generation.is_some()) {
@@ -37,7 +44,11 @@ pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
             (None, _) => "",
         };
         let result = result(traffic, commit.outcome, commit.transaction);
-        facts.push((commit.sent, commit.client, format!("committed past it{how}: {result}")));
+        facts.push((
+            commit.sent,
+            commit.client,
+            format!("committed past it{how}: {result}{}", late(commit.sent, commit.outcome)),
+        ));
     }
     facts.sort_by_key(|(at, ..)| *at);
     let each = facts
@@ -84,8 +95,21 @@ fn uses_transactions(traffic: &Traffic, client: usize) -> bool {
 pub(super) fn advice(
     traffic: &Traffic,
     kind: Kind,
+    fault: Option<usize>,
     trail @ Trail { reads, sends, commits, .. }: &Trail<'_>,
 ) -> Option<&'static str> {
+    if kind == Kind::MissingOutput && sends.is_empty() && !reads.is_empty() && fault.is_none() {
+        return Some(
+            "the output was never sent, and no fault explains that: look for a branch or an error handler that drops \
+             the record, or declare a filter with 'times 0..1'",
+        );
+    }
+    if kind == Kind::MissingOutput && commits.is_empty() && sends.iter().all(|send| send.transaction.is_none()) {
+        return Some(
+            "a process that never fetched the record committed past it: set auto.offset.reset=earliest, keep the \
+             group.id, and commit no more than the last processed offset plus one",
+        );
+    }
     let (first, last) = (sends.first()?, sends.last()?);
     let is_transactional = sends.iter().all(|send| send.transaction.is_some());
     let has_plain_commit = commits.is_empty() || commits.iter().any(|commit| commit.transaction.is_none());
@@ -111,7 +135,7 @@ pub(super) fn advice(
             "output and offsets share a transaction already: abort it when partitions are revoked, read the offsets \
              with isolation.level=read_committed, and repeat a commit whose result is unknown instead of its work"
         }
-        Kind::DuplicateOutput if uses_transactions(traffic, first.client) => {
+        Kind::MissingOutput | Kind::DuplicateOutput if uses_transactions(traffic, first.client) => {
             "write the output with the transactional producer, in the transaction that has its offsets"
         }
         Kind::RetryDuplicate if first.sequence.is_some() => {
@@ -142,7 +166,7 @@ impl Traffic {
         let is_refused = |one: &Exchange| {
             let is_last =
                 matches!(one.outcome, Outcome::Responded { .. }) && answered.insert((one.client, one.api as i16));
-            is_last && one.outcome.is_failure() && since <= one.sent
+            is_last && one.outcome.is_failure() && Some(since) <= one.outcome.at()
         };
         let index = self.exchanges.iter().rposition(is_refused)?;
         let Exchange { client, sent, outcome, .. } = self.exchanges[index];

@@ -346,9 +346,9 @@ fn finding(
     instances.sort_by_key(|instance| instance.at);
     let (&Instance { at, cause, .. }, count) = (instances.first()?, instances.len());
     let subject = instances[0].subject.clone();
-    let trail = Trail::of(traffic, &subject);
+    let (trail, fault) = (Trail::of(traffic, &subject), traffic.blame(cause));
     let (wire, fix) =
-        (explanation::facts(traffic, &trail), explanation::advice(traffic, kind, &trail).unwrap_or(kind.fix()));
+        (explanation::facts(traffic, &trail), explanation::advice(traffic, kind, fault, &trail).unwrap_or(kind.fix()));
     let examples = instances.into_iter().take(EXAMPLES_MAX).map(|instance| instance.text).collect();
-    Some(Finding { kind, what: what(count), examples, count, fault: traffic.blame(cause), fix, at, wire, subject })
+    Some(Finding { kind, what: what(count), examples, count, fault, fix, at, wire, subject })
 }

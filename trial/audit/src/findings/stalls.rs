@@ -76,7 +76,8 @@ impl Backlog {
     pub(super) fn too_slow(&self, traffic: &Traffic) -> Option<String> {
         let (began, ended) = (traffic.drain.as_ref()?.at, traffic.ended?);
         let recently = (ended.since(began) / 2).min(COMMIT_INTERVAL_MAX);
-        (!self.unprocessed.is_empty() && ended <= self.advanced? + recently).then(|| {
+        let is_stuck = self.next.iter().take(PARTITIONS_MAX).any(|record| record.is_poison(traffic));
+        (!self.unprocessed.is_empty() && !is_stuck && ended <= self.advanced? + recently).then(|| {
             let left = self.unprocessed.join(", and ");
             format!(
                 "the application was still working when the drain ended: {left}; raise --drain, or feed it more slowly"
@@ -120,7 +121,9 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, mut next, .. }
             .unwrap_or(traffic.began);
         let mut states: Vec<String> = by_client.values().filter_map(|all| state(traffic, all, end)).collect();
         states.extend(states.is_empty().then(|| "no process of the application had a connection".into()));
-        instances.extend(states.into_iter().map(|text| Instance::new(at, text, Cause::At(at + STOPPING))));
+        let cause =
+            Cause::At(if first.is_some_and(|record| record.is_left_behind(traffic)) { at } else { at + STOPPING });
+        instances.extend(states.into_iter().map(|text| Instance::new(at, text, cause)));
     }
     let mut found = finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))?;
     found.wire.extend(first.map(|record| record.describe(traffic)));

@@ -1,5 +1,6 @@
 //! Where an application that hangs has stopped: at which record, and at which step of a transaction.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::Time;
@@ -28,6 +29,19 @@ impl NextRecord {
         let written = sends.rev().find(|send| send.base_offset.is_some_and(|base| base <= self.offset));
         let fetched = self.reads(traffic).next().map(|read| read.received);
         fetched.or(written.and_then(|send| send.outcome.at())).unwrap_or_default().max(self.committed)
+    }
+
+    /// Whether the process that has fetched it went on with other partitions.
+    pub(super) fn is_left_behind(&self, traffic: &Traffic) -> bool {
+        let result = |read: &Read| traffic.positions.last_results.get(&traffic.clients[read.client].process).copied();
+        self.reads(traffic).next().is_some_and(|read| Some(self.due(traffic) + LONG_WAIT) < result(read))
+    }
+
+    /// Whether one process after another has fetched it, and has then exited by itself.
+    pub(super) fn is_poison(&self, traffic: &Traffic) -> bool {
+        let readers = self.reads(traffic).filter(|read| self.committed < read.received).map(|read| read.client);
+        let has_exited = |client: &usize| traffic.gone_early(*client).is_some() && traffic.killed_by(*client).is_none();
+        readers.collect::<BTreeSet<_>>().into_iter().filter(has_exited).nth(1).is_some()
     }
 
     pub(super) fn describe(&self, traffic: &Traffic) -> String {

@@ -14,6 +14,7 @@ pub use self::junit::{TestCase, junit};
 pub use self::page::{page, page_with_log};
 use crate::findings::{Audit, Finding};
 use crate::names::counted;
+use crate::traffic::{Hidden, Read};
 
 /// A line that the application has printed, with its time in the session.
 pub type LogLine = (model::Time, String);
@@ -24,6 +25,18 @@ pub const LIMITS: &str = "The wire does not show records that never left the cli
 
 /// The findings, what was not checked, and the notes. Each line is whole, so that it can be searched for.
 pub fn text(audit: &Audit) -> String {
+    let mut text = findings(audit);
+    for missed in &audit.missed {
+        let _ = writeln!(text, "incomplete: {missed}");
+    }
+    for note in &audit.notes {
+        let _ = writeln!(text, "note: {note}");
+    }
+    text
+}
+
+/// Only the findings.
+pub fn findings(audit: &Audit) -> String {
     let mut text = String::new();
     for finding in &audit.findings {
         let _ = writeln!(text, "{}: {}", finding.kind.name(), finding.what);
@@ -38,12 +51,6 @@ pub fn text(audit: &Audit) -> String {
         }
         let _ = writeln!(text, "  fault  {}\n  fix    {}", fault(audit, finding), finding.fix);
     }
-    for missed in &audit.missed {
-        let _ = writeln!(text, "incomplete: {missed}");
-    }
-    for note in &audit.notes {
-        let _ = writeln!(text, "note: {note}");
-    }
     text
 }
 
@@ -53,7 +60,8 @@ pub fn summary(audit: &Audit) -> String {
     let confirmed = traffic.own_sends().filter(|send| traffic.is_confirmed(send.outcome, send.transaction));
     let acknowledged: usize = confirmed.map(|send| send.records.len()).sum();
     let delivered = traffic.shares.values().flat_map(|records| records.values()).map(|one| one.deliveries.len());
-    let fetched: usize = traffic.reads.iter().map(|read| read.records.len()).chain(delivered).sum();
+    let undecided = |read: &Read| read.hidden.iter().filter(|(.., why)| *why == Hidden::Undecided).count();
+    let fetched: usize = traffic.reads.iter().map(|read| read.records.len() + undecided(read)).chain(delivered).sum();
     let clients = traffic.clients.iter().filter(|client| !client.is_feed).count();
     let (clients, faults) = (counted(clients, "client"), counted(traffic.faults.len(), "fault"));
     format!("{clients}, {} acknowledged, {fetched} fetched, {faults}", counted(acknowledged, "record"))

@@ -1,6 +1,6 @@
 //! Runs the copies of the application as an orchestrator would, and does to them what the simulation asks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -37,6 +37,8 @@ pub(super) struct Application<'a> {
     phase: Phase,
     /// Its machine sleeps, so nothing starts or resumes.
     is_suspended: bool,
+    /// How often each note about an exit applies.
+    exits: BTreeMap<String, usize>,
     report: Report,
 }
 
@@ -113,6 +115,7 @@ impl<'a> Application<'a> {
             status,
             phase: Phase::BeforeFaults,
             is_suspended: false,
+            exits: BTreeMap::new(),
             report: Report { log_times, ..Report::default() },
         }
     }
@@ -133,6 +136,8 @@ impl<'a> Application<'a> {
     }
 
     pub(super) fn finish(mut self) -> Report {
+        let counted = |(note, count)| if count == 1 { note } else { format!("{note}, {count} times") };
+        self.report.notes.extend(self.exits.into_iter().map(counted));
         if 1 < self.copies.len() {
             let numbers = |copy: &Copy<'_>| copy.processes.iter().map(usize::to_string).collect::<Vec<_>>().join(", ");
             let all: Vec<_> = self.copies.iter().map(|copy| format!("{} for {}", numbers(copy), copy.name)).collect();
@@ -254,9 +259,7 @@ impl<'a> Application<'a> {
                     *exits += 1;
                 }
                 let note = format!("{} ended with {status}, and was started again", copy.name);
-                if !self.report.notes.contains(&note) {
-                    self.report.notes.push(note);
-                }
+                *self.exits.entry(note).or_default() += 1;
                 copy.start_at = Some(now + RESTART_BACKOFF);
             }
         }

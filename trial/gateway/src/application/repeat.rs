@@ -153,7 +153,7 @@ impl Runner<'_> {
 
 /// Replaces the first four letters.
 pub(super) fn other_name(word: &str, name: &str) -> String {
-    format!("{word}{}", name.get(word.len()..).unwrap_or_default())
+    format!("{word}{}", if name == "reference" { "-base" } else { name.get(word.len()..).unwrap_or_default() })
 }
 
 impl Given {

@@ -82,11 +82,13 @@ impl Run {
         time: Duration,
     ) -> Run {
         let audit = judged.audit.as_ref();
-        // Once the application has failed by itself, whatever else it left undone says nothing.
-        let failures = application.failure.as_ref().map_or_else(|| judged.failures(), |failure| format!("{failure}\n"));
+        let with_findings = |failure| format!("{failure}\n{}", audit.map(report::findings).unwrap_or_default());
+        let failures = application.failure.as_ref().map_or_else(|| judged.failures(), with_findings);
         let of_audit = audit.filter(|_| failures.is_empty()).map(report::text);
         let of_exit = audit.filter(|_| application.failure.is_some()).map(|audit| &audit.traffic).into_iter();
-        let own = of_exit.flat_map(|traffic| traffic.unsupported_versions().chain(traffic.last_refusal(traffic.began)));
+        let own = of_exit.flat_map(|traffic| {
+            traffic.unsupported_versions().chain(traffic.last_refusal(traffic.last_work().unwrap_or_default()))
+        });
         let own = own.chain(application.notes.iter().cloned());
         let notes = of_audit.into_iter().chain(own.map(|note| format!("note: {note}\n"))).collect();
         let began = audit.map(|audit| audit.traffic.began).unwrap_or_default();
@@ -155,6 +157,11 @@ impl Run {
 
     pub(super) fn has_failed(&self) -> bool {
         !self.failures.is_empty()
+    }
+
+    /// It has failed only because a check does not fit its records.
+    pub(super) fn is_unchecked(&self) -> bool {
+        self.failures.lines().all(|line| line.starts_with("note: ") || line.contains(" was not checked: "))
     }
 
     pub(super) fn first_finding(&self) -> Option<&'static str> {

@@ -110,7 +110,11 @@ fn doubt_about(run: &Run) -> Option<String> {
         return Some("the application failed without a fault".into());
     }
     let depends_on_time = |kind| matches!(kind, Kind::Stall | Kind::OpenTransaction | Kind::ExpiredLock);
-    if !run.has_failed() || run.has_cluster_failed || run.findings.iter().any(|one| !depends_on_time(one.kind)) {
+    if !run.has_failed()
+        || run.is_unchecked()
+        || run.has_cluster_failed
+        || run.findings.iter().any(|one| !depends_on_time(one.kind))
+    {
         return None;
     }
     match run.outside_services.first() {

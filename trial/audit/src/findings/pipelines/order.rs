@@ -22,6 +22,7 @@ pub(super) fn judge(sends: &Sends<'_>, matched: &Matched<'_>) -> Result<Option<F
     inputs.sort_by_key(|(_, input)| std::cmp::Reverse(input.offset));
     // By input partition, key and output topic: the later input whose output comes first, with that output.
     let (mut earliest, mut instances) = (BTreeMap::<_, [Place<'_>; 2]>::new(), Vec::new());
+    let mut is_scattered = false;
     for (id, input) in inputs {
         let outputs = matched.outputs.get(id).map_or(&[][..], Vec::as_slice);
         for output in outputs.chunk_by(|one, other| one.partition.topic == other.partition.topic).map(|all| all[0]) {
@@ -32,6 +33,7 @@ pub(super) fn judge(sends: &Sends<'_>, matched: &Matched<'_>) -> Result<Option<F
                 *known = [input, output];
                 continue;
             }
+            is_scattered |= output.partition != ahead.partition;
             let [own, other] = [output, ahead].map(|place| format!("{} of {}", place.offset, place.partition));
             let text =
                 format!("{}: output at {own}; that of offset {} is at {other}", matched.label(id, input), later.offset);
@@ -45,7 +47,10 @@ pub(super) fn judge(sends: &Sends<'_>, matched: &Matched<'_>) -> Result<Option<F
             instances.push(Instance { at, text, cause, subject: sends.subject(id, input) });
         }
     }
-    Ok(finding(sends.traffic, Kind::ReorderedOutput, instances, |count| {
-        format!("later records with the same key overtook {} of {}", counted(count, "record"), matched.pipeline.input)
-    }))
+    let found = finding(sends.traffic, Kind::ReorderedOutput, instances, |count| {
+        let how = if is_scattered { "went to other partitions than" } else { "overtook" };
+        format!("later records with the same key {how} {} of {}", counted(count, "record"), matched.pipeline.input)
+    });
+    let fix = "give each output the key of its input, and use a partitioner that hashes the key";
+    Ok(found.map(|found| if is_scattered { Finding { fix, ..found } } else { found }))
 }
