@@ -165,3 +165,22 @@ fn the_file_of_a_topic_can_be_fed_again() {
     let values: Vec<_> = records.into_iter().map(|record| (record.key.unwrap(), record.value)).collect();
     assert_eq!(values, [("a".into(), Some("\"1\"\n".into())), ("b".into(), None)]);
 }
+
+#[test]
+fn a_record_whose_output_was_attempted_has_passed_the_filter() {
+    let mut session = billing(&["a", "b", "c"], &["a"]);
+    let (audit, _) = session.produce("b", Refused).kill().judge(&["orders -> invoices: at-least-once times 0..1"]);
+    assert_eq!(Vec::from_iter(audit.findings.iter().map(|one| (one.kind.name(), one.count))), [("missing-output", 1)]);
+}
+
+#[test]
+fn a_comparison_does_not_pass_if_both_runs_read_aborted_input() {
+    let passes = |isolation_level| {
+        let mut checks = Checks::default();
+        checks.comparisons.push("invoices".parse().unwrap());
+        let (traffic, logs) = billing(&["a"], &["a"]).fetch_aborted("z", isolation_level).end();
+        checks.take_baselines(&traffic, &logs).unwrap();
+        audit::Audit::with_checks(traffic, Some(&logs), &checks).has_passed()
+    };
+    assert_eq!([passes(0), passes(1)], [false, true]);
+}

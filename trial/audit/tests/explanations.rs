@@ -62,3 +62,28 @@ fn outputs_without_an_input_are_all_counted_and_not_blamed_on_aborts_that_never_
     let text = text(session.commit(1), "at-least-once");
     assert!(text.contains("has 2 records without") && text.contains("no input was aborted"), "{text}");
 }
+
+#[test]
+fn aborted_input_is_blamed_on_the_setting_or_on_the_library_and_on_no_fault() {
+    for (isolation_level, fix) in [(0, "set isolation.level=read_committed"), (1, "the client library must not")] {
+        let mut session = Session::new();
+        session.fault("slow").feed(&["a"]).fetch(0).produce("a", Acknowledged).commit(1);
+        let text = text(session.fetch_aborted("z", isolation_level).produce("z", Acknowledged), "at-least-once");
+        assert!(text.contains("fetched its input") && text.contains(&format!("fault  none\n  fix    {fix}")), "{text}");
+    }
+}
+
+#[test]
+fn a_record_that_was_passed_over_is_not_blamed_on_a_later_fault() {
+    let mut session = Session::new();
+    session.feed(&["a", "b"]).fetch(0).produce("b", Acknowledged).commit(2).wait(1).fault("later");
+    let text = text(&mut session, "at-least-once");
+    assert!(text.contains("fault  none\n  fix    the output was never sent"), "{text}");
+}
+
+#[test]
+fn a_successor_that_begins_at_the_end_is_told_to_begin_at_the_start() {
+    let mut session = Session::new();
+    session.feed(&["a"]).fetch(0).kill().feed(&["b"]).fetch(1).produce("b", Acknowledged).commit(2);
+    assert!(text(&mut session, "at-least-once").contains("fix    a process that never fetched the record"));
+}

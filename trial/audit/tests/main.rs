@@ -8,4 +8,5 @@ mod producers;
 mod reports;
 mod session;
 mod share_consumers;
+mod stalls;
 mod transactions;

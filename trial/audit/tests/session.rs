@@ -45,6 +45,9 @@ pub(crate) struct Session {
     pub(crate) idle_seconds: u64,
     logs: BTreeMap<&'static str, Vec<Record>>,
     pub(crate) committed: Option<i64>,
+    /// The topic that it is fed and reads, and what it has committed of earlier ones.
+    input: &'static str,
+    earlier_inputs: BTreeMap<Partition, i64>,
 }
 
 impl Session {
@@ -63,6 +66,8 @@ impl Session {
             timestamp: 0,
             logs,
             committed: None,
+input: "orders",
+earlier_inputs: BTreeMap::new(),
             idle_seconds: 2,
         }
     }
@@ -95,6 +100,18 @@ impl Session {
         self
     }
 
+    pub(crate) fn turn_to(&mut self, input: &'static str) -> &mut Session {
+        self.earlier_inputs.extend(self.committed.take().map(|offset| (Partition::new(self.input, 0), offset)));
+        self.input = input;
+        self
+    }
+
+    pub(crate) fn begin_drain(&mut self) -> &mut Session {
+        let traffic = self.tap.traffic_mut().unwrap();
+        traffic.drain = Some(audit::Mark::new(traffic, self.now));
+        self
+    }
+
     pub(crate) fn traffic(&self) -> (&Traffic, Time) {
         (self.tap.traffic().unwrap(), self.now)
     }
@@ -120,10 +137,10 @@ impl Session {
 
     pub(crate) fn feed(&mut self, keys: &[&str]) -> &mut Session {
         for key in keys {
-            let (record, offset) = (self.record(key), self.logs["orders"].len() as i64);
+            let (record, offset) = (self.record(key), self.logs[self.input].len() as i64);
             self.now = self.now + Duration::from_millis(1);
-            self.tap.fed(Partition::new("orders", 0), record.clone(), Some(offset), [self.now; 2]);
-            self.logs.get_mut("orders").unwrap().push(record);
+            self.tap.fed(Partition::new(self.input, 0), record.clone(), Some(offset), [self.now; 2]);
+            self.logs.get_mut(self.input).unwrap().push(record);
         }
         self
     }
@@ -161,25 +178,39 @@ impl Session {
 
     /// Fetches `orders/0` from an offset to its end.
     pub(crate) fn fetch(&mut self, from: i64) -> &mut Session {
-        let wanted = FetchPartition::default().with_fetch_offset(from);
-        let topic = FetchTopic::default().with_topic(topic_name("orders")).with_partitions(vec![wanted]);
-        let records = &self.logs["orders"][from as usize..];
+        let records = &self.logs[self.input][from as usize..];
         let batch = (!records.is_empty()).then(|| {
             let mut batch = BytesMut::from(&encode_batch(records, Compression::None, ProducerFields::default())[..]);
             patch_batch(&mut batch, Offset(from), LeaderEpoch(0));
             batch.freeze()
         });
-        let data = PartitionData::default().with_records(batch);
-        let fetched = FetchableTopicResponse::default().with_topic(topic_name("orders")).with_partitions(vec![data]);
+        self.receive(from, 0, PartitionData::default().with_records(batch))
+    }
+
+    /// Fetches a record of an aborted transaction, which follows all the others.
+    pub(crate) fn fetch_aborted(&mut self, key: &str, isolation_level: i8) -> &mut Session {
+        let (offset, mut producer) = (self.logs[self.input].len() as i64, ProducerFields::default());
+        producer.id = 0;
+        let mut batch = BytesMut::from(&encode_batch(&[self.record(key)], Compression::None, producer)[..]);
+        mark_transactional(&mut batch);
+        patch_batch(&mut batch, Offset(offset), LeaderEpoch(0));
+        let data = PartitionData::default().with_aborted_transactions(Some(vec![Default::default()]));
+        self.receive(offset, isolation_level, data.with_records(Some(batch.freeze())))
+    }
+
+    fn receive(&mut self, from: i64, isolation_level: i8, data: PartitionData) -> &mut Session {
+        let wanted = FetchPartition::default().with_fetch_offset(from);
+        let topic = FetchTopic::default().with_topic(topic_name(self.input)).with_partitions(vec![wanted]);
+        let fetched = FetchableTopicResponse::default().with_topic(topic_name(self.input)).with_partitions(vec![data]);
         let response = Response::Fetch(FetchResponse::default().with_responses(vec![fetched]));
-        self.exchange(12, &FetchRequest::default().with_topics(vec![topic]), Some(response));
+        self.exchange(12, &FetchRequest::default().with_isolation_level(isolation_level).with_topics(vec![topic]), Some(response));
         self
     }
 
     pub(crate) fn commit(&mut self, offset: i64) -> &mut Session {
         let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
         let topic =
-            OffsetCommitRequestTopic::default().with_name(topic_name("orders")).with_partitions(vec![partition]);
+            OffsetCommitRequestTopic::default().with_name(topic_name(self.input)).with_partitions(vec![partition]);
         let request = OffsetCommitRequest::default().with_group_id(group_id("billing")).with_topics(vec![topic]);
         self.exchange(8, &request, Some(Response::OffsetCommit(OffsetCommitResponse::default())));
         self.committed = Some(offset);
@@ -205,8 +236,8 @@ impl Session {
             logs.partitions
                 .insert(Partition::new(*topic, 0), Log::new(0..records.len() as i64, (0..).zip(records).map(stored)));
         }
-        logs.committed
-            .extend(self.committed.map(|offset| ("billing".into(), [(Partition::new("orders", 0), offset)].into())));
+        self.turn_to(self.input);
+        logs.committed.extend((!self.earlier_inputs.is_empty()).then(|| ("billing".into(), self.earlier_inputs.clone())));
         let mut traffic = self.tap.take_traffic().unwrap();
         traffic.ended = Some(self.now);
         (traffic, logs)

@@ -32,3 +32,12 @@ fn only_a_fault_that_takes_most_of_its_timeout_excuses_a_transaction() {
     assert!(!is_left_open(|session| session.fault("pause application for 5s")));
     assert!(is_left_open(|session| session.wait(6).fault("pause application for 5s")));
 }
+
+#[test]
+fn an_open_transaction_names_the_step_that_never_came() {
+    let mut session = Session::new();
+    let response = Response::AddOffsetsToTxn(Default::default());
+    initialize(&mut session, 1).exchange(3, &AddOffsetsToTxnRequest::default(), Some(response));
+    let wire = session.produce("a", Acknowledged).wait(60).judge(&[]).0.findings[0].wire.concat();
+    assert!(wire.ends_with("AddOffsetsToTxn to broker 1: acknowledged; no TxnOffsetCommit followed"), "{wire}");
+}

@@ -163,6 +163,14 @@ fn the_first_duplicate_ends_a_run_and_names_its_kill() {
 }
 
 #[test]
+fn a_fault_lasts_its_whole_length_or_the_test_is_incomplete() {
+    let audit = test(Trait::Correct, FaultProfile::None, &[AT_LEAST_ONCE], &["pause application for 60s"]);
+    assert!(audit.has_passed() && 60 <= audit.traffic.ended.unwrap().since(audit.traffic.began).as_secs());
+    let audit = test(Trait::Correct, FaultProfile::None, &[AT_LEAST_ONCE], &["pause application for 1h"]);
+    assert_eq!(audit.missed, ["the fault 'pause application for 1h' was cut short; raise --for"]);
+}
+
+#[test]
 fn a_late_request_reaches_the_broker_after_its_retry() {
     let audit = test(Trait::Correct, FaultProfile::None, &[], &["deliver the next Produce 300ms late"]);
     assert_eq!(blamed(&audit, "retry-duplicate"), "deliver the next Produce 300ms late");
