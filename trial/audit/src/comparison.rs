@@ -92,7 +92,9 @@ impl Baseline {
         });
         let baselines: Vec<Baseline> = baselines.collect();
         match baselines.iter().all(|baseline| baseline.entries.is_empty()) {
-            true => Err("the application left no output to compare in the run without faults".into()),
+            true => Err("the application left no output to compare in the run without faults; if its topic does \
+                         not exist, name it: --compare TOPIC"
+                .into()),
             false => Ok(baselines),
         }
     }

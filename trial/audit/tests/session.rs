@@ -66,8 +66,8 @@ impl Session {
             timestamp: 0,
             logs,
             committed: None,
-input: "orders",
-earlier_inputs: BTreeMap::new(),
+            input: "orders",
+            earlier_inputs: BTreeMap::new(),
             idle_seconds: 2,
         }
     }
@@ -203,7 +203,11 @@ earlier_inputs: BTreeMap::new(),
         let topic = FetchTopic::default().with_topic(topic_name(self.input)).with_partitions(vec![wanted]);
         let fetched = FetchableTopicResponse::default().with_topic(topic_name(self.input)).with_partitions(vec![data]);
         let response = Response::Fetch(FetchResponse::default().with_responses(vec![fetched]));
-        self.exchange(12, &FetchRequest::default().with_isolation_level(isolation_level).with_topics(vec![topic]), Some(response));
+        self.exchange(
+            12,
+            &FetchRequest::default().with_isolation_level(isolation_level).with_topics(vec![topic]),
+            Some(response),
+        );
         self
     }
 
@@ -237,7 +241,8 @@ earlier_inputs: BTreeMap::new(),
                 .insert(Partition::new(*topic, 0), Log::new(0..records.len() as i64, (0..).zip(records).map(stored)));
         }
         self.turn_to(self.input);
-        logs.committed.extend((!self.earlier_inputs.is_empty()).then(|| ("billing".into(), self.earlier_inputs.clone())));
+        logs.committed
+            .extend((!self.earlier_inputs.is_empty()).then(|| ("billing".into(), self.earlier_inputs.clone())));
         let mut traffic = self.tap.take_traffic().unwrap();
         traffic.ended = Some(self.now);
         (traffic, logs)

@@ -127,6 +127,10 @@ pub(super) fn advice(
         Kind::MissingOutput if knew_of_failure => {
             "the send had failed before the commit: check its result, and retry it or stop without committing"
         }
+        Kind::DuplicateOutput if is_transactional && 1 < reads.len() && first.client == last.client => {
+            "one process has fetched the record twice: after a rebalance or a seek, go on from the offsets of the last \
+             transaction; without either, the client library has delivered it twice"
+        }
         Kind::DuplicateOutput if is_transactional && commits.iter().any(|commit| commit.generation.is_none()) => {
             "give each transaction the consumer's current group metadata, so that the coordinator refuses a process \
              that has lost its partitions"

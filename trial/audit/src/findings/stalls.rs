@@ -15,6 +15,7 @@ use crate::names::{counted, error_name, shown};
 use crate::positions::COMMIT_INTERVAL_MAX;
 use crate::progress::last_progress;
 use crate::traffic::{Exchange, Outcome, Traffic};
+use crate::trail::Subject;
 
 /// A client that gets the same error this often in a row is stuck on it.
 const REPEATS_MIN: usize = 3;
@@ -126,6 +127,8 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, mut next, .. }
         instances.extend(states.into_iter().map(|text| Instance::new(at, text, cause)));
     }
     let mut found = finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))?;
+    found.subject =
+        first.map(|record| Subject::default().read_at(&record.partition, record.offset)).unwrap_or_default();
     found.wire.extend(first.map(|record| record.describe(traffic)));
     found.wire.extend(by_client.keys().filter_map(|client| unfinished_transaction(traffic, *client)));
     found.wire.extend(traffic.last_refusal(found.at));

@@ -50,7 +50,7 @@ pub(super) fn diagram(traffic: &Traffic, story: &Story<'_>) -> Markup {
             } }
             @for (at, event) in &story.events {
                 tr.decisive[*at == story.decisive] {
-                    td { (format!("{:.3}", (at.0 as f64 - traffic.began.0 as f64) / 1e9)) }
+                    td { (format!("{:.3}", ((at.0 as i64 - traffic.began.0 as i64) / 1_000_000) as f64 / 1e3)) }
                     td.lifelines { @match event {
                         Event::Request(index) => (arrow(*index, false)),
                         Event::Response(index) => (arrow(*index, true)),

@@ -26,7 +26,7 @@ const TAIL: Duration = Duration::from_secs(3);
 pub(super) struct Story<'a> {
     /// When it went wrong. A finding can show much later.
     pub(super) decisive: Time,
-    /// The exchanges of its record. For a stall, the last request of each kind.
+    /// The exchanges of its record. For a stall, also the last request of each kind.
     pub(super) own: BTreeSet<usize>,
     pub(super) events: Vec<(Time, Event<'a>)>,
 }
@@ -44,8 +44,10 @@ pub(super) enum Event<'a> {
 impl<'a> Story<'a> {
     pub(super) fn of(traffic: &Traffic, finding: &Finding, log: &'a [LogLine]) -> Story<'a> {
         let is_stuck = matches!(finding.kind, Kind::Stall | Kind::OpenTransaction);
-        let own =
-            if is_stuck { last_requests(traffic) } else { Trail::of(traffic, &finding.subject).exchanges(traffic) };
+        let mut own = Trail::of(traffic, &finding.subject).exchanges(traffic);
+        if is_stuck {
+            own.extend(last_requests(traffic));
+        }
         let failed = own.iter().map(|index| traffic.exchanges[*index].outcome).find(|outcome| outcome.is_failure());
         let fault = finding.fault.map(|index| traffic.faults[index].began);
         let decisive = failed.filter(|_| !is_stuck).and_then(|outcome| outcome.at()).or(fault).unwrap_or(finding.at);

@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use audit::Kind;
+use model::Time;
 use runner::faults::words::without_length;
 use scenarios::Span;
 
@@ -19,6 +20,8 @@ use crate::serve::{FaultProfile, Plan, ScheduledFault};
 pub(super) const LEAD: Duration = Duration::from_secs(2);
 /// How long a run goes on after its last fault has begun, or after a long one has ended.
 pub(super) const TAIL: Duration = Duration::from_secs(7);
+/// The longest run without faults, in simulated time.
+const CALM_MAX: Duration = Duration::from_secs(300);
 
 /// The run with the fewest faults, if one with fewer than `failed` shows the same kind of finding.
 pub(super) fn shrink(runner: &Runner<'_>, plan: &Plan, failed: &Run) -> miette::Result<Option<Run>> {
@@ -69,7 +72,11 @@ impl Search<'_> {
         let has_simulated_time = self.failed.simulated_time.is_some();
         let mut plan = Plan { has_simulated_time, has_long_faults: false, ..self.plan.clone() };
         if let Some(test) = &mut plan.test {
-            let lasts = faults.iter().map(|fault| fault.at.0 + long_length(fault)).max().unwrap_or_default() + TAIL;
+            // Without a fault, the feed must reach the record of the finding.
+            let longest = if has_simulated_time { CALM_MAX } else { Duration::ZERO };
+            let calm = self.failed.findings[0].at.since(Time::ZERO).min(longest);
+            let lasts = faults.iter().map(|fault| fault.at.0 + long_length(fault)).max();
+            let lasts = lasts.unwrap_or(calm) + TAIL;
             (test.profile, test.faults, test.lasts) = (FaultProfile::None, faults.clone(), Span(lasts));
         }
         let folder = self.failed.folder.join(format!("faults-{}", faults.len()));

@@ -161,6 +161,14 @@ pub(super) fn test_in(files: &[(&str, &[u8])], arguments: &[&str]) -> (Option<i3
 }
 
 #[test]
+fn seeds_go_on_after_a_failure_only_with_keep_going() {
+    for (file, failures) in [("command = 'false'", 1), ("command = 'false'\nkeep_going = true", 3)] {
+        let (code, printed) = test_in(&[("t.toml", file.as_bytes())], &["t.toml", "--seeds", "3", "--jobs", "1"]);
+        assert_eq!((code, printed.matches("FAILED").count()), (Some(1), failures), "{printed}");
+    }
+}
+
+#[test]
 fn an_error_in_a_test_file_is_shown_with_its_location_and_remedy() {
     for (file, words) in [
         ("command = 'true'\nexpects = 'a -> b'", ["t.toml:2:1: unknown key `expects`", "did you mean `expect`?"]),
@@ -172,6 +180,7 @@ fn an_error_in_a_test_file_is_shown_with_its_location_and_remedy() {
         ("command = 'true'\ncompare = 'totals'", ["t.toml:2:11", "add a feed"]),
         ("command = 'true'\n[[services]]\nname = 'a'\ncommand = 'true'", ["t.toml:1:11", "move it into a service"]),
         ("[[services]]\nname = '../a'\ncommand = 'true'", ["t.toml:2:8: invalid name", "begin with a letter"]),
+        ("command = 'true'\ntimer_slack = '1s'", ["a timer slack of 1s is too long", "at most 50ms"]),
         ("seeds = 3", ["there is no command to run", "`command`"]),
     ] {
         let (code, printed) = test_in(&[("t.toml", file.as_bytes())], &["t.toml"]);

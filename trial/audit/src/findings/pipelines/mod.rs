@@ -329,6 +329,7 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
         let explained: BTreeSet<_> = explained.map(|place| (place.partition, place.offset)).collect();
         orphans.retain(|(_, places)| !explained.contains(&(places[0].partition, places[0].offset)));
     }
+    orphans.sort_by_key(|(_, places)| places[0].offset);
     let Pipeline { input, input_id, .. } = matched.pipeline;
     let reads = sends.traffic.reads.iter().rev().filter(|read| *read.partition.topic == **input);
     let hidden: BTreeMap<_, _> = reads

@@ -167,7 +167,7 @@ impl Director<'_> {
             let mark = self.mark();
             let is_committed =
                 |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_committed(traffic, self.world.now()));
-            // Each kill leaves a session timeout of input. A slow application must not have all of it left for the drain.
+            // Each kill leaves a session timeout of input, which a slow application could not work off in its drain.
             if !self.wait(CATCHING_UP, is_committed).await {
                 self.wire.allowance.send_modify(|allowance| allowance.is_held = true);
                 self.wait(PATIENCE_MIN, is_committed).await;
@@ -210,6 +210,14 @@ impl Director<'_> {
         }
         match self.wait_patiently(self.patience(), || self.with_traffic(has_recovered) != Some(false)).await {
             true => Ok(()),
+            false
+                if self
+                    .with_traffic(Traffic::last_work)
+                    .flatten()
+                    .is_some_and(|at| self.world.now() < at + CATCHING_UP) =>
+            {
+                Err(Halt::Missed(format!("the application was still behind its input long after the fault '{words}'")))
+            }
             false => Err(Halt::Missed(format!("the application did not recover from the fault '{words}'"))),
         }
     }

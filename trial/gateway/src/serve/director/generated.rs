@@ -247,10 +247,7 @@ impl Generator<'_> {
             Kind::Pause => at_once(format!("pause {copy} for {span}")),
             Kind::Zombie => {
                 let lasts = timeouts::zombie(usage)?;
-                // A transaction that times out in the pause would fence the zombie.
-                let opening =
-                    usage.opening.filter(|_| usage.transaction_timeout.is_some_and(|timeout| timeout <= lasts));
-                let request = opening.map_or(commit, |api| format!("the next {api:?} following a commit"));
+                let request = timeouts::before_transaction(usage, lasts).unwrap_or(commit);
                 Planned { lasts, ..armed(format!("pause the sender for {} before {request}", Span(lasts))) }
             }
             Kind::PauseNearTimeout { is_long } | Kind::OutageNearTimeout { is_long } => {

@@ -34,6 +34,27 @@ pub(super) fn zombie(usage: &Usage) -> Option<Duration> {
     Some(rounded(session + spare.map_or(TAKEOVER, |spare| spare.clamp(TIMEOUT_MIN, TAKEOVER))))
 }
 
+/// The request that opens a transaction, if one would time out in such a pause. That would fence the zombie.
+pub(super) fn before_transaction(usage: &Usage, pause: Duration) -> Option<String> {
+    let api = usage.opening?;
+    (usage.transaction_timeout? <= pause).then(|| format!("the next {api:?} following a commit"))
+}
+
 fn rounded(time: Duration) -> Duration {
     Duration::from_millis(time.as_millis() as u64 / 100 * 100)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_zombie_is_paused_inside_its_transaction_only_if_that_outlives_its_session() {
+        let mut usage = Usage::of(&audit::Traffic::default(), model::Time::ZERO);
+        (usage.session_timeout, usage.opening) = (Some(Duration::from_secs(45)), Some(protocol::wire::Key::Produce));
+        for (seconds, request) in [(60, None), (40, Some("the next Produce following a commit"))] {
+            usage.transaction_timeout = Some(Duration::from_secs(seconds));
+            assert_eq!(before_transaction(&usage, zombie(&usage).unwrap()).as_deref(), request);
+        }
+    }
 }
