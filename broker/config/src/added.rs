@@ -41,6 +41,10 @@ pub(crate) const KEYS: &[Key] = keys! {
         /// Whether topics can be deleted. If not, this node refuses DeleteTopics, also when another node forwards it.
         "delete.topic.enable" => may_delete_topics: bool, boolean();
 
+        /// Whether a refused connection or a restart proves that a node's process has ended. If not, the cluster waits
+        /// for `broker.session.timeout.ms` and `controller.quorum.fetch.timeout.ms`, as Kafka does.
+        "fast.failure.detection.enable" => has_fast_failure_detection: bool, boolean();
+
         /// The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the
         /// machine or container, and at least `memory.budget.bytes`; with a budget below the default, it is that
         /// budget.

@@ -39,4 +39,4 @@ pub use entries::Value;
 pub use kafka::{canonical_name, derived_keys};
 pub use node::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, VOID, Voter};
 pub use problem::{ConfigError, Problem, Severity};
-pub use sources::{ENVIRONMENT_PREFIX, FILE_BYTES_MAX, Loaded, Sources, apply};
+pub use sources::{ENVIRONMENT_PREFIX, FILE_BYTES_MAX, Loaded, Sources, apply, decode, properties};

@@ -9,7 +9,9 @@ mod toml_file;
 
 use model::{Endpoint, Secret};
 
+pub use encoding::decode;
 pub use environment::ENVIRONMENT_PREFIX;
+pub use properties::properties;
 
 use crate::entries::{Entries, Entry, Origin, Value};
 use crate::keys::{Draft, Key};

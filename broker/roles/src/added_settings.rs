@@ -13,6 +13,7 @@ use crate::group::streams::StreamsSettings;
 #[non_exhaustive]
 pub struct AddedSettings {
     pub may_delete_topics: bool,
+    pub has_fast_failure_detection: bool,
     pub fetch_bytes_max: usize,
     /// Zero scales it with the machine.
     pub state_budget_bytes: usize,
@@ -46,6 +47,7 @@ impl Default for AddedSettings {
     fn default() -> AddedSettings {
         AddedSettings {
             may_delete_topics: true,
+            has_fast_failure_detection: true,
             fetch_bytes_max: 55 << 20,
             state_budget_bytes: 0,
             described_partitions_max: 2000,

@@ -5,7 +5,7 @@
 ///
 /// # Errors
 /// Why the bytes are not text.
-pub(super) fn decode(bytes: &[u8]) -> Result<String, &'static str> {
+pub fn decode(bytes: &[u8]) -> Result<String, &'static str> {
     let text = match bytes {
         // Without a mark, the first character is ASCII, so one of its two bytes is zero.
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(bytes, u16::from_le_bytes)?,

@@ -34,6 +34,14 @@ pub(super) fn read(text: &str) -> (Vec<Entry>, Vec<Problem>) {
     (entries, problems)
 }
 
+/// The position, key and value of each entry of any properties file that [`decode`](crate::decode) has read.
+pub fn properties(text: &str) -> impl Iterator<Item = (usize, String, String)> + use<> {
+    read(text).0.into_iter().filter_map(|Entry { name, value, origin }| match origin {
+        Origin::File { key, .. } => Some((key.start, name, value.text().to_owned())),
+        Origin::Variable(_) | Origin::Flag(_) | Origin::Caller => None,
+    })
+}
+
 /// Keeps the last entry of each key, as Java does, and refuses lines that cannot be meant as a key and a value.
 pub(super) fn last_of_each(all: Vec<Entry>, file: &File, problems: &mut Vec<Problem>) -> Entries {
     let (mut entries, mut follows_a_comma) = (Entries::new(), false);

@@ -26,7 +26,7 @@ impl Controller {
         }
         if let Some(known) = self.image.brokers.get(&registrant.broker)
             && self.has_session(now, registrant.broker, known)
-            && !is_successor(registrant, known)
+            && !(self.settings.topic_defaults.added.has_fast_failure_detection && is_successor(registrant, known))
             && !self.settings.planted.has(Bug::DuplicateIdAccepted)
         {
             let (broker, endpoint) = (registrant.broker, known.endpoint.clone());

@@ -39,6 +39,9 @@ type Registration = (BrokerId, BrokerEpoch);
 
 /// Watches the other brokers whenever this node is the active controller.
 pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
+    if !cluster.config.added().has_fast_failure_detection {
+        return;
+    }
     let (mut leadership, mut images) = (cluster.metadata.watch_leadership(), cluster.metadata.images());
     let own = cluster.config.node_id;
     let mut watched: BTreeMap<Registration, Task> = BTreeMap::new();

@@ -290,8 +290,10 @@ impl<H: Host> MetadataTask<H> {
                 }
                 Ok(())
             }
-            Outcome::Failed => self.step(Input::Failed { id }),
-            Outcome::Refused => self.step(Input::Refused { id }),
+            Outcome::Refused if self.settings.topic_defaults.added.has_fast_failure_detection => {
+                self.step(Input::Refused { id })
+            }
+            Outcome::Failed | Outcome::Refused => self.step(Input::Failed { id }),
             // It can neither store that record nor claim later ones, so it reports why instead of blocking the others.
             Outcome::TooNew(record) => Err(ReadError::Record(record).into()),
         }
