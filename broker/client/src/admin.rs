@@ -8,7 +8,7 @@ use host::Host;
 use model::{BrokerId, ClusterId, Endpoint, TopicId};
 use protocol::ErrorCode;
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use protocol::messages::delete_topics_request::DeleteTopicState;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -88,13 +88,22 @@ impl<H: Host> Admin<H> {
     /// # Errors
     /// `Refused` with what is wrong with the request; others after the operation timeout.
     pub async fn create_topic(&self, topic: &NewTopic) -> Result<(), ClientError> {
+        self.create_topic_on(topic, &[]).await
+    }
+
+    /// The same with the replicas of each partition, its preferred leader first. Unless `assignment` is empty, it
+    /// replaces the topic's `partitions` and `replication_factor`.
+    ///
+    /// # Errors
+    /// As [`create_topic`](Admin::create_topic).
+    pub async fn create_topic_on(&self, topic: &NewTopic, assignment: &[Vec<BrokerId>]) -> Result<(), ClientError> {
         let wait_max = self.cluster.config().request_timeout;
         let mut in_doubt = false;
         let mut backoff = self.cluster.backoff();
         let host = self.cluster.host();
         let deadline = host.now() + self.cluster.config().operation_timeout;
         loop {
-            let request = |_version: i16| creation(topic, wait_max.as_millis() as i32);
+            let request = |_version: i16| creation(topic, assignment, wait_max.as_millis() as i32);
             let error = match self.cluster.ask_controller(request, wait_max).await {
                 Ok(answer) => {
                     let result = answer.topics.first().ok_or(ClientError::Missing)?;
@@ -360,14 +369,21 @@ fn wire_resource(resource: &Resource) -> (i8, &str) {
     }
 }
 
-fn creation(topic: &NewTopic, timeout_ms: i32) -> CreateTopicsRequest {
+fn creation(topic: &NewTopic, assignment: &[Vec<BrokerId>], timeout_ms: i32) -> CreateTopicsRequest {
     let setting = |(name, value): (&String, &String)| {
         CreatableTopicConfig::default().with_name(string(name)).with_value(Some(string(value)))
     };
+    let assigned = |(index, replicas): (i32, &Vec<BrokerId>)| {
+        let brokers = replicas.iter().map(|broker| broker.0.into()).collect();
+        CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(brokers)
+    };
+    let (partitions, factor) =
+        if assignment.is_empty() { (topic.partitions, topic.replication_factor) } else { (-1, -1) };
     let topic = CreatableTopic::default()
         .with_name(topic_name(&topic.name))
-        .with_num_partitions(topic.partitions)
-        .with_replication_factor(topic.replication_factor)
+        .with_num_partitions(partitions)
+        .with_replication_factor(factor)
+        .with_assignments((0..).zip(assignment).map(assigned).collect())
         .with_configs(topic.settings.iter().map(setting).collect());
     CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(timeout_ms)
 }

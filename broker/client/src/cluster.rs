@@ -1,7 +1,7 @@
 //! A client's cached cluster metadata (brokers, topics, leaders), and how it is refreshed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::select_ok;
@@ -15,6 +15,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 
 use crate::backoff::Backoff;
+use crate::like_java::LikeJava;
 use crate::node::Node;
 use crate::{CallError, ClientConfig, ClientError, TopicPartition, TransactionVersion};
 
@@ -73,6 +74,7 @@ struct Inner<H: Host> {
     view: Mutex<View>,
     /// Taken out during a request, so that a caller that is not being polled does not block the others.
     open: Mutex<Option<(Endpoint, Node<H>)>>,
+    like_java: OnceLock<LikeJava<H>>,
 }
 
 impl<H: Host> Clone for Cluster<H> {
@@ -88,8 +90,21 @@ impl<H: Host> Cluster<H> {
     }
 
     pub(crate) fn with_transactions(host: H, config: ClientConfig, transactions: TransactionVersion) -> Cluster<H> {
-        let inner = Inner { host, config, transactions, view: Mutex::default(), open: Mutex::new(None) };
-        Cluster { inner: Arc::new(inner) }
+        let (view, open, like_java) = Default::default();
+        Cluster { inner: Arc::new(Inner { host, config, transactions, view, open, like_java }) }
+    }
+
+    /// Call it before the first request.
+    pub(crate) fn imitate_java(&self) {
+        self.inner.like_java.get_or_init(LikeJava::new);
+    }
+
+    pub(crate) fn like_java(&self) -> Option<&LikeJava<H>> {
+        self.inner.like_java.get()
+    }
+
+    pub(crate) fn is_like_java(&self) -> bool {
+        self.like_java().is_some()
     }
 
     /// The settings that it was created with.
@@ -237,6 +252,9 @@ impl<H: Host> Cluster<H> {
         &self,
         request: impl Fn(i16) -> R,
     ) -> Result<(Endpoint, R::Response), ClientError> {
+        if let Some(like_java) = self.like_java() {
+            return like_java.ask_any(self, request).await;
+        }
         let wait_max = self.inner.config.request_timeout;
         let open = self.inner.open.lock().take();
         let open = open.filter(|(endpoint, _)| !self.inner.view.lock().not_brokers.contains(endpoint));
@@ -316,7 +334,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// The known brokers and bootstrap servers, without duplicates, starting at a random one.
-    fn candidates(&self) -> Vec<Endpoint> {
+    pub(crate) fn candidates(&self) -> Vec<Endpoint> {
         let mut candidates: Vec<Endpoint> = self.inner.view.lock().brokers.values().cloned().collect();
         for endpoint in &self.inner.config.bootstrap {
             if !candidates.contains(endpoint) {

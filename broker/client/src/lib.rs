@@ -148,6 +148,7 @@ mod fetch_session;
 mod group;
 mod groups;
 mod hanging;
+mod like_java;
 mod log_dirs;
 mod look_up;
 pub mod machine;

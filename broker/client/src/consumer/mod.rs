@@ -188,6 +188,9 @@ pub struct Consumer<H: Host> {
     refresh_at: Time,
     /// When it last worked on its requests.
     advanced_at: Option<Time>,
+    /// Only if it imitates Java.
+    metadata_expires_at: Option<Time>,
+    poll_records_max: Option<usize>,
 }
 
 impl<H: Host> Consumer<H> {
@@ -207,7 +210,20 @@ impl<H: Host> Consumer<H> {
             refresh_needed: false,
             refresh_at: Time::ZERO,
             advanced_at: None,
+            metadata_expires_at: None,
+            poll_records_max: None,
         }
+    }
+
+    /// For the simulator, before the first poll: it behaves as Kafka's Java consumer does.
+    #[doc(hidden)]
+    pub fn imitate_java(&mut self) {
+        self.cluster.imitate_java();
+        self.metadata_expires_at = Some(self.host.now() + self.config.client.metadata_age_max);
+    }
+
+    pub(crate) fn limit_polls(&mut self, records: usize) {
+        self.poll_records_max = Some(records.max(1));
     }
 
     /// Replaces the assignment. Every partition starts at its given position, even if it was already assigned.
@@ -247,12 +263,13 @@ impl<H: Host> Consumer<H> {
         assigned.map(|assigned| assigned.is_paused = false).is_some()
     }
 
-    /// The offset below which all records were returned to the caller. `None` while records are buffered or the
-    /// position is unresolved.
+    /// The offset below which all records were returned to the caller. `None` while the position is unresolved, or
+    /// records are buffered behind an error.
     pub(crate) fn given(&self, partition: &TopicPartition) -> Option<Offset> {
-        let waits =
-            |found: &Result<Polled, ConsumeError>| matches!(found, Ok(polled) if polled.partition == *partition);
-        self.position(partition).filter(|_| !self.found.iter().any(waits))
+        match self.found.iter().flatten().find(|polled| polled.partition == *partition) {
+            Some(buffered) => self.poll_records_max.and(buffered.records.first()).map(|first| first.offset),
+            None => self.position(partition),
+        }
     }
 
     pub(crate) fn cluster(&self) -> &Cluster<H> {
@@ -290,6 +307,9 @@ impl<H: Host> Consumer<H> {
     /// Dropping the future, as `select!` does, loses no records: a later poll returns them.
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Polled>, ConsumeError> {
         let deadline = self.host.now() + wait_max;
+        if let Some(expires_at) = self.metadata_expires_at.as_mut().filter(|at| **at <= self.host.now()) {
+            (*expires_at, self.refresh_needed) = (self.host.now() + self.config.client.metadata_age_max, true);
+        }
         self.recover_from_pause(deadline).await;
         loop {
             if !self.found.is_empty() {
@@ -307,8 +327,16 @@ impl<H: Host> Consumer<H> {
         if matches!(self.found.first(), Some(Err(_))) {
             return self.found.remove(0).map(|polled| vec![polled]);
         }
-        let good = self.found.iter().take_while(|found| found.is_ok()).count();
-        self.found.drain(..good).collect()
+        let (mut whole, mut room, mut part) = (0, self.poll_records_max.unwrap_or(usize::MAX), None);
+        while let Some(Ok(polled)) = self.found.get_mut(whole).filter(|_| 0 < room) {
+            if room < polled.records.len() {
+                let (partition, records) = (polled.partition.clone(), polled.records.drain(..room).collect());
+                part = Some(Ok(Polled { partition, records, high_watermark: polled.high_watermark }));
+                break;
+            }
+            (whole, room) = (whole + 1, room - polled.records.len());
+        }
+        self.found.drain(..whole).chain(part).collect()
     }
 
     /// Backs off on `partition`, schedules a metadata refresh, and falls back to the leader.

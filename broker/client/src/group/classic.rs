@@ -39,7 +39,9 @@ impl<H: Host> Membership<H> {
             let has = self.may_have();
             if !is_cooperative && !has.is_empty() {
                 self.guide_to(BTreeSet::new());
-                self.until_it_has_only(&BTreeSet::new()).await?;
+                self.until_revoked(&BTreeSet::new()).await?;
+            } else if self.cluster.is_like_java() {
+                self.until_next_poll().await?;
             }
             let Some(wanted) = self.meet(assignors, &has, &mut counts).await? else { continue };
             // Partitions reported as owned are reassigned only after a rejoin without them, even if they were lost
@@ -47,7 +49,7 @@ impl<H: Host> Membership<H> {
             let gives_up = is_cooperative && !has.is_subset(&wanted) || !self.may_have().is_subset(&wanted);
             self.guide_to(wanted.clone());
             if gives_up {
-                self.until_it_has_only(&wanted).await?;
+                self.until_revoked(&wanted).await?;
                 if is_cooperative {
                     model::reached!("a member came to another meeting once it had let partitions go");
                     continue;
@@ -55,6 +57,41 @@ impl<H: Host> Membership<H> {
             }
             self.live(&counts).await?;
         }
+    }
+
+    async fn until_revoked(&mut self, kept: &BTreeSet<TopicPartition>) -> Result<(), Fate> {
+        if self.cluster.is_like_java() { self.until_next_poll().await } else { self.until_it_has_only(kept).await }
+    }
+
+    /// Keeps the session alive while the application processes records.
+    async fn until_next_poll(&mut self) -> Result<(), Fate> {
+        let awaited = self.await_poll();
+        loop {
+            self.rest(self.config.heartbeat_interval).await?;
+            if self.held.borrow().polls_awaited == awaited {
+                return Ok(());
+            }
+            if 0 < self.standing.generation {
+                // The JoinGroup that follows finds out whether it is still a member.
+                let _rebalancing = self.heartbeat().await;
+            }
+        }
+    }
+
+    async fn heartbeat(&mut self) -> Result<(), ClientError> {
+        let request = HeartbeatRequest::default()
+            .with_group_id(group_id(&self.config.group))
+            .with_generation_id(self.standing.generation)
+            .with_member_id(string(&self.standing.member))
+            .with_group_instance_id(self.config.instance.as_deref().map(string));
+        let mut wait_max = self.config.session_timeout;
+        if self.cluster.is_like_java() {
+            // Java gives up on its coordinator one session after the last response.
+            wait_max =
+                wait_max.saturating_sub(self.config.heartbeat_interval).min(self.cluster.config().request_timeout);
+        }
+        let response = self.coordinator.ask(|_version| request.clone(), wait_max).await?;
+        self.coordinator.check(response.error_code)
     }
 
     /// Runs one rebalance. Returns this member's assignment, or `None` if it must rejoin.
@@ -190,21 +227,18 @@ impl<H: Host> Membership<H> {
     /// Sends heartbeats until a rebalance starts or is needed.
     async fn live(&mut self, counts: &BTreeMap<String, i32>) -> Result<(), Fate> {
         let mut look_at = self.host.now() + self.cluster.config().metadata_age_max;
+        let mut backoff = None;
         loop {
-            self.rest(self.config.heartbeat_interval).await?;
-            let request = HeartbeatRequest::default()
-                .with_group_id(group_id(&self.config.group))
-                .with_generation_id(self.standing.generation)
-                .with_member_id(string(&self.standing.member))
-                .with_group_instance_id(self.config.instance.as_deref().map(string));
-            let answer = self.coordinator.ask(|_version| request.clone(), self.config.session_timeout).await;
-            let beaten = answer.and_then(|answer| self.coordinator.check(answer.error_code));
-            match beaten {
+            self.rest(backoff.take().unwrap_or(self.config.heartbeat_interval)).await?;
+            match self.heartbeat().await {
                 Ok(()) => {
                     self.heard = self.host.now();
                     self.coordinator.succeeded();
                 }
                 Err(ClientError::Refused { code: ErrorCode::RebalanceInProgress, .. }) => return Ok(()),
+                Err(error) if error.is_retriable() && self.cluster.is_like_java() => {
+                    backoff = Some(self.cluster.config().retry_backoff_max.min(self.config.heartbeat_interval));
+                }
                 Err(error) if error.is_retriable() => {
                     if self.config.session_timeout <= self.host.now().since(self.heard) {
                         return Err(Fate::Again);

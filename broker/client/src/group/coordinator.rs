@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use host::Host;
@@ -52,6 +53,8 @@ pub(crate) struct Coordinator<H: Host> {
     request: &'static str,
     /// A request got no response, so it may still arrive.
     has_lost_requests: bool,
+    /// `LikeJava::coordinator_failures` before the last request.
+    failures_seen: Option<u64>,
 }
 
 impl<H: Host> Coordinator<H> {
@@ -66,6 +69,7 @@ impl<H: Host> Coordinator<H> {
             api: None,
             request: "",
             has_lost_requests: false,
+            failures_seen: None,
         }
     }
 
@@ -79,6 +83,10 @@ impl<H: Host> Coordinator<H> {
         request: impl Fn(i16) -> R + Send,
         wait_max: Duration,
     ) -> Result<R::Response, ClientError> {
+        let failures = self.cluster.like_java().map(|java| java.coordinator_failures.load(Ordering::Relaxed));
+        if std::mem::replace(&mut self.failures_seen, failures) != failures {
+            self.node = None;
+        }
         // Taken out, so that cancellation drops a connection with a pending response.
         let open = self.node.take().and_then(|mut node| node.channel.is_open().then_some(node));
         let mut node = match open {
@@ -89,7 +97,12 @@ impl<H: Host> Coordinator<H> {
             }
         };
         (self.api, self.request) = (ApiKey::try_from(R::KEY).ok(), short_name::<R>());
-        let answer = node.ask(request, wait_max).await.inspect_err(|_| self.has_lost_requests = true)?;
+        let answer = node.ask(request, wait_max).await.inspect_err(|_| {
+            self.has_lost_requests = true;
+            if let Some(java) = self.cluster.like_java() {
+                java.coordinator_failures.fetch_add(1, Ordering::Relaxed);
+            }
+        })?;
         self.node = Some(node);
         Ok(answer)
     }
@@ -182,7 +195,7 @@ impl<H: Host> Coordinator<H> {
         }
     }
 
-    async fn commit_once(
+    pub(super) async fn commit_once(
         &mut self,
         by: &Standing,
         instance: Option<&str>,

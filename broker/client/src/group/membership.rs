@@ -39,6 +39,8 @@ pub(super) struct Guidance {
     /// The error with which the coordinator rejected the member.
     pub(super) refused: Option<ClientError>,
     pub(super) has_left: bool,
+    /// How often the task has waited for a poll. Each poll copies it to [`Holding`].
+    pub(super) polls_awaited: u64,
 }
 
 /// State that the consumer publishes to the membership task.
@@ -47,6 +49,7 @@ pub(super) struct Holding {
     pub(super) partitions: BTreeSet<TopicPartition>,
     pub(super) polled_at: Time,
     pub(super) leaves: bool,
+    pub(super) polls_awaited: u64,
 }
 
 /// Why a member's generation ended.
@@ -158,6 +161,12 @@ impl<H: Host> Membership<H> {
             (guidance.standing, guidance.wanted) = (standing, wanted);
             is_new
         });
+    }
+
+    /// Returns what `Holding::polls_awaited` will be after the next poll.
+    pub(super) fn await_poll(&self) -> u64 {
+        self.guide.send_modify(|guidance| guidance.polls_awaited += 1);
+        self.guide.borrow().polls_awaited
     }
 
     /// The partitions that the consumer owns, plus assigned ones that it may take at any moment.

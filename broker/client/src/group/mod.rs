@@ -10,6 +10,7 @@
 //! group until its next poll.
 
 mod assignor;
+mod background_commit;
 mod classic;
 mod coordinator;
 mod guided;
@@ -27,6 +28,7 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 pub use self::assignor::Assignor;
+use self::background_commit::BackgroundCommit;
 pub(crate) use self::coordinator::{Coordinator, by_topic};
 pub use self::membership::Standing;
 use self::membership::{Guidance, Holding, Membership};
@@ -154,6 +156,7 @@ pub struct GroupConsumer<H: Host> {
     /// The ids of the assigned topics, to detect a topic that was deleted and recreated.
     topics: BTreeMap<Arc<str>, TopicId>,
     commit_at: Time,
+    background_commit: Option<BackgroundCommit<H>>,
     changes: VecDeque<Change>,
     /// No poll has returned early for the last of `changes` yet.
     has_new_changes: bool,
@@ -204,9 +207,17 @@ impl<H: Host> GroupConsumer<H> {
             read: BTreeMap::new(),
             committed: BTreeMap::new(),
             topics: BTreeMap::new(),
+            background_commit: None,
             changes: VecDeque::new(),
             has_new_changes: false,
         }
+    }
+
+    /// For the simulator, right after its creation: it behaves as Kafka's Java consumer does.
+    #[doc(hidden)]
+    pub fn imitate_java(&mut self, poll_records_max: usize) {
+        self.consumer.imitate_java();
+        self.consumer.limit_polls(poll_records_max);
     }
 
     /// Waits up to `wait_max` for records. Returns early, without records, when the assignment changes: see
@@ -238,7 +249,11 @@ impl<H: Host> GroupConsumer<H> {
             {
                 self.commit_at = self.host.now() + interval;
                 // A failed auto-commit is retried at the next interval.
-                let _in_doubt = self.commit().await;
+                if self.consumer.cluster().is_like_java() {
+                    self.commit_in_background();
+                } else {
+                    let _in_doubt = self.commit().await;
+                }
             }
             let wait = deadline.since(self.host.now()).min(Duration::from_secs(1));
             let polled = tokio::select! {
@@ -308,6 +323,7 @@ impl<H: Host> GroupConsumer<H> {
     /// # Cancel safety
     /// If the future is dropped, the offsets may or may not be committed. The next commit includes them again.
     pub async fn commit(&mut self) -> Result<BTreeMap<TopicPartition, GroupOffset>, GroupError> {
+        self.finish_background_commit().await;
         let offsets = self.uncommitted();
         self.commit_offsets(&offsets).await?;
         Ok(offsets)
@@ -428,7 +444,8 @@ impl<H: Host> GroupConsumer<H> {
 
     /// Applies the latest assignment: revokes partitions, then adds new ones.
     async fn follow(&mut self) -> Result<(), GroupError> {
-        let Guidance { standing, wanted, losses, refused, .. } = self.guidance.borrow_and_update().clone();
+        let Guidance { standing, wanted, losses, refused, polls_awaited, .. } =
+            self.guidance.borrow_and_update().clone();
         let is_lost = self.losses != losses;
         self.losses = losses;
         let mut has: BTreeSet<TopicPartition> = self.consumer.assignment().cloned().collect();
@@ -441,6 +458,7 @@ impl<H: Host> GroupConsumer<H> {
                 // If the commit fails, the next owner rereads some records.
                 let _in_doubt = self.commit().await;
             }
+            self.background_commit = None;
             self.consumer.change(&gone, Vec::new());
             for partition in &gone {
                 self.read.remove(partition);
@@ -479,8 +497,8 @@ impl<H: Host> GroupConsumer<H> {
             self.note_change(Change { kind, generation, partitions: new });
         }
         self.holding.send_if_modified(|holding| {
-            let has_changed = holding.partitions != wanted;
-            holding.partitions = wanted;
+            let has_changed = holding.partitions != wanted || holding.polls_awaited != polls_awaited;
+            (holding.partitions, holding.polls_awaited) = (wanted, polls_awaited);
             has_changed
         });
         Ok(())

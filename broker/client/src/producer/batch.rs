@@ -87,6 +87,8 @@ pub(super) struct Batch {
     size: usize,
     pub(super) deadline: Time,
     pub(super) failed_attempts: u32,
+    /// Those of the failed attempts that had a connection.
+    pub(super) failed_requests: u32,
     pub(super) last_failure: Option<Box<Reason>>,
     /// Whether some attempt may have written it.
     pub(super) in_doubt: bool,
@@ -111,6 +113,7 @@ impl Batch {
             replies,
             deadline,
             failed_attempts: 0,
+            failed_requests: 0,
             last_failure: None,
             in_doubt: false,
             stamp: None,

@@ -17,6 +17,8 @@ use super::{Acks, Reason};
 use crate::node::{Node, OLDER_PRODUCE};
 use crate::{CallError, Cluster};
 
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
 /// The batches of one request and their outcomes. Without any, it reports that the connection has ended.
 pub(super) struct Done {
     pub(super) endpoint: Endpoint,
@@ -50,10 +52,15 @@ impl<H: Host> ProduceConnection<H> {
                     None => return,
                 },
             };
-            let mut node = match self.cluster.connect(&self.endpoint).await {
+            let mut node = match self.connect(&batches).await {
                 Ok(node) => node,
                 Err(error) => {
-                    self.fail(batches, error);
+                    self.fail(batches, error.clone());
+                    while self.cluster.is_like_java()
+                        && let Ok(waiting) = requests.try_recv()
+                    {
+                        self.fail(waiting, error.clone());
+                    }
                     continue;
                 }
             };
@@ -65,6 +72,22 @@ impl<H: Host> ProduceConnection<H> {
             if self.acks == Acks::None {
                 self.report(Vec::new());
             }
+        }
+    }
+
+    /// Java keeps its batches until there is a connection, so a new leader gets them at once.
+    async fn connect(&self, batches: &[Batch]) -> Result<Node<H>, CallError> {
+        let has_moved =
+            |batch: &Batch| self.cluster.leader(&batch.partition).is_none_or(|leader| leader.endpoint != self.endpoint);
+        let moved = async {
+            while !batches.iter().any(has_moved) {
+                self.cluster.host().sleep(LEADER_CHECK_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            connected = self.cluster.connect(&self.endpoint) => connected,
+            () = moved, if self.cluster.is_like_java() => Err(CallError::Connect("the leader has changed".into())),
         }
     }
 

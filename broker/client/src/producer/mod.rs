@@ -206,24 +206,38 @@ pub struct Producer<H: Host> {
 impl<H: Host> Producer<H> {
     /// Does not contact the cluster before the first record.
     pub fn new(host: H, config: ProducerConfig) -> Producer<H> {
-        Producer::begin(host, config, None)
+        Producer::begin(host, config, None, None)
+    }
+
+    /// For the simulator: it behaves as Kafka's Java producer does with this value of `retries`.
+    #[doc(hidden)]
+    pub fn like_java(host: H, config: ProducerConfig, retries: u32) -> Producer<H> {
+        Producer::begin(host, ProducerConfig { retries: true, ..config }, None, Some(retries))
     }
 
     /// A transactional producer. It sends nothing until it has an id and epoch, and nothing more with them after a
     /// failed write.
     fn in_transactions(host: H, config: ProducerConfig, transactions: InTransactions) -> Producer<H> {
         let config = ProducerConfig { acks: Acks::All, retries: true, idempotent: true, ..config };
-        Producer::begin(host, config, Some(transactions))
+        Producer::begin(host, config, Some(transactions), None)
     }
 
-    fn begin(host: H, config: ProducerConfig, transactions: Option<InTransactions>) -> Producer<H> {
+    fn begin(
+        host: H,
+        config: ProducerConfig,
+        transactions: Option<InTransactions>,
+        java_retries: Option<u32>,
+    ) -> Producer<H> {
         let (commands, received) = mpsc::unbounded_channel();
         let buffer = Arc::new(Buffer::default());
         let version = transactions.as_ref().map(|transactions| transactions.version).unwrap_or_default();
         let cluster = Cluster::with_transactions(host.clone(), config.client.clone(), version);
         let (buffer_bytes_max, request_bytes_max) = (config.buffer_bytes_max, config.request_bytes_max);
         let delivery_timeout = config.delivery_timeout;
-        let sender = Sender::new(cluster, config, transactions, Arc::clone(&buffer));
+        let mut sender = Sender::new(cluster, config, transactions, Arc::clone(&buffer));
+        if let Some(retries) = java_retries {
+            sender.imitate_java(retries);
+        }
         let task = host::spawn(&host, sender.run(received));
         Producer { host, commands, buffer, buffer_bytes_max, request_bytes_max, delivery_timeout, _sender: task }
     }

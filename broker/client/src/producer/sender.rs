@@ -78,6 +78,7 @@ pub(super) struct Sender<H: Host> {
     sequences: Option<Sequences>,
     identifying: Option<Task>,
     identified: (mpsc::UnboundedSender<Identified>, mpsc::UnboundedReceiver<Identified>),
+    retries_max: u32,
     retry_backoff: Backoff,
     refresh_backoff: Backoff,
     /// The earliest time for the next metadata refresh.
@@ -103,6 +104,7 @@ impl<H: Host> Sender<H> {
         let announced = announces
             .map(|transactions| Announced::new(cluster.clone(), transactions.id.clone(), transactions.fatal.clone()));
         Sender {
+            retries_max: u32::MAX,
             retry_backoff: cluster.backoff(),
             refresh_backoff: cluster.backoff(),
             cluster,
@@ -127,6 +129,11 @@ impl<H: Host> Sender<H> {
             refreshed: mpsc::unbounded_channel(),
             done: mpsc::unbounded_channel(),
         }
+    }
+
+    pub(super) fn imitate_java(&mut self, retries: u32) {
+        self.cluster.imitate_java();
+        self.retries_max = retries;
     }
 
     pub(super) async fn run(mut self, mut commands: mpsc::UnboundedReceiver<Command>) {
@@ -180,7 +187,9 @@ impl<H: Host> Sender<H> {
     /// retry that fell due in between.
     fn wake_at(&self, now: Time) -> Option<Time> {
         let queues = self.queues.iter().flat_map(|(_, _, queue)| {
-            let open = queue.open.as_ref().map(|open| open.linger_until.min(open.deadline));
+            // One that has outlasted its linger time waits for a response.
+            let due = |open: &OpenBatch| if now < open.linger_until { open.linger_until } else { open.deadline };
+            let open = queue.open.as_ref().map(|open| due(open).min(open.deadline));
             let ready = queue.ready.front().map(|batch| batch.deadline);
             let retry = ready.map(|_deadline| queue.retry_at).filter(|at| now < *at);
             [open, ready, retry].into_iter().flatten()
@@ -273,7 +282,7 @@ impl<H: Host> Sender<H> {
         self.give_up(now);
         self.close_lingering(now);
         self.give_up_transaction();
-        while self.dispatch(now) {}
+        while self.dispatch(now) || self.cluster.is_like_java() && self.close_lingering(now) {}
         self.ask_for_metadata(now);
         self.ask_for_identity();
         if let (Some(announced), Some(writer)) =
@@ -326,16 +335,29 @@ impl<H: Host> Sender<H> {
         }
     }
 
-    fn close_lingering(&mut self, now: Time) {
+    /// False if no batch was due.
+    fn close_lingering(&mut self, now: Time) -> bool {
         let flushing = !self.flushes.is_empty();
         let over = |queue: &Queue| queue.open.as_ref().is_some_and(|open| flushing || open.linger_until <= now);
         let lingering = self.queues.iter().filter(|(_, _, queue)| over(queue));
-        let lingering: Vec<_> =
-            lingering.map(|(topic, partition, _)| TopicPartition { topic: Arc::clone(topic), partition }).collect();
-        for partition in lingering {
+        let lingering = lingering.filter_map(|(topic, partition, queue)| {
+            let partition = TopicPartition { topic: Arc::clone(topic), partition };
+            (!self.cluster.is_like_java() || self.has_room(&partition, queue)).then_some(partition)
+        });
+        let lingering: Vec<_> = lingering.collect();
+        for partition in &lingering {
             let count = self.cluster.partition_count(&partition.topic).unwrap_or(1).max(1);
-            self.close(&partition, count);
+            self.close(partition, count);
         }
+        !lingering.is_empty()
+    }
+
+    /// Whether another batch of this partition would not have to wait for earlier ones.
+    fn has_room(&self, partition: &TopicPartition, queue: &Queue) -> bool {
+        let link = || self.links.get(&self.cluster.leader(partition)?.endpoint);
+        queue.ready.is_empty()
+            && queue.in_flight.len() < self.config.in_flight_per_partition()
+            && link().is_none_or(|link| link.in_flight < self.config.in_flight_max)
     }
 
     /// Gives one batch of each partition that is ready to its leader's connection; false if none may go.
@@ -500,7 +522,9 @@ impl<H: Host> Sender<H> {
         if self.transactions.is_some() && breaks_transaction {
             return batch.fail(reason, &self.buffer);
         }
-        if !self.config.retries || !is_retriable(reason) || batch.deadline <= now {
+        batch.failed_requests += u32::from(!matches!(reason, Reason::Call(error) if error.is_unsent()));
+        let may_retry = self.config.retries && batch.failed_requests <= self.retries_max;
+        if !may_retry || !is_retriable(reason) || batch.deadline <= now {
             break_off(&mut self.sequences, &batch, reason);
             return batch.fail(reason, &self.buffer);
         }
@@ -516,7 +540,8 @@ impl<H: Host> Sender<H> {
             self.refresh_needed = true;
         }
         let has_records = !self.queues.is_empty() || !self.unplaced.is_empty();
-        let is_expired = self.config.acks == Acks::None && has_records && self.metadata_expires_at <= now;
+        let can_expire = self.config.acks == Acks::None || self.cluster.is_like_java();
+        let is_expired = can_expire && has_records && self.metadata_expires_at <= now;
         if !(self.refresh_needed || is_expired) || self.refreshing.is_some() || now < self.refresh_at {
             return;
         }
@@ -638,47 +663,4 @@ fn fail_unplaced(submitted: Submitted, reason: Reason, buffer: &Buffer) {
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "what does not hold here fails the test, as it should")]
-
-    use std::time::Duration;
-
-    use host::real::RealHost;
-    use protocol::records::Compression;
-
-    use super::*;
-    use crate::ClientConfig;
-
-    #[tokio::test]
-    async fn a_record_without_a_key_that_does_not_fit_goes_to_the_next_partition() {
-        let host = RealHost::new(std::env::temp_dir().join("client-sender")).unwrap();
-        let config = ProducerConfig { batch_bytes: 35, ..ProducerConfig::new(ClientConfig::new(Vec::new())) };
-        let mut sender = Sender::new(Cluster::new(host.clone(), config.client.clone()), config, None, Arc::default());
-        sender.sticky.insert("orders".into(), 0);
-        for _ in 0..8 {
-            let (topic, record, reply) = ("orders".into(), Record::default(), oneshot::channel().0.into());
-            sender.place_among(Submitted { topic, partition: None, record, size: 10, deadline: host.now(), reply }, 4);
-        }
-        let batches = sender.queues.iter().map(|(_, _, queue)| {
-            (queue.ready.iter().map(Batch::record_count).collect(), queue.open.as_ref().map(|open| open.size))
-        });
-        assert_eq!(batches.collect::<Vec<_>>(), [(vec![3], None), (vec![3], None), (vec![], Some(20))]);
-    }
-
-    #[tokio::test]
-    async fn a_retry_that_falls_due_while_the_sender_works_gets_a_timer() {
-        let host = RealHost::new(std::env::temp_dir().join("client-sender")).unwrap();
-        let config = ProducerConfig::new(ClientConfig::new(Vec::new()));
-        let mut sender = Sender::new(Cluster::new(host.clone(), config.client.clone()), config, None, Arc::default());
-        let (began, orders) = (host.now(), TopicPartition::new("orders", 0));
-        let mut open = OpenBatch::new(began, began + Duration::from_secs(120));
-        open.push(Record::default(), 10, oneshot::channel().0.into());
-        let retry_at = began + Duration::from_millis(1);
-        let queue = sender.queues.of(&orders);
-        queue.ready.push_back(open.close(orders, 0, Compression::None));
-        queue.retry_at = retry_at;
-
-        host.sleep_until(retry_at).await;
-        assert_eq!(sender.advance(began), Some(retry_at));
-    }
-}
+mod tests;
