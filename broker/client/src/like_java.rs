@@ -8,6 +8,7 @@
 //! | `retries` | on or off | counts the attempts that were sent |
 //! | a poll returns | all that has arrived | up to `max.poll.records` |
 //! | an auto-commit | blocks the poll | runs in the background |
+//! | a committed offset in a truncated log | is reset if it is out of range | moves to where the log diverges |
 //! | a silent coordinator | ends the membership | is looked up again |
 //! | a member rejoins | at once | at its next poll, with heartbeats until then |
 

@@ -240,6 +240,13 @@ impl<H: Host> Consumer<H> {
         self.assigned.extend(new.into_iter().map(|(partition, position)| (partition, Assigned::at(position))));
     }
 
+    /// Lets the next fetch detect that the log was truncated below a position which was committed in `epoch`.
+    pub(crate) fn validate_position(&mut self, partition: &TopicPartition, epoch: LeaderEpoch) {
+        if let Some(assigned) = self.assigned.get_mut(partition) {
+            assigned.last_epoch = epoch;
+        }
+    }
+
     /// Reads nothing more of a partition until it is resumed. False if it is not assigned.
     pub fn pause(&mut self, partition: &TopicPartition) -> bool {
         let Some(assigned) = self.assigned.get_mut(partition) else { return false };

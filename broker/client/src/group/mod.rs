@@ -488,6 +488,9 @@ impl<H: Host> GroupConsumer<H> {
                 }
             }
             self.consumer.change(&[], places);
+            for (partition, known) in committed.iter().filter(|_| cluster.is_like_java()) {
+                self.consumer.validate_position(partition, known.leader_epoch);
+            }
             self.committed.extend(committed);
         }
         let is_new_generation = self.generation != standing.generation;
