@@ -45,6 +45,9 @@ pub enum Annotation {
     Remote(RemoteEvent),
     /// The operator has begun a controlled shutdown of this node.
     ShutdownRequested,
+    /// An event of a member of this consumer group.
+    #[doc(hidden)]
+    Member { group: String, event: crate::member::MemberEvent },
 }
 
 /// What a fault does to one node.
@@ -119,6 +122,7 @@ impl fmt::Display for Annotation {
             Annotation::Remote(event) => event.fmt(f),
             Annotation::Audit(audit) => audit.fmt(f),
             Annotation::ShutdownRequested => f.write_str("the operator stops it"),
+            Annotation::Member { group, event } => f.write_str(&event.sentence(group)),
             Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

@@ -11,6 +11,7 @@ pub mod broker;
 mod claims;
 mod excuse;
 pub mod history;
+mod member;
 mod operator;
 mod order;
 mod probe;
@@ -33,4 +34,5 @@ pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::history::note::{Discarded, Note, Replaced};
+    pub use crate::member::MemberEvent;
 }

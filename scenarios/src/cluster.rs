@@ -37,7 +37,7 @@ pub struct Cluster {
     /// Whether brokers take rare but legal paths often: short responses, late background tasks, early segment rolls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub buggify: bool,
-    /// The racks, assigned to the brokers in turn. A consumer that names one is sent to a follower there (KIP-392).
+    /// The racks, assigned in turn to the brokers and then to the controllers. Names may repeat.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub racks: Vec<String>,
     /// How long the workload and the faults last, instead of as long as the longest client.
@@ -151,6 +151,9 @@ impl Cluster {
         streams.initial_rebalance_delay = config.groups.initial_rebalance_delay;
         let tiering = &mut config.topic_defaults.added.tiering;
         (tiering.task_interval, tiering.timeout) = (Duration::from_millis(200), Duration::from_secs(2));
+        if self.is_like_kafka() {
+            crate::like::set_defaults(&mut config, self.brokers);
+        }
         config
     }
 }
@@ -166,6 +169,7 @@ pub(crate) fn configure<'a>(
     let mut keys = Vec::new();
     for (name, value) in settings {
         match value {
+            _ if crate::like::is_marker(name, value) => {}
             ConfigValue::Number(release) if name == RELEASE => {
                 config.metadata_version_max = MetadataVersion(u16::try_from(*release).unwrap_or(u16::MAX));
             }
@@ -243,6 +247,12 @@ pub enum ConfigValue {
 }
 
 impl ConfigValue {
+    /// A number or a boolean if `text` is exactly that.
+    pub(crate) fn of_text(text: &str) -> ConfigValue {
+        let typed = text.parse().ok().map(ConfigValue::Number).or(text.parse().ok().map(ConfigValue::Bool));
+        typed.filter(|value| value.to_string() == text).unwrap_or_else(|| ConfigValue::Text(text.into()))
+    }
+
     /// Sets the key `name` of `config` to this value. A scenario that was parsed has only keys and values that work.
     pub fn set(&self, name: &str, config: &mut Config) {
         configure(config, [(&name.to_owned(), self)]);

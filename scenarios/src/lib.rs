@@ -23,11 +23,16 @@ mod error;
 mod expect;
 mod fault;
 mod group;
+mod import;
+mod like;
 mod log_dir_moves;
+mod nested;
 mod old;
 mod parse;
+mod properties;
 mod quiet;
 mod quoted;
+mod racks;
 mod random;
 mod scenario;
 mod security;
@@ -54,7 +59,8 @@ pub use fault::{
     Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
     Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, LateRequests, Lies,
     Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault, Reconfigure,
-    Requests, Roll, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken, Trigger, Unmounted, When, Wiped,
+    Requests, Roll, Scale, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken, Trigger, Unmounted, When,
+    Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use log_dir_moves::LogDirMove;
@@ -73,7 +79,8 @@ pub use shrink::{Happened, Step, unroll};
 pub use spec::Spec;
 pub use streams::StreamsGroup;
 pub use words::{
-    Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
+    Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Place, Range, Rate, Selector, Span, Throughput, WordError,
+    nearest,
 };
 pub use workload::*;
 
@@ -90,6 +97,8 @@ pub mod node {
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::import::{IMPORT_BYTES_MAX, ImportError, import};
+    pub use crate::properties::Properties;
     pub use crate::random::variation::{vary, with_default_intervals};
     pub use crate::settings::{default_values, node_configs, topics_with};
 }

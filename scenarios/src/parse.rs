@@ -7,6 +7,7 @@ use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 use crate::error::{Mistake, ScenarioError};
+use crate::nested::{self, Nested};
 use crate::scenario::{Format, Scenario};
 use crate::spec::{Additions, Spec};
 use crate::words::{WordError, nearest};
@@ -81,10 +82,21 @@ impl Spec {
                 let missing = added_keys.iter().map(|key| format!(", `{key}`"));
                 message.extend(missing.filter(|key| !error.message().contains(key)));
             }
+            if message.starts_with("unknown field") {
+                let nests = if added_keys.is_empty() { nested::OF_BASE } else { nested::ALL };
+                message
+                    .extend(nested::keys_beside(tree.get_ref(), nests, &span).iter().map(|key| format!(", `{key}`")));
+                if let Some(mistake) = crate::properties::misplaced(&message) {
+                    return ScenarioError::new(file_name, text, span, mistake);
+                }
+            }
             refusal(file_name, text, span, &message)
         })?;
-        crate::settings::inherit(&mut scenario, tree.get_ref());
-        match first_mistake(&scenario) {
+        let file = tree.get_ref();
+        crate::like::read(&mut scenario, file);
+        let resolved =
+            crate::settings::inherit(&mut scenario, file).and_then(|()| crate::properties::read(&mut scenario, file));
+        match resolved.err().or_else(|| first_mistake(&scenario)) {
             None => Ok(scenario),
             Some((path, mistake)) => Err(ScenarioError::new(file_name, text, locate(tree.get_ref(), &path), mistake)),
         }
@@ -111,16 +123,21 @@ pub(crate) fn refusal(file_name: &str, text: &str, span: Range<usize>, message: 
 
 type Reader = fn(Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error>;
 
-fn read_base(tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
-    Scenario::deserialize(toml::de::Deserializer::from(tree)).map(Spec::from)
+fn read_base(mut tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
+    let nested = Nested::take(tree.get_mut(), nested::OF_BASE)?;
+    let mut scenario = Spec::from(Scenario::deserialize(toml::de::Deserializer::from(tree))?);
+    scenario.nested = nested;
+    Ok(scenario)
 }
 
-fn read_spec(tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
-    let span = tree.span();
+fn read_spec(mut tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
+    let (span, nested) = (tree.span(), Nested::take(tree.get_mut(), nested::ALL)?);
     let (additions, base): (DeTable, DeTable) =
         tree.into_inner().into_iter().partition(|(key, _)| Additions::KEYS.contains(&&**key.get_ref()));
     let reader = |table| toml::de::Deserializer::from(Spanned::new(span.clone(), table));
-    Ok(Spec::new(Scenario::deserialize(reader(base))?, Additions::deserialize(reader(additions))?))
+    let mut scenario = Spec::new(Scenario::deserialize(reader(base))?, Additions::deserialize(reader(additions))?);
+    scenario.nested = nested;
+    Ok(scenario)
 }
 
 /// `2.0` is a whole number, where people expect one.
@@ -196,6 +213,11 @@ impl From<usize> for Step {
     fn from(item: usize) -> Step {
         Step::Item(item)
     }
+}
+
+/// Whether the file has this key in a table of a list.
+pub(crate) fn is_stated(file: &DeTable<'_>, list: &str, place: usize, key: &str) -> bool {
+    file.get(list).and_then(|tables| tables.get_ref().get(place)?.get_ref().get(key)).is_some()
 }
 
 /// Where a path leads, or as far along it as the file goes.

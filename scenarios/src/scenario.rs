@@ -200,9 +200,13 @@ impl Expect {
 pub fn schema() -> serde_json::Value {
     let mut generator = schemars::SchemaGenerator::default();
     let additions = Additions::json_schema(&mut generator).to_value();
+    let nested = crate::nested::schemas(&mut generator);
     let mut schema = generator.into_root_schema_for::<Scenario>().to_value();
     for (key, property) in additions["properties"].as_object().into_iter().flatten() {
         schema["properties"][key] = property.clone();
+    }
+    for (table, key, property) in nested {
+        schema["$defs"][table]["properties"][key] = property;
     }
     schema
 }

@@ -3,13 +3,17 @@
 //! ```text
 //! cluster.brokers=5            a key in tables          producers.0.rate=50/s        an item of a list, from 0
 //! expect.reach=["all read"]    a value as in TOML       faults.0.crash=broker 2      or a text without its quotes
+//! topics.*.replicas=2          every item of a list     cluster.config.a.b=1         Kafka's keys need no quotes
 //! ```
 
 use std::str::FromStr;
 
+use config::keys::Key;
 use toml_edit::{DocumentMut, Item, Value};
 
 use crate::error::{Mistake, ScenarioError};
+use crate::properties::Client;
+use crate::settings::topic_settings;
 use crate::words::WordError;
 
 /// One value to put into a file.
@@ -29,16 +33,34 @@ impl FromStr for Setting {
         };
         let (path, value) =
             text.split_once('=').ok_or_else(|| wrong(format!("\"{text}\" is not of the form key=value")))?;
-        let keys = toml_edit::Key::parse(path.trim()).map_err(|_| wrong(format!("\"{path}\" is not a valid key")))?;
-        let keys = keys.into_iter().map(|key| key.get().to_owned()).collect();
+        let keys = toml_edit::Key::parse(&path.trim().replace(".*.", ".'*'."))
+            .map_err(|_| wrong(format!("\"{path}\" is not a valid key")))?;
+        let mut keys: Vec<String> = keys.into_iter().map(|key| key.get().to_owned()).collect();
+        if let Some(config) = keys.iter().position(|key| key == "config").filter(|config| config + 1 < keys.len()) {
+            let name = keys.split_off(config + 1).join(".");
+            keys.push(name);
+        }
+        if let Some(help) = paths_of(&keys.join(".")) {
+            return Err(WordError::new(format!("{} needs its place in the scenario", path.trim()), help));
+        }
         Ok(Setting { keys, value: value.trim().to_owned() })
     }
+}
+
+/// Where one of Kafka's keys can be set.
+fn paths_of(name: &str) -> Option<String> {
+    let of_clients = Client::ALL.into_iter().filter(|client| client.property(name).is_some()).map(Client::list);
+    let lists = of_clients.chain(topic_settings().any(|(known, _)| known == name).then_some("topics"));
+    let mut paths: Vec<String> = lists.map(|list| format!("'{list}.*.config.{name}'")).collect();
+    paths.extend(Key::named(config::canonical_name(name)).map(|_| format!("cluster.config.{name}")));
+    (!paths.is_empty()).then(|| format!("write {}", paths.join(" or ")))
 }
 
 /// As it is written on a command line, without quotes against a shell.
 impl std::fmt::Display for Setting {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let keys: Vec<String> = self.keys.iter().map(|key| toml_edit::Key::new(key).to_string()).collect();
+        let written = |key: &String| if key == "*" { key.clone() } else { toml_edit::Key::new(key).to_string() };
+        let keys: Vec<String> = self.keys.iter().map(written).collect();
         write!(f, "{}={}", keys.join("."), self.value)
     }
 }
@@ -56,18 +78,25 @@ impl Setting {
             let help = "check the TOML syntax here: key = value, with strings in quotes";
             refuse(error.span(), error.message().replace('\n', "; "), help.into())
         })?;
-        self.put(document.as_item_mut()).map_err(|WordError { message, help }| refuse(None, message, help))?;
+        self.put(document.as_item_mut(), &self.keys)
+            .map_err(|WordError { message, help }| refuse(None, message, help))?;
         Ok(document.to_string())
     }
 
-    fn put(&self, root: &mut Item) -> Result<(), WordError> {
-        let Some((last, path)) = self.keys.split_last() else { return Ok(()) };
-        let mut here = root;
-        for key in path {
-            here = self.step(here, key)?;
-        }
-        let place = self.step(here, last)?;
-        if matches!(place, Item::Table(_) | Item::ArrayOfTables(_)) {
+    fn put(&self, here: &mut Item, keys: &[String]) -> Result<(), WordError> {
+        let (last, place) = match keys {
+            [] => return Ok(()),
+            [last] => (last, self.step(here, last)?),
+            [all, rest @ ..] if all == "*" => {
+                let count = (0..).take_while(|index: &usize| here.get(index).is_some()).count();
+                if count == 0 {
+                    return Err(WordError::new(format!("--set {self}: * matches no table"), "add one to the file"));
+                }
+                return (0..count).try_for_each(|index| self.put(&mut here[index], rest));
+            }
+            [key, rest @ ..] => return self.put(self.step(here, key)?, rest),
+        };
+        if place.is_table() || place.is_array_of_tables() && !self.value().is_array() {
             return Err(WordError::new(format!("--set {self}: {last} is a table"), "name one of its keys"));
         }
         *place = Item::Value(self.value());
@@ -88,6 +117,9 @@ impl Setting {
                     format!("the value before {key} is not a table or a list"),
                     "set that value itself".into(),
                 ));
+            }
+            if here.is_none() && key.parse::<usize>().is_ok() {
+                return Err(nowhere(format!("there is no item {key}"), "add that table to the file".into()));
             }
             let is_new = here.get(key).is_none();
             let place = &mut here[key];
@@ -132,6 +164,16 @@ mod tests {
         assert!(set("faults.0.partition.split=broker 2").unwrap().contains("{ split = \"broker 2\" }"));
         assert!(set("cluster.config.\"a.b\"=1").unwrap().contains("\"a.b\" = 1"));
         assert!(set("expect.reach=[\"all read\"]").unwrap().contains("reach = [\"all read\"]"));
+    }
+
+    #[test]
+    fn a_star_sets_every_table_and_kafkas_keys_need_no_quotes() {
+        let setting: Setting = "producers.*.config.linger.ms=20".parse().unwrap();
+        let text = setting.apply("t.toml", "[[producers]]\n[[producers]]\nconfig = { acks = 1 }").unwrap();
+        assert_eq!(text.matches("\"linger.ms\" = 20").count(), 2, "{text}");
+        assert_eq!(setting.to_string().parse(), Ok(setting));
+        assert_eq!(set("consumers.*.count=2").unwrap_err(), "--set consumers.*.count=2: * matches no table");
+        assert_eq!("acks=1".parse::<Setting>().unwrap_err().help, "write 'producers.*.config.acks'");
     }
 
     #[test]

@@ -9,6 +9,7 @@ use toml::Table;
 
 use crate::fault::{FaultSpec, Trigger};
 use crate::log_dir_moves::LogDirMove;
+use crate::nested::Nested;
 use crate::scenario::Scenario;
 use crate::streams::StreamsGroup;
 use crate::workload::{Application, Traffic};
@@ -33,6 +34,7 @@ pub struct Spec {
     pub traffic: Traffic,
     /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
     slots: Vec<Slot>,
+    pub(crate) nested: Nested,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -88,6 +90,17 @@ impl Spec {
         faults
     }
 
+    /// Those that have no [`FaultKind`](crate::FaultKind).
+    pub(crate) fn added_faults(&self) -> impl Iterator<Item = &FaultSpec> {
+        self.slots.iter().filter_map(|slot| if let Slot::Added(fault) = slot { Some(&**fault) } else { None })
+    }
+
+    /// The brokers of each partition of the topic at this place. Empty if the controller chooses them.
+    #[doc(hidden)]
+    pub fn assignment(&self, topic: usize) -> &[Vec<u32>] {
+        self.nested.topics.get(&topic).map_or(&[], |keys| &keys.assignment)
+    }
+
     /// Replaces all faults.
     pub fn set_faults(&mut self, faults: impl IntoIterator<Item = FaultSpec>) {
         (self.base.faults, self.slots) = Default::default();
@@ -116,6 +129,7 @@ impl Spec {
             && self.streams_groups.is_empty()
             && self.log_dir_moves.is_empty()
             && self.traffic.is_default()
+            && self.nested == Nested::default()
     }
 
     pub(crate) fn to_table(&self) -> Table {
@@ -132,10 +146,16 @@ impl Spec {
             };
             table.extend(Table::try_from(additions).unwrap_or_default());
         }
+        self.nested.put(&mut table);
+        crate::like::write(&self.cluster, &mut table);
+        crate::properties::write(self, &mut table);
         table
     }
 
     pub(crate) fn from_table(table: Table) -> Option<Spec> {
+        if Nested::is_in(&table) {
+            return Spec::parse_ground("", &table.to_string()).ok();
+        }
         let (additions, base): (Table, Table) =
             table.into_iter().partition(|(key, _)| Additions::KEYS.contains(&key.as_str()));
         Some(Spec::new(base.try_into().ok()?, additions.try_into().ok()?))
@@ -151,6 +171,7 @@ impl From<Scenario> for Spec {
             log_dir_moves: Vec::new(),
             traffic: Traffic::default(),
             slots: Vec::new(),
+            nested: Nested::default(),
         }
     }
 }

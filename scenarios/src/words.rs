@@ -1,7 +1,7 @@
 //! The words of scenario files: each a type with one spelling, read by `FromStr` and written by `Display`.
 //!
 //! ```text
-//! span      4s  250ms  2min  1h                    a whole number and a unit: ns us ms s min h
+//! span      4s  250ms  2min  1h                    a whole number and a unit: ns us ms s min h d
 //! range     4s  5s..9s                             drawn from the seed, both ends included
 //! rate      200/s  30/min                          so many in a second, minute or hour
 //! bandwidth 1MB/s  64KB/s                          so many bytes in a second: B KB MB GB
@@ -17,7 +17,8 @@
 //!           broker 2                               by number, from 1
 //!           random broker | random minority | random majority | any 2 brokers | all brokers
 //!           all nodes                              brokers and separate controllers
-//!           producer 1 | consumer 1                by place in the file, from 1
+//!           rack b | controller 4 | all controllers
+//!           producer 1 | consumer 1                by place in the file, from 1; `consumer 1.2` is one instance
 //!           application billing                    by name
 //!           random client | all clients
 //!           broker 1 and controller                both, and so on
@@ -31,7 +32,7 @@ mod span;
 
 pub use amount::{Chance, ClockDrift, ClockOffset, Rate, Throughput};
 pub use log_dir::LogDir;
-pub use selector::{PartitionName, Selector};
+pub use selector::{PartitionName, Place, Selector};
 pub use span::{Range, Span};
 
 use thiserror::Error;

@@ -3,5 +3,7 @@
 
 mod configuration;
 mod files;
+mod import;
 mod language;
+mod properties;
 mod schema_check;

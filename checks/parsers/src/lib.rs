@@ -47,6 +47,7 @@ pub const PARSERS: &[Parser] = &[
     parser("settings", "checks/parsers/seeds/settings", trial::settings),
     parser("words", "checks/parsers/seeds/words", trial::words),
     parser("test_files", "checks/parsers/seeds/test_files", trial::test_files),
+    parser("imports", "examples/cluster", trial::imports),
     parser("histories", "invariants/tests/histories", trial::histories),
     parser("runs", "checks/parsers/seeds/runs", trial::runs),
     parser("recordings", "checks/parsers/seeds/recordings", trial::recordings),

@@ -32,6 +32,13 @@ pub(crate) fn settings(data: &[u8]) {
     }
 }
 
+/// A file of `trial import`: what it prints is a scenario.
+pub(crate) fn imports(data: &[u8]) {
+    if let Ok(text) = scenarios::internal::import(&[("fuzz".into(), data.into())], &Default::default()) {
+        assert!(Spec::parse("fuzz.toml", &text).is_ok(), "{text}");
+    }
+}
+
 /// A word of scenario files, as each kind of word: what is read is written, and read again as the same.
 pub(crate) fn words(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };

@@ -25,6 +25,9 @@ pub enum Note {
     Process { process: Process, client: String },
     /// The guarantees for this client's records, in place of the claims. Each of its retries has a note.
     Producer { client: String, acks: Acks, idempotent: bool },
+    /// The producer sends without waiting, as one process for each record in flight. Its records have the order of
+    /// their invocations. A consumer hands out one response in several polls.
+    Pipelined { client: String },
     /// The client writes its transactions with this transactional id.
     Transactional { client: String, id: String },
     /// The client keeps each transaction open for up to this long, by its own choice.

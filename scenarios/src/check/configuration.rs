@@ -11,9 +11,8 @@ use crate::error::{Mistake, ScenarioError};
 use crate::fault::{FaultKind, NodeFault, OperatorFault, Reconfigure, Roll};
 use crate::parse::{Step, locate};
 use crate::scenario::Scenario;
+use crate::settings::IN_SYNC_MIN;
 use crate::spec::Spec;
-
-const IN_SYNC_MIN: &str = "min.insync.replicas";
 
 pub(super) fn check(scenario: &Spec) -> Checked {
     let first_error = problems(scenario).into_iter().find(|(severity, _)| *severity == Severity::Error);
@@ -32,9 +31,13 @@ impl Spec {
     /// See [`Scenario::config_warnings`].
     pub fn config_warnings(&self, file_name: &str, text: &str) -> Vec<ScenarioError> {
         let tree = DeTable::parse(text).map(toml::Spanned::into_inner).unwrap_or_default();
-        let placed =
-            |(_, (path, mistake)): (_, Found)| ScenarioError::new(file_name, text, locate(&tree, &path), mistake);
-        problems(self).into_iter().map(placed).collect()
+        let placed = |(path, mistake): Found| ScenarioError::new(file_name, text, locate(&tree, &path), mistake);
+        problems(self)
+            .into_iter()
+            .map(|(_, found)| found)
+            .chain(crate::properties::warnings(self, &tree))
+            .map(placed)
+            .collect()
     }
 }
 

@@ -10,8 +10,8 @@ use crate::fault::{
 };
 use crate::parse::Step;
 use crate::spec::Spec;
-use crate::words::{LogDir, Selector, nearest};
-use crate::workload::Workload;
+use crate::words::{LogDir, Place, Selector, nearest};
+use crate::workload::{COUNT_MAX, Workload};
 
 pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked {
     let here = |key: &str| path!["faults", place, key];
@@ -47,7 +47,8 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
         FaultAction::Base(FaultKind::Disk(_) | FaultKind::Operator(_)) | FaultAction::DamagedFile(_) => true,
         FaultAction::Base(FaultKind::Network(_) | FaultKind::Clock(_))
         | FaultAction::LateRequests(_)
-        | FaultAction::ObjectStore(_) => false,
+        | FaultAction::ObjectStore(_)
+        | FaultAction::Scale(_) => false,
     };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
@@ -76,6 +77,15 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
             wrong(here(key), "the cluster has no object store", help)
         }
         FaultAction::DamagedFile(_) | FaultAction::LateRequests(_) | FaultAction::ObjectStore(_) => Ok(()),
+        FaultAction::Scale(scale) => match scale.of {
+            Selector::Consumer(number) if scenario.consumers[number as usize - 1].group.is_some() => {
+                between(path!["faults", place, key, "to"], "to", scale.to, 0, COUNT_MAX)
+            }
+            _ => {
+                let help = "name one table of consumers with a `group`, such as \"consumer 1\"";
+                wrong(path!["faults", place, key, "of"], format!("{} cannot be scaled", scale.of), help)
+            }
+        },
         FaultAction::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
         FaultAction::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
     }
@@ -112,9 +122,7 @@ fn trigger(scenario: &Spec, place: usize, trigger: &Trigger, moment: Option<Mome
 fn node(scenario: &Spec, mut path: Vec<Step>, fault: &NodeFault) -> Checked {
     match fault {
         NodeFault::PowerLoss(clients) if !have_disks(scenario, clients) => no_disk(path, clients),
-        NodeFault::Restart(clients) if !have_disks(scenario, clients) => {
-            wrong(path, "clients cannot be restarted", "use `crash` or `pause` for a client")
-        }
+        NodeFault::Restart(of) => can_shut_down(scenario, path, of),
         NodeFault::Reconfigure(Reconfigure { of, .. }) if of.means_clients() => {
             path.push("of".into());
             wrong(path, format!("{of} has no configuration"), "name a broker")
@@ -202,13 +210,27 @@ fn clock(path: Vec<Step>, fault: &ClockFault) -> Checked {
 fn workload(scenario: &Spec, selector: &Selector) -> Option<Workload> {
     let name = selector.to_string();
     scenario.workloads().find(|workload| {
-        workload.name == name || (1..=workload.count).any(|number| name == format!("{}.{number}", workload.name))
+        workload.name == name
+            || (1..=scenario.instances_max(workload)).any(|number| name == format!("{}.{number}", workload.name))
     })
 }
 
 fn have_disks(scenario: &Spec, selector: &Selector) -> bool {
     let has_disk = |one: &Selector| !one.means_clients() || workload(scenario, one).is_some_and(|one| one.has_disk);
     selector.parts().iter().all(has_disk)
+}
+
+pub(super) fn can_shut_down(scenario: &Spec, path: Vec<Step>, selector: &Selector) -> Checked {
+    let closes =
+        |one| workload(scenario, one).is_some_and(|workload| ["producer", "consumer"].contains(&workload.kind));
+    match selector.parts().iter().find(|one| !have_disks(scenario, one) && !closes(one)) {
+        Some(one) => wrong(
+            path,
+            format!("{one} cannot be restarted"),
+            "name a producer or a consumer, or use `crash` or `pause`",
+        ),
+        None => Ok(()),
+    }
 }
 
 fn no_disk(path: Vec<Step>, clients: &Selector) -> Checked {
@@ -266,6 +288,11 @@ fn one_selector(scenario: &Spec, path: Vec<Step>, selector: &Selector) -> Checke
             return no_topic(scenario, path, &partition.topic);
         };
         return known_partition(path, topic, partition.index);
+    }
+    match selector.place() {
+        Some(Place::Rack(rack)) => return crate::racks::occupied_rack(scenario, path, rack),
+        Some(Place::Controller(node)) => return super::may_vote(scenario, path, node),
+        Some(Place::AllControllers) | None => {}
     }
     let there = |noun: &str, number: u32, there: u32| {
         if (1..=there).contains(&number) {

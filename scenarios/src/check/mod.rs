@@ -14,8 +14,8 @@ use crate::words::{Range, Span, nearest};
 use crate::workload::{OFFSETS_TOPIC, STATE_TOPIC};
 
 const LOG_DIRS_MAX: u32 = 8;
-const BROKERS_MAX: u32 = 15;
-const CONTROLLERS_MAX: u32 = 9;
+pub(crate) const BROKERS_MAX: u32 = 15;
+pub(crate) const CONTROLLERS_MAX: u32 = 9;
 const PARTITIONS_MAX: u32 = 1000;
 
 /// Kafka's own bound on a topic's name.
@@ -67,9 +67,12 @@ fn check(scenario: &Spec, needs_work: bool) -> Checked {
     old::check(scenario)?;
     phases(scenario)?;
     for (place, one) in scenario.topics.iter().enumerate() {
+        assignment(scenario, place, one)?;
         topic(scenario, place, one)?;
     }
     crate::workload::check(scenario)?;
+    crate::racks::check(scenario)?;
+    crate::properties::check(scenario)?;
     crate::streams::check(scenario)?;
     if let Some(security) = &scenario.security {
         security::check(scenario, security)?;
@@ -242,11 +245,15 @@ fn cluster(scenario: &Scenario) -> Checked {
     Ok(())
 }
 
+pub(crate) fn is_topic_name(name: &str) -> bool {
+    let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    (1..=TOPIC_NAME_MAX).contains(&name.len()) && name.chars().all(legal) && name != "." && name != ".."
+}
+
 fn topic(scenario: &Scenario, place: usize, topic: &Topic) -> Checked {
     let name = topic.name.as_str();
     let here = |key: &str| path!["topics", place, key];
-    let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    if name.is_empty() || TOPIC_NAME_MAX < name.len() || !name.chars().all(legal) || name == "." || name == ".." {
+    if !is_topic_name(name) {
         let help = format!("use 1 to {TOPIC_NAME_MAX} letters, digits, dots, underscores and dashes");
         return wrong(here("name"), format!("\"{name}\" is not a valid topic name"), help);
     }
@@ -265,6 +272,25 @@ fn topic(scenario: &Scenario, place: usize, topic: &Topic) -> Checked {
             format!("topic \"{name}\" needs {minimum} in-sync replicas, but its replication factor is {replicas}");
         let help = format!("write min_insync_replicas = {} (the default is 2)", up_to(replicas));
         return wrong(here("min_insync_replicas"), message, help);
+    }
+    Ok(())
+}
+
+fn assignment(scenario: &Spec, place: usize, topic: &Topic) -> Checked {
+    let (assignment, late) = (scenario.assignment(place), scenario.late_brokers());
+    if !assignment.is_empty() && assignment.len() != topic.partitions as usize {
+        let message = format!("`assignment` has {} partitions", assignment.len());
+        return wrong(path!["topics", place, "partitions"], message, "remove `partitions`, or write assignment = []");
+    }
+    for (index, brokers) in assignment.iter().enumerate() {
+        let here = || path!["topics", place, "assignment", index];
+        brokers.iter().try_for_each(|broker| is_broker(scenario, here(), *broker))?;
+        let distinct: BTreeSet<&u32> = brokers.iter().filter(|broker| !late.contains(broker)).collect();
+        if brokers.is_empty() || distinct.len() != brokers.len() || brokers.len() != topic.replicas as usize {
+            let message =
+                format!("partition {index} needs {} different brokers that run from the start", topic.replicas.max(1));
+            return wrong(here(), message, "correct the list, or write assignment = [] to let the controller choose");
+        }
     }
     Ok(())
 }

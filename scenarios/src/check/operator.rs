@@ -11,6 +11,17 @@ use crate::words::Selector;
 
 pub(super) fn operator(scenario: &Spec, path: Vec<Step>, fault: &OperatorFault) -> Checked {
     let here = |key: &str| [&path[..], &[key.into()]].concat();
+    if let OperatorFault::Roll(Roll { of, with, voters, log_dirs }) = fault
+        && of.means_clients()
+    {
+        if !of.parts().iter().all(Selector::means_clients) {
+            return wrong(here("of"), "one roll cannot restart both servers and clients", "write a fault for each");
+        }
+        if !with.is_empty() || voters.is_some() || log_dirs.is_some() {
+            return wrong(path, "a roll cannot change the configuration of clients", "keep only `of`");
+        }
+        return super::fault::can_shut_down(scenario, here("of"), of);
+    }
     if fault.of().means_clients() {
         return wrong(path, format!("{} is not a broker or controller", fault.of()), "name brokers, or the controller");
     }

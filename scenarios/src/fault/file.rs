@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{
     Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
     Fault, FaultAction, FaultKind, FaultSpec, Flap, LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment,
-    NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, StoreFault,
-    Swizzle, Trigger, Unmounted, When, Wiped,
+    NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors, Slow, SlowDisk,
+    StoreFault, Swizzle, Trigger, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -174,7 +174,7 @@ kinds! {
     misdirected_writes: Lies => Disk(DiskFault::MisdirectedWrites),
     /// The machine loses power, and comes back with an empty disk.
     wiped_disk: Wiped => Disk(DiskFault::Wiped),
-    /// Nodes are restarted one at a time; the operator waits for `/ready`.
+    /// Servers, producers or consumers are restarted one at a time; the operator waits until each is ready.
     roll: Roll => Operator(OperatorFault::Roll),
     /// These brokers start only now, and become voters if brokers vote.
     grow: Selector => Operator(OperatorFault::Grow),
@@ -205,6 +205,8 @@ kinds! {
     late_requests: LateRequests => LateRequests,
     /// Trouble with the object store of tiered storage.
     object_store: StoreFault => ObjectStore,
+    /// A table of consumers gets another number of instances.
+    scale: Scale => Scale,
 }
 
 impl TryFrom<FaultFile> for Fault {

@@ -24,6 +24,7 @@ mod network;
 mod node;
 mod object_store;
 mod operator;
+mod scale;
 mod spec;
 mod trigger;
 
@@ -43,6 +44,7 @@ pub use network::{
 pub use node::{NodeFault, Reconfigure};
 pub use object_store::StoreFault;
 pub use operator::{Backup, LostVoters, Misconfigure, OldDisk, OperatorFault, Roll, Taken, Unmounted};
+pub use scale::Scale;
 pub use spec::{FaultAction, FaultSpec};
 pub use trigger::{Condition, Trigger};
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DamagedFile, Fault, FaultFile, FaultKind, LateRequests, Moment, StoreFault, Trigger, When};
+use super::{DamagedFile, Fault, FaultFile, FaultKind, LateRequests, Moment, Scale, StoreFault, Trigger, When};
 use crate::words::{Range, Selector};
 
 /// A fault of any kind. Its timing is that of a [`Fault`].
@@ -40,6 +40,8 @@ pub enum FaultAction {
     LateRequests(LateRequests),
     /// `object_store`: trouble with the object store of tiered storage.
     ObjectStore(StoreFault),
+    /// `scale`: a table of consumers gets another number of instances.
+    Scale(Scale),
 }
 
 impl FaultSpec {
@@ -66,7 +68,10 @@ impl FaultAction {
     pub fn base(&self) -> Option<&FaultKind> {
         match self {
             FaultAction::Base(kind) => Some(kind),
-            FaultAction::DamagedFile(_) | FaultAction::LateRequests(_) | FaultAction::ObjectStore(_) => None,
+            FaultAction::DamagedFile(_)
+            | FaultAction::LateRequests(_)
+            | FaultAction::ObjectStore(_)
+            | FaultAction::Scale(_) => None,
         }
     }
 
@@ -77,6 +82,7 @@ impl FaultAction {
             FaultAction::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
             FaultAction::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
             FaultAction::ObjectStore(_) => Vec::new(),
+            FaultAction::Scale(scale) => vec![(Some("of"), &scale.of)],
         }
     }
 
@@ -93,6 +99,7 @@ impl fmt::Display for FaultAction {
             FaultAction::DamagedFile(fault) => fault.fmt(f),
             FaultAction::LateRequests(fault) => fault.fmt(f),
             FaultAction::ObjectStore(fault) => fault.fmt(f),
+            FaultAction::Scale(scale) => scale.fmt(f),
         }
     }
 }

@@ -37,6 +37,7 @@
 //!   traffic           fewer records between faults
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! users               the profile of that name: scenario files as people write them
+//! incidents           the profile of that name: racks, Kafka's defaults and client properties, deployments
 //! variation           changes to a scenario that must not hide its bug
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
@@ -62,6 +63,7 @@ mod features;
 mod fewer_replicas;
 mod groups;
 mod handover;
+mod incidents;
 mod jobs;
 mod log_dir_moves;
 mod memory;

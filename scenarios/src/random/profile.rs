@@ -82,6 +82,8 @@ pub enum Generator {
     Profile(Profile),
     /// Settings that people choose and the other profiles avoid, also those that lose records.
     Users,
+    /// Clusters in racks, mostly like Kafka, whose clients have Kafka's properties; outages, deployments and scaling.
+    Incidents,
 }
 
 impl Generator {
@@ -90,6 +92,7 @@ impl Generator {
         match self {
             Generator::Profile(profile) => Spec::random(seed, profile),
             Generator::Users => super::users::scenario(seed),
+            Generator::Incidents => super::incidents::scenario(seed),
         }
     }
 
@@ -98,6 +101,7 @@ impl Generator {
         match self {
             Generator::Profile(profile) => profile.name(),
             Generator::Users => "users",
+            Generator::Incidents => "incidents",
         }
     }
 }
@@ -112,7 +116,8 @@ impl std::str::FromStr for Generator {
     type Err = WordError;
 
     fn from_str(text: &str) -> Result<Generator, WordError> {
-        let all: Vec<Generator> = Profile::ALL.iter().copied().map(Generator::from).chain([Generator::Users]).collect();
+        let all: Vec<Generator> =
+            Profile::ALL.iter().copied().map(Generator::from).chain([Generator::Users, Generator::Incidents]).collect();
         named(&all, Generator::name, text)
     }
 }

@@ -69,13 +69,15 @@ word!(
     Selector,
     "a selector such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
     "^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+\
-     |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+\
+     |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|controller) [0-9]+|rack .+\
+     |(producer|consumer|pipeline|worker) [0-9]+([.][0-9]+)?\
      |application [A-Za-z0-9._-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
-     |all (brokers|nodes|clients))\
+     |all (brokers|controllers|nodes|clients))\
      ( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+\
-     |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+\
+     |(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|controller) [0-9]+|rack .+\
+     |(producer|consumer|pipeline|worker) [0-9]+([.][0-9]+)?\
      |application [A-Za-z0-9._-]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)\
-     |all (brokers|nodes|clients)))*$"
+     |all (brokers|controllers|nodes|clients)))*$"
 );
 
 const FIXED: [(&str, Selector); 8] = [
@@ -92,14 +94,48 @@ const FIXED: [(&str, Selector); 8] = [
 /// `Selector` is released and cannot get a variant. So a workload with a name is held as `CoordinatorOf`, after this
 /// character, which the parser refuses in the name of a group.
 const NAMED: char = '\0';
+/// The same for a [`Place`].
+const PLACE: char = '\u{1}';
+
+/// Nodes that a [`Selector`] has no variant for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Place<'a> {
+    /// The brokers, controllers and clients in this rack.
+    Rack(&'a str),
+    /// The controller with this node id, whether or not it is active.
+    Controller(u32),
+    /// Every node that has the controller role.
+    AllControllers,
+}
+
+impl Place<'_> {
+    fn parse(text: &str) -> Option<Place<'_>> {
+        match text.split_once(' ')? {
+            ("rack", name) => Some(Place::Rack(name)),
+            ("controller", number) => number.parse().ok().map(Place::Controller),
+            ("all", "controllers") => Some(Place::AllControllers),
+            _ => None,
+        }
+    }
+}
 
 impl Selector {
+    /// The rack or the controllers that it selects. Call it before you match `CoordinatorOf`.
+    pub fn place(&self) -> Option<Place<'_>> {
+        match self {
+            Selector::CoordinatorOf(text) => Place::parse(text.strip_prefix(PLACE)?),
+            _ => None,
+        }
+    }
+
     /// All instances of the application with this name, or one of them, such as `billing.2`.
     pub fn application(name: &str) -> Selector {
         Selector::CoordinatorOf(format!("{NAMED}application {name}"))
     }
 
-    /// The workload that it selects by name, such as `application billing`. Call it before you match `CoordinatorOf`.
+    /// The workload that it selects by name, such as `application billing` or `consumer 1.2`. Call it before you
+    /// match `CoordinatorOf`.
     pub fn named_workload(&self) -> Option<&str> {
         match self {
             Selector::CoordinatorOf(name) => name.strip_prefix(NAMED),
@@ -167,7 +203,9 @@ impl FromStr for PartitionName {
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(name) = self.named_workload() {
+        if let Selector::CoordinatorOf(text) = self
+            && let Some(name) = text.strip_prefix([NAMED, PLACE])
+        {
             return f.write_str(name);
         }
         match self {
@@ -217,7 +255,7 @@ impl FromStr for Selector {
             Some(("replicas", partition)) => return partition.parse().map(Selector::ReplicasOf),
             Some(("follower in sync", partition)) => return partition.parse().map(Selector::FollowerInSyncOf),
             Some(("followers in sync", partition)) => return partition.parse().map(Selector::FollowersInSyncOf),
-            Some(("coordinator", group)) if !group.is_empty() && !group.starts_with(NAMED) => {
+            Some(("coordinator", group)) if !group.is_empty() && !group.starts_with([NAMED, PLACE]) => {
                 return Ok(Selector::CoordinatorOf(group.into()));
             }
             Some(("transaction coordinator", pipeline)) if !pipeline.is_empty() => {
@@ -227,6 +265,15 @@ impl FromStr for Selector {
         }
         if let Some(name) = text.strip_prefix("application ") {
             return Ok(Selector::application(name));
+        }
+        if Place::parse(text).is_some() {
+            return Ok(Selector::CoordinatorOf(format!("{PLACE}{text}")));
+        }
+        if let Some(("producer" | "consumer" | "pipeline" | "worker", numbers)) = text.split_once(' ')
+            && let Some((table, instance)) = numbers.split_once('.')
+            && [table, instance].iter().all(|number| number.parse::<u32>().is_ok())
+        {
+            return Ok(Selector::CoordinatorOf(format!("{NAMED}{text}")));
         }
         if let Some(count) = text.strip_prefix("any ").and_then(|rest| rest.strip_suffix(" brokers")) {
             return count.parse().map(Selector::AnyBrokers).map_err(|_| unknown(text));
@@ -255,12 +302,16 @@ fn unknown(text: &str) -> WordError {
     candidates.extend(["leader", "follower", "followers", "replicas"].map(|role| format!("{role} of {partition}")));
     candidates.extend(["follower", "followers"].map(|role| format!("{role} in sync of {partition}")));
     candidates.extend(["broker", "producer", "consumer", "pipeline", "worker"].map(|noun| format!("{noun} {number}")));
-    candidates.push(format!("any {number} brokers"));
+    candidates.extend([format!("any {number} brokers"), format!("controller {number}"), "all controllers".into()]);
+    if let Some(("zone" | "az" | "site" | "dc" | "Rack" | "racks", name)) = text.split_once(' ') {
+        return WordError::new(message, format!("did you mean \"rack {name}\"?"));
+    }
     let help = match nearest(text, candidates.iter().map(String::as_str)) {
         Some(word) => format!("did you mean \"{word}\"?"),
         None => "write one of: \"leader of orders/0\", \"follower of orders/0\", \"followers of orders/0\", \
                  \"replicas of orders/0\", \"follower in sync of orders/0\", \"followers in sync of orders/0\", \
                  \"coordinator of billing\", \"transaction coordinator of copier\", \"controller\", \"broker 2\", \
+                 \"controller 4\", \"all controllers\", \"rack a\", \"consumer 1.2\", \
                  \"any 2 brokers\", \"random broker\", \"random minority\", \"random majority\", \"all brokers\", \
                  \"all nodes\", \"producer 1\", \"consumer 1\", \"pipeline 1\", \"worker 1\", \"random client\", \"all \
                  clients\"; or join several with \" and \""
@@ -288,6 +339,9 @@ mod tests {
             "transaction coordinator of copier",
             "pipeline 2",
             "worker 1",
+            "consumer 1.2",
+            "rack eu-west-1a and controller 4",
+            "all controllers",
             "any 2 brokers",
             "broker 2",
             "producer 1",

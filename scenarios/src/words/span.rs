@@ -15,6 +15,9 @@ const UNITS: [(&str, u64); 6] = [
     ("ns", 1),
 ];
 
+/// Read but never written, because the random stream of a fault depends on its description.
+const DAY: (&str, u64) = ("d", 24 * 3_600_000_000_000);
+
 /// One length of time: `4s`, `250ms`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span(pub Duration);
@@ -28,11 +31,11 @@ pub struct Range {
     pub to: Duration,
 }
 
-word!(Span, "a duration such as \"4s\" or \"250ms\"", r"^[0-9]+(ns|us|ms|s|min|h)$");
+word!(Span, "a duration such as \"4s\" or \"250ms\"", r"^[0-9]+(ns|us|ms|s|min|h|d)$");
 word!(
     Range,
     "a duration such as \"4s\", or a range such as \"5s..9s\"",
-    r"^[0-9]+(ns|us|ms|s|min|h)(\.\.[0-9]+(ns|us|ms|s|min|h))?$"
+    r"^[0-9]+(ns|us|ms|s|min|h|d)(\.\.[0-9]+(ns|us|ms|s|min|h|d))?$"
 );
 
 impl Range {
@@ -77,11 +80,11 @@ pub(super) fn write_span(f: &mut fmt::Formatter<'_>, span: Duration) -> fmt::Res
 }
 
 pub(super) fn read_span(text: &str) -> Result<Duration, WordError> {
-    let help = "write a whole number and a unit (ns, us, ms, s, min, h), such as \"4s\" or \"250ms\"";
+    let help = "write a whole number and a unit (ns, us, ms, s, min, h, d), such as \"4s\" or \"250ms\"";
     let wrong = || WordError::new(format!("\"{text}\" is not a duration"), help);
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
     let (number, unit) = text.split_at(digits);
-    let size = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?.1;
+    let size = UNITS.iter().chain([&DAY]).find(|(name, _)| *name == unit).ok_or_else(wrong)?.1;
     let number: u64 = number.parse().map_err(|_| wrong())?;
     let nanos = number.checked_mul(size).filter(|nanos| *nanos <= SPAN_MAX);
     nanos.map(Duration::from_nanos).ok_or_else(|| {

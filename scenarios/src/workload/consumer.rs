@@ -4,11 +4,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, Workload, is_one};
-use crate::check::{Checked, in_time, known_phase, known_topic, never_nothing, words, wrong};
+use crate::check::{Checked, in_time, known_phase, known_topic, never_nothing, wrong};
 use crate::cluster::one;
 use crate::group::GroupProtocol;
 use crate::spec::Spec;
-use crate::words::{Range, WordError, nearest};
+use crate::words::{Range, WordError};
 
 /// A client that reads topics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -124,7 +124,7 @@ impl From<Sleep> for SleepFile {
 
 impl Kind for Consumer {
     const OPTIONAL_KEYS: &[&str] =
-        &["count", "sleeps", "starts", "protocol", "works", "fetch_bytes", "looks", "group", "rack"];
+        &["count", "sleeps", "starts", "protocol", "works", "fetch_bytes", "looks", "group", "rack", "racks", "config"];
 
     fn describe(&self, number: usize) -> Workload {
         Workload {
@@ -175,15 +175,7 @@ impl Kind for Consumer {
                 return wrong(here("protocol"), "`classic` and `cooperative` members have no assignor in common", help);
             }
         }
-        let racks = &scenario.cluster.racks;
-        if let Some(rack) = self.rack.as_ref().filter(|rack| !racks.contains(rack)) {
-            let help = match nearest(rack, racks.iter().map(String::as_str)) {
-                Some(meant) => format!("did you mean \"{meant}\"?"),
-                None if racks.is_empty() => format!("write racks = [\"{rack}\", …] under [cluster]"),
-                None => format!("the racks are: {}", words(racks.iter().map(String::as_str))),
-            };
-            return wrong(here("rack"), format!("no broker is in rack \"{rack}\""), help);
-        }
+        self.rack.iter().try_for_each(|rack| crate::racks::known_rack(scenario, here("rack"), rack))?;
         let phase = known_phase(scenario, here("during"), self.during.as_deref())?;
         match self.sleeps {
             None => Ok(()),

@@ -22,11 +22,12 @@ pub use self::traffic::Traffic;
 pub use self::worker::Worker;
 pub(crate) use self::worker::{OFFSETS_TOPIC, STATE_TOPIC};
 use crate::check::{Checked, between, known_phase, some_time, starts_in_time};
+use crate::fault::FaultAction;
 use crate::scenario::Scenario;
 use crate::spec::Spec;
 use crate::words::{Range, Selector};
 
-const COUNT_MAX: u32 = 100;
+pub(crate) const COUNT_MAX: u32 = 100;
 
 /// What all tables of clients have in common.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,6 +98,7 @@ macro_rules! kinds {
             pub fn set_workloads(&mut self, other: Spec) {
                 self.base.groups = other.base.groups;
                 self.streams_groups = other.streams_groups;
+                self.nested.clients = other.nested.clients;
                 $(self.base.$base = other.base.$base;)+
                 $(self.$added = other.$added;)+
             }
@@ -111,6 +113,18 @@ kinds! {
     jobs: Job,
     workers: Worker;
     applications: Application
+}
+
+impl Spec {
+    /// The most instances that a workload has at any time: its `count`, or more after a `scale`.
+    #[doc(hidden)]
+    pub fn instances_max(&self, workload: &Workload) -> u32 {
+        let scaled = self.added_faults().filter_map(|fault| match &fault.kind {
+            FaultAction::Scale(scale) if scale.of.to_string() == workload.name => Some(scale.to.min(COUNT_MAX)),
+            _ => None,
+        });
+        scaled.fold(workload.count, u32::max)
+    }
 }
 
 impl Workload {

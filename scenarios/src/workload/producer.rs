@@ -155,8 +155,20 @@ fn hundred_a_second() -> Rate {
 }
 
 impl Kind for Producer {
-    const OPTIONAL_KEYS: &[&str] =
-        &["count", "starts", "tombstones", "keys", "partition", "retries", "idempotent", "large", "compression"];
+    const OPTIONAL_KEYS: &[&str] = &[
+        "count",
+        "starts",
+        "tombstones",
+        "keys",
+        "partition",
+        "retries",
+        "idempotent",
+        "large",
+        "compression",
+        "rack",
+        "racks",
+        "config",
+    ];
 
     fn describe(&self, number: usize) -> Workload {
         Workload {

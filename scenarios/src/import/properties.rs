@@ -1,0 +1,263 @@
+//! Reads a properties file. Its keys show whether it is that of a server, a producer or a consumer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::keys::Key;
+use config::{Config, Severity, canonical_name};
+
+use super::{ImportError, Input, Line, some_of};
+use crate::cluster::{ConfigValue, configure};
+use crate::nested::ConfigTable;
+use crate::properties::{Client, Form};
+
+pub(super) const EXPECTED: &str =
+    "give server.properties, the properties of a producer or consumer, or the output of kafka-topics --describe";
+
+/// The keys of a server that decide what a failure costs. Sizes and limits do not, at a scenario's low rates.
+const SERVER_KEYS: &str = "auto.leader.rebalance.enable broker.heartbeat.interval.ms broker.session.timeout.ms \
+    controller.quorum.election.timeout.ms controller.quorum.fetch.timeout.ms default.replication.factor \
+    group.consumer.heartbeat.interval.ms group.consumer.session.timeout.ms group.consumer.min.heartbeat.interval.ms \
+    group.consumer.max.heartbeat.interval.ms group.consumer.min.session.timeout.ms \
+    group.consumer.max.session.timeout.ms group.initial.rebalance.delay.ms group.max.session.timeout.ms \
+    group.min.session.timeout.ms leader.imbalance.check.interval.seconds log.cleanup.policy \
+    log.flush.interval.messages log.flush.interval.ms log.retention.bytes log.retention.check.interval.ms \
+    log.retention.ms log.roll.ms min.insync.replicas num.partitions offsets.retention.minutes \
+    offsets.topic.replication.factor producer.id.expiration.ms replica.fetch.wait.max.ms replica.lag.time.max.ms \
+    replica.selector.class request.timeout.ms transaction.state.log.min.isr \
+    transaction.state.log.replication.factor unclean.leader.election.enable";
+
+/// Only a server has these, besides the keys above.
+const IDENTITY: &str = "node.id process.roles broker.rack listeners log.dirs zookeeper.connect \
+    controller.quorum.voters controller.quorum.bootstrap.servers";
+
+/// The names that librdkafka has for Java's.
+const ALIASES: [(&str, &str); 7] = [
+    ("request.required.acks", "acks"),
+    ("message.timeout.ms", "delivery.timeout.ms"),
+    ("queue.buffering.max.ms", "linger.ms"),
+    ("message.send.max.retries", "retries"),
+    ("max.in.flight", "max.in.flight.requests.per.connection"),
+    ("compression.codec", "compression.type"),
+    ("fetch.wait.max.ms", "fetch.max.wait.ms"),
+];
+
+const NAMED_MAX: usize = 25;
+
+type Entries<'a> = BTreeMap<String, (Line<'a>, String)>;
+
+pub(super) struct ServerFile<'a> {
+    pub(super) name: &'a str,
+    pub(super) id: Option<u32>,
+    pub(super) is_broker: bool,
+    pub(super) is_controller: bool,
+    pub(super) rack: Option<String>,
+    pub(super) voters: BTreeSet<u32>,
+    /// The number of `controller.quorum.bootstrap.servers`, which have no ids.
+    pub(super) quorum_size: usize,
+    pub(super) has_zookeeper: bool,
+    pub(super) config: ConfigTable,
+}
+
+pub(super) struct ClientFile<'a> {
+    pub(super) name: &'a str,
+    pub(super) client: Client,
+    pub(super) config: ConfigTable,
+    pub(super) lines: BTreeMap<&'static str, Line<'a>>,
+}
+
+pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Result<(), ImportError> {
+    let mut entries = entries(file, text)?;
+    let is_of =
+        |client: Client, name: &str| client_name(client, name).is_some_and(|name| client.property(&name).is_some());
+    let is_of_server =
+        |name: &String| (is_in(SERVER_KEYS, name) || is_in(IDENTITY, name)) && !is_of(Client::Producer, name);
+    if entries.keys().any(is_of_server) {
+        let server = server(file, &mut entries, &mut input.notes)?;
+        input.servers.push(server);
+    } else {
+        let has_own = |client, other, marker| {
+            entries
+                .keys()
+                .any(|name| is_of(client, name) && !is_of(other, name) || name.replace('-', ".").ends_with(marker))
+        };
+        let kinds = [
+            (Client::Producer, has_own(Client::Producer, Client::Consumer, ".serializer")),
+            (Client::Consumer, has_own(Client::Consumer, Client::Producer, ".deserializer")),
+        ];
+        let is_shared = kinds.iter().all(|(_, is_it)| !is_it);
+        let is_common = |name: &String| {
+            is_of(Client::Producer, name)
+                || ["bootstrap", "sasl.", "ssl.", "security.protocol"].iter().any(|part| name.contains(part))
+        };
+        if is_shared && !entries.keys().any(is_common) {
+            return Err(Line(file, 1).error("the file has no key of a Kafka server or client", EXPECTED));
+        }
+        for (client, _) in kinds.into_iter().filter(|(_, is_it)| *is_it || is_shared) {
+            let read = client_file(file, client, &entries, &mut input.notes)?;
+            input.clients.extend(Some(read).filter(|read| !is_shared || !read.config.is_empty()));
+        }
+        entries.retain(|name, _| !Client::ALL.iter().any(|client| is_of(*client, name)));
+    }
+    // A password on a line of its own looks like a key.
+    let is_plain =
+        |name: &str| name.contains('.') && name.bytes().all(|byte| byte.is_ascii_lowercase() || b".-_".contains(&byte));
+    let unused = entries.iter().filter(|(name, _)| !is_in(IDENTITY, name)).map(|(name, (Line(_, line), value))| {
+        if is_plain(name) && !value.is_empty() { name.clone() } else { format!("line {line}") }
+    });
+    let unused = some_of(unused, NAMED_MAX);
+    // The files of a cluster's brokers have the same keys.
+    if !unused.is_empty() && !input.notes.iter().any(|note| note.ends_with(&format!(": {unused}."))) {
+        input.notes.push(format!("Not used from {file}: {unused}."));
+    }
+    Ok(())
+}
+
+fn is_in(list: &str, name: &str) -> bool {
+    let name = canonical_name(name);
+    list.split(' ').any(|known| known == name)
+}
+
+/// The last entry of each key.
+fn entries<'a>(file: &'a str, text: &str) -> Result<Entries<'a>, ImportError> {
+    let (mut entries, mut line, mut seen) = (Entries::new(), Line(file, 1), 0);
+    for (position, name, value) in config::properties(text) {
+        line.1 += text[seen..position].matches('\n').count();
+        seen = position;
+        if name.starts_with(['{', '[', '<', '"'])
+            || value.is_empty() && text[position..].starts_with(&format!("{name}:"))
+        {
+            return Err(line
+                .error("this looks like YAML, JSON, XML or TOML", "write one key=value on each line, as Kafka does"));
+        }
+        // The variables of Kafka's container images.
+        let (name, value) = match value.split_once('=').filter(|_| ["export", "-"].contains(&name.as_str())) {
+            Some((name, value)) => (name.to_owned(), value.to_owned()),
+            None => (name, value),
+        };
+        let (name, value) = match name.strip_prefix("KAFKA_CFG_").or(name.strip_prefix(config::ENVIRONMENT_PREFIX)) {
+            Some(variable) => (variable.to_lowercase().replace('_', "."), value.trim_matches(['"', '\'']).to_owned()),
+            None => (name, value),
+        };
+        if canonical_name(&name) == "node.id" && entries.get(&name).is_some_and(|(_, earlier)| *earlier != value) {
+            return Err(
+                line.error(format!("{name} is set again"), "give each node's properties as a file of their own")
+            );
+        }
+        entries.insert(name, (line, value));
+    }
+    Ok(entries)
+}
+
+/// A placeholder of a config provider or a template.
+fn is_placeholder(name: &str, Line(file, line): Line<'_>, value: &str, notes: &mut Vec<String>) -> bool {
+    let is_it = value.starts_with('$') || value.contains("${") || value.contains("{{");
+    notes.extend(is_it.then(|| format!("CHECK: {name} is a placeholder at {file}:{line}, and is left out.")));
+    is_it
+}
+
+/// Removes the entries that it copies.
+fn server<'a>(
+    file: &'a str,
+    entries: &mut Entries<'a>,
+    notes: &mut Vec<String>,
+) -> Result<ServerFile<'a>, ImportError> {
+    let is_read = |name: &str| is_in(SERVER_KEYS, name) || is_in("node.id process.roles broker.rack", name);
+    entries.retain(|name, (line, value)| {
+        !is_read(name) || !value.is_empty() && !is_placeholder(name, *line, value, notes)
+    });
+    let invalid = |line: &Line<'_>, name: &str| {
+        let help = "write it without quotes, a unit or a comment after it; docs/configuration.md has its values";
+        line.error(format!("this value of {name} is not supported"), help)
+    };
+    let mut config = ConfigTable::new();
+    for (name, (line, text)) in entries.extract_if(.., |name, _| is_in(SERVER_KEYS, name)) {
+        let value = ConfigValue::of_text(&text);
+        if configure(&mut Config::default(), [(&name, &value)])
+            .iter()
+            .any(|problem| problem.severity == Severity::Error)
+        {
+            return Err(invalid(&line, &name));
+        }
+        config.insert(name, value);
+    }
+    // Of several names for one key, Kafka uses the finest unit.
+    let mut node = Config::default();
+    configure(&mut node, &config);
+    let keys = config.keys().filter_map(|name| Key::named(canonical_name(name)));
+    let config = keys.filter_map(|key| Some((key.name.to_owned(), ConfigValue::of_text(&key.value(&node)?)))).collect();
+
+    let value = |name: &str| entries.get(name).map(|(_, value)| value.as_str());
+    let id = match entries.get("node.id").or(entries.get("broker.id")).filter(|(_, id)| id != "-1") {
+        Some((line, id)) => Some(id.parse().map_err(|_| invalid(line, "node.id"))?),
+        None => None,
+    };
+    let mut voters = BTreeSet::new();
+    if let Some((line, list)) = entries.get("controller.quorum.voters").filter(|(_, list)| list.contains('@')) {
+        let ids = list.split(',').map(|voter| voter.split_once('@')?.0.trim().parse().ok());
+        voters = ids.collect::<Option<_>>().ok_or_else(|| invalid(line, "controller.quorum.voters"))?;
+    }
+    if let Some((line, _)) = entries.get("broker.rack").filter(|(_, rack)| !is_name(rack)) {
+        return Err(invalid(line, "broker.rack"));
+    }
+    let roles = value("process.roles").unwrap_or("broker").to_lowercase();
+    Ok(ServerFile {
+        name: file,
+        id,
+        is_broker: roles.contains("broker"),
+        is_controller: roles.contains("controller"),
+        rack: value("broker.rack").map(String::from),
+        voters,
+        quorum_size: value("controller.quorum.bootstrap.servers").map_or(0, |list| list.split(',').count()),
+        has_zookeeper: value("zookeeper.connect").is_some() && value("process.roles").is_none(),
+        config,
+    })
+}
+
+/// A name is copied, so it must not have swallowed the next line or a comment.
+fn is_name(text: &str) -> bool {
+    text.len() < 250 && !text.contains(['=', '#', '"']) && !text.contains(char::is_control) && !text.contains(" and ")
+}
+
+/// Java's name, without the prefixes of Kafka Connect, Kafka Streams and Spring Boot. None if it is for the other kind.
+fn client_name(client: Client, name: &str) -> Option<String> {
+    let of_spring = name.strip_prefix("spring.kafka.").map(|rest| rest.replace('-', ".").replace("properties.", ""));
+    let name = match of_spring.as_deref().unwrap_or(name) {
+        name if let Some(rest) = name.strip_prefix("producer.") => (client == Client::Producer).then_some(rest)?,
+        name if let Some(rest) = name.strip_prefix("consumer.") => (client == Client::Consumer).then_some(rest)?,
+        name => name,
+    };
+    Some(ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, java)| java).to_owned())
+}
+
+fn client_file<'a>(
+    file: &'a str,
+    client: Client,
+    entries: &Entries<'a>,
+    notes: &mut Vec<String>,
+) -> Result<ClientFile<'a>, ImportError> {
+    let mut read = ClientFile { name: file, client, config: ConfigTable::new(), lines: BTreeMap::new() };
+    // A key with a prefix overrides one without.
+    let mut entries: Vec<_> = entries.iter().filter(|(_, (_, text))| !text.is_empty()).collect();
+    entries.sort_by_key(|(name, _)| name.len());
+    for (name, (line, text)) in entries {
+        let Some(name) = client_name(client, name) else { continue };
+        let Some(&(name, default, form)) = client.property(&name) else {
+            let typo = |meant| format!("CHECK: Kafka ignores {file}:{}. Did you mean {meant}?", line.1);
+            notes.extend(client.meant(&name).map(typo));
+            continue;
+        };
+        // Each instance has its own, so only its presence counts.
+        let text = if name == "group.instance.id" { "static" } else { text };
+        if is_placeholder(name, *line, text, notes) {
+            continue;
+        }
+        if matches!(form, Form::Name) && !is_name(text) {
+            return Err(line.error(format!("{name} is not a plain name"), "remove quotes, or a comment after it"));
+        }
+        let value = form.read(name, text).map_err(|mistake| line.mistake(mistake))?;
+        read.lines.insert(name, *line);
+        read.config.remove(name);
+        read.config.extend((value != default).then(|| (name.into(), ConfigValue::of_text(&value))));
+    }
+    Ok(read)
+}

@@ -1,0 +1,238 @@
+//! Writes an imported cluster as a scenario with comments.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use toml::Value;
+
+use super::properties::ClientFile;
+use super::reduce::{Reduced, Topic};
+use super::topology::Topology;
+use super::{ImportError, Input, Line, some_of};
+use crate::cluster::ConfigValue;
+use crate::nested::ConfigTable;
+use crate::properties::Client;
+use crate::settings::IN_SYNC_MIN;
+use crate::spec::Spec;
+
+const COLUMNS: usize = 116;
+/// Of all topics together. A partition gets at least one record in two seconds, which limits the precision of times.
+const RECORDS_PER_SECOND: usize = 50;
+
+#[derive(Default)]
+struct Writer<'a> {
+    lines: Vec<String>,
+    notes: Vec<String>,
+    /// The file behind the `config` in a line, by that line's number.
+    sources: BTreeMap<usize, &'a ClientFile<'a>>,
+}
+
+pub(super) fn scenario(
+    mut input: Input<'_>,
+    mut cluster: Reduced,
+    mut config: ConfigTable,
+) -> Result<String, ImportError> {
+    for client in Client::ALL {
+        if input.clients.iter().all(|file| file.client != client) {
+            let (config, lines) = Default::default();
+            input.clients.push(ClientFile { name: "Kafka's defaults", client, config, lines });
+        }
+    }
+    let mut writer = Writer { notes: std::mem::take(&mut input.notes), ..Writer::default() };
+    writer.key("title", "An imported cluster");
+    writer.key("teaches", "What each incident costs its topics and groups.");
+    let racks = writer.cluster(&cluster.topology);
+    for (name, value) in &mut config {
+        if let (true, ConfigValue::Number(factor)) = (name.ends_with("replication.factor"), value) {
+            *factor = (*factor).min(cluster.topology.brokers.len() as i64);
+        }
+    }
+    if !config.is_empty() {
+        writer.table("[cluster.config]");
+        config.iter().for_each(|(name, own)| writer.key(&value(name), own));
+    }
+    if cluster.topics.is_empty() {
+        let (names, (settings, assignment)) = (vec!["orders".into()], Default::default());
+        cluster.topics.push(Topic { names, partitions: 0, settings, assignment });
+    }
+    cluster.topics.iter().for_each(|topic| writer.topic(topic, &cluster.topology, &config));
+    writer.lines.push(String::new());
+    writer.comment("The files do not say who uses which topic, how fast, or in which rack. Adjust the clients below.");
+    let of = |client| input.clients.iter().filter(move |file| file.client == client);
+    of(Client::Producer).for_each(|file| writer.producers(file, &cluster, &config));
+    let mut groups = BTreeSet::new();
+    of(Client::Consumer).for_each(|file| writer.consumers(file, &cluster, &racks, &mut groups));
+    writer.finish()
+}
+
+fn value(value: impl Serialize) -> String {
+    Value::try_from(value).map(|value| value.to_string()).unwrap_or_default()
+}
+
+impl<'a> Writer<'a> {
+    /// Returns the racks.
+    fn cluster<'t>(&mut self, topology: &'t Topology) -> Vec<&'t str> {
+        let Topology { brokers, combined, controllers, .. } = topology;
+        self.table("[cluster]");
+        self.key("like", "kafka");
+        if !brokers.iter().copied().eq(1..=brokers.len() as u32) {
+            self.comment(&format!("Brokers 1 to {} are your {}.", brokers.len(), some_of(brokers, brokers.len())));
+        }
+        self.key("brokers", brokers.len());
+        if !controllers.is_empty() {
+            self.key("controllers", controllers.len());
+        } else if *combined < brokers.len() {
+            self.key("voters", combined);
+        }
+        let mut racks: Vec<&str> = brokers.iter().filter_map(|broker| topology.rack(*broker)).collect();
+        if racks.is_empty() {
+            return racks;
+        }
+        let distinct = BTreeSet::from_iter(racks.clone());
+        let known: Vec<Option<&str>> = controllers.iter().map(|id| topology.rack((*id)?)).collect();
+        if known.contains(&None) {
+            self.notes
+                .push("CHECK: the racks of controllers are guesses. Give their ids to --rack, or edit `racks`.".into());
+        }
+        let guesses = distinct.iter().filter(|rack| !known.contains(&Some(rack)));
+        let mut guesses = guesses.chain(distinct.iter().cycle()).copied();
+        racks.extend(known.iter().filter_map(|rack| rack.or_else(|| guesses.next())));
+        self.comment(if controllers.is_empty() {
+            "The rack of each broker."
+        } else {
+            "The rack of each broker, then of each controller."
+        });
+        self.list("racks", &racks);
+        self.comment("rack_latency = \"1ms\"");
+        racks
+    }
+
+    fn topic(&mut self, topic: &Topic, topology: &Topology, config: &ConfigTable) {
+        self.table("[[topics]]");
+        if 1 < topic.names.len() || topic.partitions != topic.assignment.len() {
+            self.comment(&format!("Stands for {} partitions of {}.", topic.partitions, some_of(&topic.names, 8)));
+        }
+        self.key("name", &topic.names[0]);
+        if !topic.settings.is_empty() {
+            self.key("config", &topic.settings);
+        }
+        let Some(factor) = topic.assignment.first().map(Vec::len) else {
+            if !config.contains_key("default.replication.factor") {
+                self.key("replicas", topology.brokers.len().min(3));
+            }
+            return;
+        };
+        if matches!(topic.settings.get(IN_SYNC_MIN).or(config.get(IN_SYNC_MIN)), Some(ConfigValue::Number(least)) if (factor as i64) < *least)
+        {
+            self.comment("It has fewer replicas than min.insync.replicas. Kafka 4 then waits for all of them.");
+        }
+        let number = |broker: &u32| topology.brokers.iter().position(|known| known == broker).map(|place| place + 1);
+        let numbered = topic.assignment.iter().map(|replicas| replicas.iter().filter_map(number).collect::<Vec<_>>());
+        self.list("assignment", numbered);
+    }
+
+    fn producers(&mut self, file: &'a ClientFile<'a>, cluster: &Reduced, config: &ConfigTable) {
+        for topic in &cluster.topics {
+            self.table("[[producers]]");
+            self.key("topic", &topic.names[0]);
+            let (own, all) = (topic.assignment.len().max(1), cluster.partitions().max(1));
+            self.key("rate", format!("{}/s", (RECORDS_PER_SECOND * own / all).max(own.div_ceil(2))));
+            let policy = topic.settings.get("cleanup.policy").or(config.get("log.cleanup.policy"));
+            if policy.is_some_and(|policy| policy.to_string().contains("compact")) {
+                self.key("keys", 100 * own);
+            }
+            self.client_config(file, &file.config);
+        }
+    }
+
+    fn consumers(
+        &mut self,
+        file: &'a ClientFile<'a>,
+        cluster: &Reduced,
+        racks: &[&str],
+        groups: &mut BTreeSet<String>,
+    ) {
+        let mut config = file.config.clone();
+        let group = config.remove("group.id").map_or(format!("group-{}", groups.len() + 1), |group| group.to_string());
+        let is_static = config.remove("group.instance.id").is_some();
+        self.table("[[consumers]]");
+        self.list("topics", cluster.topics.iter().map(|topic| &topic.names[0]));
+        self.key("group", &group);
+        self.key("count", 3);
+        match config.remove("client.rack").map(|rack| rack.to_string()) {
+            Some(rack) if racks.contains(&rack.as_str()) => self.key("rack", rack),
+            Some(_) => {
+                self.notes.push(format!("CHECK: no broker is in the client.rack of {}, so it is left out.", file.name))
+            }
+            None => {}
+        }
+        self.client_config(file, &config);
+        if groups.insert(group.clone()) {
+            self.table("[[groups]]");
+            self.key("name", group);
+            self.key("static_members", is_static);
+        }
+    }
+
+    fn client_config(&mut self, file: &'a ClientFile<'a>, config: &ConfigTable) {
+        self.lines.push(format!(
+            "config = {}  # {}",
+            value(config),
+            plain(file.name.rsplit('/').next().unwrap_or_default())
+        ));
+        self.sources.insert(self.lines.len(), file);
+    }
+
+    /// Puts the notes on top, after it has checked the rules between keys.
+    fn finish(mut self) -> Result<String, ImportError> {
+        let body = std::mem::take(&mut self.lines).join("\n");
+        Spec::parse("", &body).map_err(|error| {
+            let (message, help) = (error.message(), error.remedy().unwrap_or_default());
+            let Some(file) = self.sources.get(&error.place().0) else {
+                return ImportError::new(format!("these files give no valid scenario: {message}"), help);
+            };
+            let named = file.lines.iter().filter_map(|(name, line)| Some((message.find(name)?, *line)));
+            named.min_by_key(|(at, _)| *at).map_or(Line(file.name, 1), |(_, line)| line).error(message, help)
+        })?;
+        self.comment(
+            "Written by `trial import`. `trial sweep FILE` tries the usual incidents; see docs/own-cluster.md.",
+        );
+        let (mut notes, mut seen) = (std::mem::take(&mut self.notes), BTreeSet::new());
+        notes.sort_by_key(|note| note.starts_with("Not used"));
+        notes.iter().filter(|note| seen.insert(*note)).for_each(|note| self.comment(note));
+        Ok(format!("{}\n\n{body}\n", self.lines.join("\n")))
+    }
+
+    fn table(&mut self, header: &str) {
+        self.lines.extend([String::new(), header.into()]);
+    }
+
+    fn key(&mut self, key: &str, own: impl Serialize) {
+        self.lines.push(format!("{key} = {}", value(own)));
+    }
+
+    fn list(&mut self, key: &str, items: impl IntoIterator<Item = impl Serialize>) {
+        let items: Vec<String> = items.into_iter().map(value).collect();
+        let line = format!("{key} = [{}]", items.join(", "));
+        if line.len() <= COLUMNS {
+            return self.lines.push(line);
+        }
+        self.lines.push(format!("{key} = ["));
+        let per_line = COLUMNS / (items.iter().map(String::len).max().unwrap_or(0) + 2);
+        self.lines.extend(items.chunks(per_line.max(1)).map(|chunk| format!("  {},", chunk.join(", "))));
+        self.lines.push("]".into());
+    }
+
+    fn comment(&mut self, text: &str) {
+        let options = textwrap::Options::new(COLUMNS).initial_indent("# ").subsequent_indent("#   ");
+        let options = options
+            .word_splitter(textwrap::WordSplitter::NoHyphenation)
+            .word_separator(textwrap::WordSeparator::AsciiSpace);
+        self.lines.extend(textwrap::wrap(&plain(text), options).into_iter().map(String::from));
+    }
+}
+
+/// A file's name cannot end a comment.
+fn plain(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}

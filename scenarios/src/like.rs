@@ -1,0 +1,87 @@
+//! `like = "kafka"`: the defaults of Apache Kafka 4, and its way to detect failures.
+//!
+//! Every function that configures a node has only a [`Cluster`], so the choice is held as a key of its `config`.
+
+use std::time::Duration;
+
+use config::Config;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use toml::de::DeTable;
+use toml::{Table, Value};
+
+use crate::cluster::{Cluster, ConfigValue, FlushPolicy};
+use crate::nested::ConfigTable;
+use crate::spec::Spec;
+
+const LIKE: &str = "like";
+const KAFKA: &str = "kafka";
+
+/// Whose defaults and failure detection a cluster has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Like {
+    /// Those of Apache Kafka 4 and its Java clients.
+    Kafka,
+    /// Those of Trial's broker, with short timeouts for groups and clients. This is the default.
+    Trial,
+}
+
+impl Cluster {
+    /// Whether its file has `like = "kafka"`.
+    pub fn is_like_kafka(&self) -> bool {
+        self.config.get(LIKE).is_some_and(|value| is_marker(LIKE, value))
+    }
+
+    /// The keys that its file has in `[cluster.config]`.
+    #[doc(hidden)]
+    pub fn stated_config(&self) -> ConfigTable {
+        self.config.clone().into_iter().filter(|(name, value)| !is_marker(name, value)).collect()
+    }
+}
+
+pub(crate) fn is_marker(name: &str, value: &ConfigValue) -> bool {
+    name == LIKE && matches!(value, ConfigValue::Text(text) if text == KAFKA)
+}
+
+pub(crate) fn read(scenario: &mut Spec, file: &DeTable<'_>) {
+    if scenario.nested.cluster.like.take() != Some(Like::Kafka) {
+        return;
+    }
+    let cluster = &mut scenario.base.cluster;
+    cluster.config.insert(LIKE.into(), ConfigValue::Text(KAFKA.into()));
+    // With this, Kafka syncs each append before it responds.
+    let syncs = cluster.config.get("log.flush.interval.messages").is_some_and(|value| value.to_string() == "1");
+    if !syncs && file.get("cluster").and_then(|table| table.get_ref().get("flush_policy")).is_none() {
+        cluster.flush_policy = FlushPolicy::Os;
+    }
+}
+
+pub(crate) fn write(cluster: &Cluster, file: &mut Table) {
+    let Some(Value::Table(table)) = file.get_mut("cluster").filter(|_| cluster.is_like_kafka()) else { return };
+    table.insert(LIKE.into(), KAFKA.into());
+    table.entry("flush_policy").or_insert("commit".into());
+    let config = Table::try_from(cluster.stated_config()).unwrap_or_default();
+    table.remove("config");
+    table.extend((!config.is_empty()).then(|| ("config".into(), config.into())));
+}
+
+/// Replaces the simulator's timeouts. Internal topics keep their few partitions, which only saves time.
+pub(crate) fn set_defaults(config: &mut Config, brokers: u32) {
+    let (usual, small) = (Config::default(), config.groups.clone());
+    config.groups = config::groups::GroupConfig {
+        partitions: small.partitions,
+        replication_factor: small.replication_factor,
+        segment_bytes: small.segment_bytes,
+        ..usual.groups
+    };
+    config.replica_lag_time_max = Duration::from_secs(30);
+    config.request_timeout = Duration::from_secs(30);
+    config.replica_selector = config::ReplicaSelector::Leader;
+    config.transactions.in_sync_min = Some(if brokers < 3 { 1 } else { 2 });
+    config.shares.in_sync_min = config.transactions.in_sync_min;
+    config.shares.session_timeout = usual.shares.session_timeout;
+    config.shares.heartbeat_interval = usual.shares.heartbeat_interval;
+    config.topic_defaults.added.streams = usual.topic_defaults.added.streams;
+    config.topic_defaults.added.has_fast_failure_detection = false;
+}

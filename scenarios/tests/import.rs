@@ -1,0 +1,81 @@
+//! `trial import`: the files of a Kafka cluster, as people save them.
+
+use std::collections::BTreeSet;
+
+use scenarios::Spec;
+
+const SERVER: &str = include_str!("../../examples/cluster/server.properties");
+const TOPICS: &str = include_str!("../../examples/cluster/topics.txt");
+
+/// The brokers from 1 are in three racks, in turn.
+fn import(files: &[&[u8]], brokers: u32) -> Result<String, String> {
+    let files: Vec<_> = (1..).zip(files).map(|(number, bytes)| (format!("file{number}"), bytes.to_vec())).collect();
+    let racks = (1..=brokers).zip(["a", "b", "c"].map(String::from).into_iter().cycle()).collect();
+    scenarios::internal::import(&files, &racks).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_small_cluster_is_copied_without_its_secrets() {
+    let client = b"acks=1\ngroup.id=billing\ngroup.instance.id=${POD}\nsession.timeout.ms=45000\nlingr.ms=7\n\
+        sasl.jaas.config=Module required\n  password=\"hunter2\";\nhunter.two\nmax.poll.records=${RECORDS}";
+    insta::assert_snapshot!(import(&[SERVER.as_bytes(), TOPICS.as_bytes(), client], 6).unwrap());
+}
+
+#[test]
+fn the_way_in_which_topics_were_saved_or_pasted_changes_nothing() {
+    let expected = import(&[TOPICS.as_bytes()], 6).unwrap();
+    let pasted = format!("$ kafka-topics --describe\n[12:00] WARN slow\n{}$ ", TOPICS.replace('\t', "\u{a0}  "));
+    let windows =
+        format!("\u{feff}{}", TOPICS.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [pasted.into_bytes(), windows, TOPICS.replace(": ", ":").into_bytes()] {
+        assert_eq!(import(&[&bytes], 6).unwrap(), expected);
+    }
+}
+
+#[test]
+fn a_bad_file_is_refused_with_its_line_and_without_its_values() {
+    for (text, error) in [
+        (TOPICS.trim_end().rsplit_once('\n').unwrap().0, "file1:8: topic payments has 2 partitions, but 1 are listed"),
+        (
+            &TOPICS.replace("Configs: min.in", "Configs: min.in\n"),
+            "file1:2: a partition must follow the line of its topic",
+        ),
+        (
+            &TOPICS.replace("Replicas: 2,3,4", "Replicas: 2,3\n,4"),
+            "file1:3: the line lacks a valid Partition, Replicas or Isr",
+        ),
+        ("node.id=1\nmin.insync.replicas=hunter2", "file1:2: this value of min.insync.replicas is not supported"),
+        ("\ngroup.id=billing\\\npassword=hunter2", "file1:2: group.id is not a plain name"),
+        ("acks=all\n\ndelivery.timeout.ms=1", "file1:3: delivery.timeout.ms is less than"),
+        ("spring:\n  kafka:", "file1:1: this looks like YAML"),
+        ("", "file1:1: the file has no key"),
+    ] {
+        let message = import(&[text.as_bytes()], 0).unwrap_err();
+        assert!(message.starts_with(error) && !message.contains("hunter2"), "{message}");
+    }
+}
+
+#[test]
+fn a_large_cluster_keeps_its_one_badly_placed_partition() {
+    let mut text = String::new();
+    for number in 0..50_000 {
+        let (topic, index) = (number / 25, number % 25);
+        let broker = |step: u32| (number + step) % 3 + 3 * (number / 7_u32.pow(step) % 10) + 1;
+        let replicas =
+            if number == 31_415 { "29,26,23".into() } else { format!("{},{},{}", broker(0), broker(1), broker(2)) };
+        text.extend((index == 0).then(|| format!("Topic: t{topic} PartitionCount: 25 Configs:\n")));
+        text += &format!("Topic: t{topic} Partition: {index} Replicas: {replicas} Isr: {replicas}\n");
+    }
+    let text = import(&[text.as_bytes()], 30).unwrap();
+    assert!(
+        text.contains("Reduced from 30 brokers, 2000 topics and 50000 partitions") && text.lines().count() < 80,
+        "{text}"
+    );
+    let scenario = Spec::parse("large", &text).unwrap();
+    let racks =
+        |replicas: &Vec<u32>| BTreeSet::from_iter(replicas.iter().filter_map(|id| scenario.cluster.rack_of(*id)));
+    let placed = scenario.topics.iter().enumerate().flat_map(|(place, topic)| {
+        scenario.assignment(place).iter().map(|replicas| (topic.name.as_str(), racks(replicas)))
+    });
+    assert_eq!(Vec::from_iter(placed.filter(|(_, racks)| racks.len() < 3)), [("t1256", ["b"].into())]);
+}
