@@ -9,6 +9,7 @@
 
 mod explain;
 mod figures;
+mod service;
 mod story;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ use model::Time;
 
 pub(crate) use self::explain::{Allowance, Subject, partition_of_id};
 pub use self::figures::{Failure, Figures, Loss, Unread, Wait, totals};
+pub use self::service::{Reading, Service, Writing};
 pub use self::story::{Step, story};
 use crate::history::Terms;
 
@@ -47,6 +49,8 @@ pub(crate) struct Client<'a> {
     /// Its settings and each of its retries are known.
     is_declared: bool,
     pub(crate) is_probe: bool,
+    /// See [`Note::Pipelined`].
+    pub(crate) is_pipelined: bool,
     pub(crate) works: Duration,
     group: Option<&'a str>,
     transactional_id: Option<&'a str>,
@@ -276,6 +280,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         terms,
         is_declared: false,
         is_probe: false,
+        is_pipelined: false,
         works: Duration::ZERO,
         group: None,
         transactional_id: None,
@@ -288,6 +293,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         | Note::Producer { client: name, .. }
         | Note::Consumer { client: name, .. }
         | Note::Probe { client: name }
+        | Note::Pipelined { client: name }
         | Note::Works { client: name, .. }
         | Note::Transactional { client: name, .. }
         | Note::Disturbed { client: name, .. }) = note
@@ -307,6 +313,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
             Note::Transactional { id, .. } => client.transactional_id = Some(id),
             Note::Works { ns, .. } => client.works = Duration::from_nanos(*ns),
             Note::Disturbed { periods, .. } => client.disturbed = periods,
+            Note::Pipelined { .. } => client.is_pipelined = true,
             _ => client.is_probe = true,
         }
     }

@@ -31,5 +31,5 @@ pub use watch::{Expectations, Watch};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::history::available_after_healing::{PAUSE, Waits, waits};
-    pub use crate::ledger::{Failure, Figures, Loss, Step, Unread, Wait, story, totals};
+    pub use crate::ledger::{Failure, Figures, Loss, Reading, Service, Step, Unread, Wait, Writing, story, totals};
 }

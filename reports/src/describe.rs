@@ -98,6 +98,7 @@ pub(crate) fn describe(entry: &Entry, names: &Names) -> Description {
         What::Ordered { id, .. } => Description::new(':', Flow, format!("admin request {id} is sent")),
         What::OrderDone { id } => Description::new(':', Flow, format!("admin request {id} is completed")),
         What::Note { text } => match entry.what.annotation() {
+            Some(member @ evidence::Annotation::Member { .. }) => Description::new(':', Narration, member.to_string()),
             Some(annotation) => Description::new(':', Flow, annotation.to_string()),
             None => Description::new(':', Narration, text),
         },

@@ -217,8 +217,8 @@ fn end(entries: &[Entry], node: &str, from: Time, to: Time) -> Option<End> {
     entries[first..last].iter().rev().filter(|entry| &*entry.node.0 == node).find_map(ended)
 }
 
-struct Analysis<'a> {
-    run: &'a Run,
+pub(crate) struct Analysis<'a> {
+    pub(crate) run: &'a Run,
 }
 
 /// Lost records of one partition.
@@ -269,7 +269,7 @@ fn duplicates(figures: &Figures) -> impl Iterator<Item = Finding> {
 }
 
 impl Analysis<'_> {
-    fn losses(&self, figures: &Figures, impact: &Impact) -> Vec<Finding> {
+    fn lost(&self, figures: &Figures, impact: &Impact) -> Vec<Lost> {
         let mut lost = self.unaccounted_losses(figures, impact);
         let reported: BTreeSet<String> = lost.iter().map(|lost| lost.key.clone()).collect();
         lost.extend(figures.lost.iter().filter(|loss| !reported.contains(&*loss.key.0)).map(|loss| {
@@ -284,6 +284,19 @@ impl Analysis<'_> {
                     .map(|one| Cause::new(&self.run.entries, &one.old_leader, &one.new_leader, (one.at, one.event))),
             }
         }));
+        lost
+    }
+
+    pub(crate) fn lost_by_topic(&self, figures: &Figures, table: &Table) -> BTreeMap<String, u64> {
+        let mut topics = BTreeMap::new();
+        for Lost { key, amount, .. } in self.lost(figures, &impact(table)) {
+            *topics.entry(Key(key.into()).parts().0.to_owned()).or_default() += amount;
+        }
+        topics
+    }
+
+    fn losses(&self, figures: &Figures, impact: &Impact) -> Vec<Finding> {
+        let mut lost = self.lost(figures, impact);
         lost.sort_by_key(Lost::kind);
         let mut findings: Vec<Finding> =
             lost.chunk_by(|one, next| one.kind() == next.kind()).map(Lost::finding).collect();
@@ -388,13 +401,17 @@ impl Analysis<'_> {
     }
 
     /// The longest wait of all partitions.
-    fn wait(&self, table: &Table) -> Option<Finding> {
+    pub(crate) fn outages(&self, table: &Table) -> BTreeMap<Key, Outage> {
         let leaderless = leaderless(self.run);
         let outages = waits(table).into_iter().filter_map(|(key, waits)| {
             let periods = self.partition(&key).and_then(|partition| leaderless.get(&partition));
             Some((key, Outage::longest(&waits, periods.map_or(&[], Vec::as_slice))?))
         });
-        let outages: BTreeMap<Key, Outage> = outages.collect();
+        outages.collect()
+    }
+
+    fn wait(&self, table: &Table) -> Option<Finding> {
+        let outages = self.outages(table);
         let longest = outages.values().map(Outage::length).max()?;
         // One send to several partitions gives them all the same wait. It waited for the last to acknowledge.
         let tied = outages.iter().filter(|(_, outage)| outage.length() == longest);

@@ -25,12 +25,15 @@ mod outage;
 mod page;
 mod perfetto;
 mod queues;
+mod rebalances;
 mod records;
 mod released;
 mod run;
 mod screen;
+mod service;
 mod snapshot;
 mod spared;
+mod sweep;
 mod terminal;
 mod titles;
 mod why;
@@ -53,3 +56,10 @@ pub use titles::{title, with_title};
 #[doc(hidden)]
 pub use why::story::Story;
 pub use why::{Explanation, Jump, LaterFaults, Sample};
+
+/// For the project's other crates.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::service::{Figure, Service};
+    pub use crate::sweep::{Cell, SeedResult, Sweep};
+}

@@ -30,7 +30,8 @@ use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
 use crate::titles::{title, with_title};
 
-pub(crate) const STYLE: &str = concat!(include_str!("page/vendor/uplot.min.css"), include_str!("page/style.css"));
+pub(crate) const STYLE: &str =
+    concat!(include_str!("page/vendor/uplot.min.css"), include_str!("figures.css"), include_str!("page/style.css"));
 
 /// In the order in which they use each other.
 const SCRIPT: &str = concat!(
@@ -128,7 +129,9 @@ fn article(scenario: &Spec, run: &Run, findings: &[Finding], view: &View, layout
             }
             div.controls {} div.timeline {} div.replicas {}
             details.legend open[layout == Layout::Single] { (PreEscaped(LEGEND)) }
-            div.charts {} div.events {}
+            div.charts {}
+            section { h3 { "Topics and groups" } (view.service.html()) }
+            div.events {}
             noscript { p { "The timeline and the logs need JavaScript." } }
             @for sentence in &view.omitted { p.omitted { (sentence) } }
             section { h3 { "Invariants" } (invariants(run, link)) }

@@ -12,6 +12,7 @@ use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 use crate::findings::{Finding, FindingKind, headline};
 use crate::key_events::key_events;
 use crate::run::Run;
+use crate::service::Service;
 use crate::terminal::totals;
 use crate::titles::{title, with_title};
 
@@ -23,6 +24,9 @@ const EVENTS_MIN: usize = 4;
 
 /// A conclusion explains this many findings, violations and missed expectations each, and counts the others.
 const EXPLAINED_MAX: usize = 3;
+
+/// Of topics, of groups and of rebalances.
+const SERVICE_ROWS_MAX: usize = 6;
 
 /// Lines of one explanation. Some details list every lost record; the table of invariants has them in full.
 const EXPLANATION_LINES_MAX: usize = 4;
@@ -37,6 +41,8 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
     let figures = Figures::of(history);
     let records = first_rows(&[crate::spared::rows(run), crate::records::rows(&figures)].concat());
+    let service = service_rows(&Service::of(run, history));
+    let limit = limit.saturating_sub(service.lines().count().min(2));
     let (events, left_out) =
         key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
     for event in &events {
@@ -49,7 +55,7 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     if !events.is_empty() {
         text.push('\n');
     }
-    text + &invariants(run) + &reached(run) + &records + &totals(run)
+    text + &invariants(run) + &reached(run) + &records + &service + &totals(run)
 }
 
 /// The first rows of each kind. The report has all.
@@ -60,6 +66,24 @@ fn first_rows(all: &[(&str, String)]) -> String {
         rows[..shown].iter().for_each(|(label, row)| text += &(shortened(&format!("{label:10}{row}")) + "\n"));
         if shown < rows.len() {
             let _ = writeln!(text, "{:10}and {} more, which --report lists", "", rows.len() - shown);
+        }
+    }
+    text
+}
+
+fn service_rows(service: &Service) -> String {
+    let mut text = String::new();
+    for rows in service.rows().chunk_by(|one, next| one.0 == next.0) {
+        let shown = if rows.len() <= SERVICE_ROWS_MAX + 1 { rows.len() } else { SERVICE_ROWS_MAX };
+        for (label, row) in &rows[..shown] {
+            let _ = writeln!(
+                text,
+                "{}",
+                wrapped(&row.replace(char::is_control, " "), &format!("{label:10}"), &" ".repeat(12))
+            );
+        }
+        if shown < rows.len() {
+            let _ = writeln!(text, "{:10}and {} more, which --report and --json list", "", rows.len() - shown);
         }
     }
     text

@@ -136,7 +136,9 @@ pub fn terminal(run: &Run, view: View) -> String {
 
 /// The trace, every invariant and the run's totals: the long form of [`overview`](crate::overview).
 pub fn details(run: &Run, view: View) -> String {
-    format!("{}{}\n{}{}", trace(run, view), invariants(run), reached(run), totals(run))
+    let rebalances = crate::service::listed(&crate::rebalances::groups(&run.entries));
+    let rebalances: String = rebalances.iter().map(|rebalance| format!("rebalance {rebalance}\n")).collect();
+    format!("{}{}\n{}{rebalances}{}", trace(run, view), invariants(run), reached(run), totals(run))
 }
 
 /// The title, and the trace if the run kept one.

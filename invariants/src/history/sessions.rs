@@ -100,6 +100,7 @@ pub(super) fn judge(case: &mut Case<'_>) -> SessionResults {
                     }
                 }
             }
+            (Kind::Send, _) if case.ledger.client(row).is_pipelined => {}
             (Kind::Send | Kind::Poll | Kind::Txn, _) => {
                 polls(case, session, &mut here, operation, row);
                 sends(case, session, &mut here, operation, row);
@@ -120,6 +121,14 @@ pub(super) fn judge(case: &mut Case<'_>) -> SessionResults {
                 }
             }
             _ => {}
+        }
+    }
+    // The order of a pipelined producer spans its processes.
+    let mut producers = BTreeMap::new();
+    for (operation, row) in (0..).zip(table.rows()).filter(|(_, row)| row.kind == Kind::Send) {
+        let client = *case.ledger.client(row);
+        if client.is_pipelined {
+            sends(case, producers.entry(client.name).or_default(), &mut here, operation, row);
         }
     }
     for session in sessions {

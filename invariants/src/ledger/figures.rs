@@ -95,12 +95,16 @@ pub struct Wait {
 impl Wait {
     /// The median over the records of sorted waits.
     pub fn median(waits: &[Wait]) -> Option<Duration> {
-        let (half, mut seen) = (waits.iter().map(|wait| wait.records).sum::<u64>() / 2, 0);
+        Wait::percentile(waits, 50)
+    }
+
+    pub(super) fn percentile(waits: &[Wait], percent: u64) -> Option<Duration> {
+        let (below, mut seen) = (waits.iter().map(|wait| wait.records).sum::<u64>() * percent / 100, 0);
         waits
             .iter()
             .find(|wait| {
                 seen += wait.records;
-                half < seen
+                below < seen
             })
             .map(|wait| wait.length)
     }
@@ -116,11 +120,15 @@ impl Figures {
     pub fn of(history: &History) -> Figures {
         let Ok(table) = Table::of(history) else { return Figures::default() };
         let case = judge(Case::new(&table, &|_, _| None));
-        let counter = Counter::new(&case);
+        Figures::counted(&Counter::new(&case), history)
+    }
+
+    pub(super) fn counted(counter: &Counter<'_>, history: &History) -> Figures {
+        let Counter { case, table, .. } = counter;
         let mut figures = Figures {
             failed: counter.failed(history),
             lost: counter.lost(),
-            waits: counter.waits(),
+            waits: counter.waits(|_| ()).remove(&()).unwrap_or_default(),
             reordered: case.reordered.iter().filter(|record| counter.is_workload[**record as usize]).count() as u64,
             ..counter.totals()
         };
@@ -153,16 +161,16 @@ fn in_words(allowance: Option<Allowance>, claim: Option<&'static str>) -> Option
     }
 }
 
-struct Counter<'a> {
-    case: &'a Case<'a>,
-    table: &'a Table,
-    ledger: &'a Ledger<'a>,
+pub(super) struct Counter<'a> {
+    pub(super) case: &'a Case<'a>,
+    pub(super) table: &'a Table,
+    pub(super) ledger: &'a Ledger<'a>,
     /// By record.
-    is_workload: Vec<bool>,
+    pub(super) is_workload: Vec<bool>,
 }
 
 impl<'a> Counter<'a> {
-    fn new(case: &'a Case<'a>) -> Counter<'a> {
+    pub(super) fn new(case: &'a Case<'a>) -> Counter<'a> {
         let (table, ledger) = (case.table, &case.ledger);
         let (mut is_workload, mut has_probed) = (vec![true; table.records.len()], false);
         for row in table.rows() {
@@ -183,11 +191,11 @@ impl<'a> Counter<'a> {
         self.table.sends(row).iter().copied().filter(|sent| self.is_workload[sent.record as usize])
     }
 
-    fn sends(&self) -> impl Iterator<Item = (&'a Row, Sent)> {
+    pub(super) fn sends(&self) -> impl Iterator<Item = (&'a Row, Sent)> {
         self.table.rows().iter().flat_map(|row| self.sends_of(row).map(move |sent| (row, sent)))
     }
 
-    fn is_acknowledged(&self, row: &Row, sent: Sent) -> bool {
+    pub(super) fn is_acknowledged(&self, row: &Row, sent: Sent) -> bool {
         // The terms may be a stricter claim. Of our producers, only idempotent ones get responses without an offset.
         let client = self.ledger.client(row);
         let may_lack_offset = client.terms.acks != Acks::None && (!client.is_declared || client.terms.idempotent);
@@ -195,7 +203,7 @@ impl<'a> Counter<'a> {
     }
 
     /// Each delivery of a workload's record: to which client, and when. The history has no times for share groups.
-    fn deliveries(&self) -> impl Iterator<Item = (Option<&'a str>, Option<Time>, u32)> {
+    pub(super) fn deliveries(&self) -> impl Iterator<Item = (Option<&'a str>, Option<Time>, u32)> {
         let polls =
             self.table.rows().iter().filter(|row| {
                 row.kind == Kind::Poll && row.outcome == Outcome::Ok && !self.ledger.client(row).is_probe
@@ -282,7 +290,8 @@ impl<'a> Counter<'a> {
         losses.into_values().collect()
     }
 
-    fn waits(&self) -> Vec<Wait> {
+    /// Sorted, for each class of records.
+    pub(super) fn waits<K: Ord>(&self, class: impl Fn(u32) -> K) -> BTreeMap<K, Vec<Wait>> {
         let mut late: BTreeMap<(&Process, Time), (u64, u64)> = BTreeMap::new();
         for note in &self.table.notes {
             if let Note::Late { process, due, interval_ns, unsent } = note {
@@ -290,9 +299,13 @@ impl<'a> Counter<'a> {
             }
         }
         // A transaction also lasts as long as its client works, so it counts only where there is nothing else.
-        let kind = if self.sends().any(|(row, _)| row.kind == Kind::Send) { Kind::Send } else { Kind::Txn };
-        let mut waits = Vec::new();
-        for row in self.table.rows().iter().filter(|row| row.kind == kind && self.table.is_timed()) {
+        let plain = self.sends().filter(|(row, _)| row.kind == Kind::Send);
+        let plain: BTreeSet<K> = plain.map(|(_, sent)| class(sent.record)).collect();
+        let mut all: BTreeMap<K, Vec<Wait>> = BTreeMap::new();
+        for row in self.table.rows().iter().filter(|_| self.table.is_timed()) {
+            let class = self.table.sends(row).first().map(|sent| class(sent.record));
+            let Some(class) = class.filter(|class| row.kind == Kind::Send || !plain.contains(class)) else { continue };
+            let waits = all.entry(class).or_default();
             let (process, sent) = (self.table.process(row.process), period(row));
             let note = late.extract_if((process, Time::ZERO)..=(process, sent.start), |_, _| true).last();
             let (due, (interval_ns, unsent)) = note.map_or((sent.start, (0, 0)), |((_, due), rest)| (due, rest));
@@ -307,8 +320,8 @@ impl<'a> Counter<'a> {
                 waits.push(wait(Time(due.0 + (before + 1) * interval_ns), step.min(unsent - before)));
             }
         }
-        waits.sort_unstable();
-        waits
+        all.values_mut().for_each(|waits| waits.sort_unstable());
+        all
     }
 
     fn count_unread(&self, figures: &mut Figures) {
@@ -362,6 +375,6 @@ impl<'a> Counter<'a> {
 }
 
 /// In a send whose outcome is unknown, the records with an offset have.
-fn has_succeeded(row: &Row, sent: Sent) -> bool {
+pub(super) fn has_succeeded(row: &Row, sent: Sent) -> bool {
     row.outcome == Outcome::Ok || row.kind == Kind::Send && row.outcome == Outcome::Info && sent.offset().is_some()
 }

@@ -53,6 +53,8 @@ pub(super) struct View {
     pub(super) omitted: Vec<String>,
     #[serde(skip)]
     pub(super) records: Vec<(&'static str, String)>,
+    #[serde(skip)]
+    pub(super) service: crate::service::Service,
 }
 
 #[derive(Serialize)]
@@ -122,6 +124,7 @@ impl View {
             faults: faults(&run.entries, end),
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
+            service: crate::service::Service::of(run, history),
             records: [crate::spared::rows(run), crate::records::rows(&figures)].concat(),
             rates: table.and_then(|_| Rates::of(&figures, &run.entries, micros(end) / 1_000, healed)),
             queues: queues(&run.entries, &names, &mut omitted),

@@ -15,7 +15,9 @@ use scenarios::{Cluster, ConfigValue, Fault, FaultKind, NodeFault, OperatorFault
 
 use server::{Config, Listener, Voter};
 
-pub(crate) use self::settings::{UNCLEAN_ELECTION, configuration, convergence_max, session_timeout, topic_settings};
+pub(crate) use self::settings::{
+    UNCLEAN_ELECTION, client_timeouts, configuration, convergence_max, session_timeout, topic_settings,
+};
 
 /// The port of every node of a simulated cluster.
 const PORT: u16 = 9092;
@@ -85,10 +87,7 @@ pub fn plans(cluster: &Cluster) -> Vec<Plan> {
         config.voters = voters.clone();
         config.may_join_quorum = may_vote(id) && !config.is_controller();
         config.log_directories = (1..=cluster.log_dirs).map(log_directory).collect();
-        if config.rack.is_none() && !cluster.racks.is_empty() {
-            let place = usize::try_from(id.0 - 1).unwrap_or(0) % cluster.racks.len();
-            config.rack = Some(cluster.racks[place].clone());
-        }
+        config.rack = config.rack.or(cluster.rack_of(id.0.unsigned_abs()).map(String::from));
         Plan { name: name(id), id, config }
     };
     nodes.into_iter().map(plan).collect()

@@ -67,13 +67,30 @@ fn read_with_parser(
     name: &str,
     settings: &[Setting],
 ) -> miette::Result<NamedScenario> {
-    let path = Path::new(name);
-    let mut text = if path.exists() {
-        read_text(path)?
-    } else {
-        let entry = scenarios::catalogue().iter().find(|entry| entry.name() == name || entry.path == name);
-        entry.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
-    };
+    let (scenario, warnings) = parse_with(parse, name, scenario_text(name)?, settings)?;
+    // Built-in scenarios use unsafe timeouts on purpose.
+    if Path::new(name).exists() || !settings.is_empty() {
+        warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    }
+    Ok(NamedScenario { source: name.to_owned(), scenario })
+}
+
+/// The text of a file, or of a name in the catalogue.
+pub fn scenario_text(name: &str) -> miette::Result<String> {
+    if Path::new(name).exists() {
+        return read_text(Path::new(name));
+    }
+    let entry = scenarios::catalogue().iter().find(|entry| entry.name() == name || entry.path == name);
+    Ok(entry.ok_or_else(|| no_such_scenario(name))?.text.to_owned())
+}
+
+/// The scenario with these settings, and its warnings.
+pub fn parse_with(
+    parse: fn(&str, &str) -> Result<Spec, ScenarioError>,
+    name: &str,
+    mut text: String,
+    settings: &[Setting],
+) -> miette::Result<(Spec, Vec<ScenarioError>)> {
     let mut shown = name.to_owned();
     for setting in settings {
         text = setting.apply(&shown, &text)?;
@@ -84,11 +101,8 @@ fn read_with_parser(
         let help = "run it from `cargo test` with trial::Simulation; see docs/own-code.md";
         return Err(miette!(help = help, "{shown} needs the code of application {}", application.name));
     }
-    // Built-in scenarios use unsafe timeouts on purpose.
-    if path.exists() || !settings.is_empty() {
-        scenario.config_warnings(&shown, &text).iter().for_each(|warning| eprintln!("warning: {warning}"));
-    }
-    Ok(NamedScenario { source: name.to_owned(), scenario })
+    let warnings = scenario.config_warnings(&shown, &text);
+    Ok((scenario, warnings))
 }
 
 /// Verdicts show the title of an invariant, so users copy that into `[expect]`.

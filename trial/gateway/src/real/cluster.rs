@@ -85,7 +85,7 @@ impl Cluster {
             nodes.insert(name, Node { machine, outgoing: Mutex::default(), has_ever_listened: false.into() });
         }
         Ok(Cluster {
-            template: Template { broker: broker.clone(), stated: scenario.cluster.config.clone() },
+            template: Template { broker: broker.clone(), stated: scenario.cluster.stated_config() },
             addresses,
             nodes,
             routes: routes.into(),

@@ -156,7 +156,9 @@ impl Plan {
         }
         // Short, so that a fault of a few seconds makes another broker the leader.
         let timers = [("broker.heartbeat.interval.ms", 200), ("broker.session.timeout.ms", 1_500)];
-        if timers.iter().all(|(key, _)| !scenario.cluster.config.contains_key(*key)) {
+        if !scenario.cluster.is_like_kafka()
+            && timers.iter().all(|(key, _)| !scenario.cluster.config.contains_key(*key))
+        {
             scenario.cluster.config.extend(timers.map(|(key, value)| (key.into(), ConfigValue::Number(value))));
         }
         let (fed, checks) = (self.test.iter().flat_map(|test| &test.feeds), self.all_checks());

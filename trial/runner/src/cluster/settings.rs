@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use scenarios::internal::{default_values, node_configs};
-use scenarios::{Cluster, Scenario};
+use scenarios::internal::{Properties, default_values, node_configs};
+use scenarios::{Cluster, Scenario, Spec};
 use server::Config;
 
 use super::CONVERGENCE_DEFAULT;
@@ -30,6 +30,48 @@ pub(crate) fn convergence_max(scenario: &Scenario) -> Duration {
     };
     let default = || CONVERGENCE_DEFAULT + 2 * node_configs(scenario).iter().map(added).max().unwrap_or_default();
     scenario.quiet.within.map_or_else(default, |span| span.0)
+}
+
+/// By how much the clients that behave like Java's may be slower than the simulator's own. All zero without them.
+pub(crate) struct ClientTimeouts {
+    /// Until a producer has the result of its last record.
+    pub(crate) delivery: Duration,
+    /// Until a client has given up a dead connection, and has a new one.
+    reconnection: Duration,
+    /// Until a group has rebalanced. Only its timeout ends a JoinGroup to a coordinator that has lost power.
+    rebalance: Duration,
+    /// How long a broker may hold back records, and a consumer may back off.
+    fetch: Duration,
+    /// Until a consumer has committed.
+    commit: Duration,
+}
+
+impl ClientTimeouts {
+    /// Until consumers work again after a fault.
+    pub(crate) fn reading(&self) -> Duration {
+        self.reconnection + self.rebalance + 3 * self.fetch + 2 * self.commit
+    }
+}
+
+pub(crate) fn client_timeouts(scenario: &Spec) -> ClientTimeouts {
+    /// A client that is stuck for longer fails the run, even if its settings allow it.
+    const WAIT_MAX: Duration = Duration::from_secs(3_600);
+    let producers: Vec<_> =
+        (0..scenario.producers.len()).filter_map(|place| scenario.producer_properties(place)).collect();
+    let consumers: Vec<_> =
+        (0..scenario.consumers.len()).filter_map(|place| scenario.consumer_properties(place)).collect();
+    let longest = |clients: &[Properties], names: &[&str]| {
+        let sums = clients.iter().map(|client| names.iter().map(|name| client.duration(name).min(WAIT_MAX)).sum());
+        sums.max().unwrap_or(Duration::ZERO)
+    };
+    let connecting = ["request.timeout.ms", "socket.connection.setup.timeout.ms", "retry.backoff.max.ms"];
+    ClientTimeouts {
+        delivery: longest(&producers, &["delivery.timeout.ms", "request.timeout.ms", "linger.ms"]),
+        reconnection: longest(&producers, &connecting).max(longest(&consumers, &connecting)),
+        rebalance: longest(&consumers, &["max.poll.interval.ms", "session.timeout.ms", "request.timeout.ms"]),
+        fetch: longest(&consumers, &["fetch.max.wait.ms", "retry.backoff.max.ms"]),
+        commit: longest(&consumers, &["auto.commit.interval.ms"]),
+    }
 }
 
 /// The settings of a topic that has none of its own. One in which the nodes differ is left out.
@@ -60,7 +102,7 @@ pub(crate) fn topic_settings(scenario: &Scenario) -> BTreeMap<String, String> {
 }
 
 /// The settings of the brokers. Most are left out while they have their defaults.
-pub(crate) fn configuration(scenario: &Scenario) -> BTreeMap<String, String> {
+pub(crate) fn configuration(scenario: &Spec) -> BTreeMap<String, String> {
     const LOWER_IS_LENIENT: [&str; 5] = [
         "producer.id.expiration.ms",
         "transactional.id.expiration.ms",
@@ -69,7 +111,10 @@ pub(crate) fn configuration(scenario: &Scenario) -> BTreeMap<String, String> {
         "log.cleaner.io.max.bytes.per.second",
     ];
     let (configs, mut all) = (node_configs(scenario), BTreeMap::new());
-    let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT);
+    let clients = client_timeouts(scenario);
+    let of_clients = [("client.reconnection.ms", clients.reconnection), ("client.fetch.ms", clients.fetch)];
+    all.extend(of_clients.into_iter().filter(|(_, time)| !time.is_zero()).map(|(key, time)| (key, time.as_millis())));
+    let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT) + clients.rebalance;
     for (key, value) in configs.iter().flat_map(|config| of_node(config, session)) {
         let known = all.entry(key).or_insert(value);
         *known = if LOWER_IS_LENIENT.contains(&key) { value.min(*known) } else { value.max(*known) };
@@ -84,7 +129,7 @@ pub(crate) fn configuration(scenario: &Scenario) -> BTreeMap<String, String> {
     all.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).chain(unclean).collect()
 }
 
-/// `longer_session` is what the brokers have added to the session of classic members.
+/// `longer_session` is what the brokers and `config` have added to the session of classic members.
 fn of_node(config: &Config, longer_session: Duration) -> Vec<(&'static str, u128)> {
     let usual = Config::default();
     let mut known = vec![

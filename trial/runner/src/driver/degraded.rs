@@ -166,7 +166,9 @@ fn choose(
 ) -> BTreeSet<usize> {
     let roles = nodes.roles();
     let is_faulty = |member: usize| conditions.0[member] != Condition::Healthy;
-    let draw = |selector: &Selector, stream: &mut Stream| select(selector, roles, &is_faulty, view, stream);
+    let draw = |selector: &Selector, stream: &mut Stream| {
+        select(selector, (roles, nodes.racks_of_servers()), &is_faulty, view, stream)
+    };
     let mut left: BTreeSet<usize> = BTreeSet::new();
     for selector in &scenario.quiet.leave {
         left.extend(draw(selector, stream));

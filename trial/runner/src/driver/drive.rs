@@ -68,7 +68,9 @@ impl Workload {
             surges.clone(),
         );
 
+        let groups = scenario.cluster.node_config().groups;
         let context = WorkloadContext {
+            consumer_silence: groups.consumer_session_timeout.saturating_sub(groups.consumer_heartbeat_interval),
             bootstrap,
             recorder: recorder.clone(),
             topics: Arc::new(topics),
@@ -92,6 +94,7 @@ impl Workload {
         };
         let clients = starter.start_all();
         let Starter { readers, sleepers, .. } = starter;
+        nodes.connect_racks(scenario);
         if scenario.expect.levels_off {
             world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
         }

@@ -19,7 +19,7 @@ use super::Simulation;
 use super::degraded::{self, Conditions};
 use super::drive::Workload;
 use super::setup;
-use crate::cluster::convergence_max;
+use crate::cluster::{client_timeouts, convergence_max};
 use crate::faults::{intact_records, operator, restart_if_failed};
 use crate::nodes::stored_logs;
 use crate::workload::clients::{Finishing, IN_FLIGHT_MAX, READING_MAX, Stage, Unfinished};
@@ -47,7 +47,10 @@ pub(super) fn duration_max(scenario: &Spec) -> Duration {
     let readings = 1 + scenario.workers.len() as u32;
     let drain = crate::workload::application::finishing_max(scenario);
     let unprobed = if scenario.applications.is_empty() { Duration::ZERO } else { 3 * convergence_max(scenario) };
-    operator::FINISHING_MAX
+    let clients = client_timeouts(scenario);
+    operator::finishing_max(scenario)
+        + clients.delivery
+        + clients.reading()
         + settling_time(scenario).map_or(Duration::ZERO, |wait| wait + SETTLING_MAX)
         + drain
         + slowest_client(scenario)
@@ -75,7 +78,8 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     simulation.world.request_audit();
     let started = wait_for_real_servers(simulation, &workload).await;
     simulation.progress.missed.extend(started.err());
-    let is_operator_done = workload.operator.finish(&simulation.world).await;
+    let is_operator_done =
+        workload.operator.finish(&simulation.world, operator::finishing_max(&simulation.scenario)).await;
     simulation.miss_all(workload.operator.problems(), &Clue::UnfinishedProcedure);
     if !is_operator_done {
         return;

@@ -1,6 +1,7 @@
 //! Step 1: starts the servers of a scenario and creates its topics.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use client::TopicInfo;
@@ -11,6 +12,7 @@ use crate::cluster::{self, Plan};
 use crate::faults::operator;
 use crate::nodes::Nodes;
 use crate::old::{self, OldLogs};
+use crate::workload::like_java::{establish_groups, is_established};
 use crate::workload::tasks::{self, create_topics};
 
 /// How long the cluster may take to form and to create its topics.
@@ -34,6 +36,7 @@ pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) ->
     let late = scenario.late_brokers();
     for plan in &plans {
         let member = nodes.add_server(plan);
+        nodes.set_rack(member, scenario.cluster.rack_of(plan.id.0.unsigned_abs()));
         if late.contains(&plan.id.0.unsigned_abs()) {
             nodes.hold(member);
         }
@@ -44,7 +47,7 @@ pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) ->
     let mut bootstrap = cluster::bootstrap(&plans);
     bootstrap.extend(operator::later_addresses(&bootstrap, scenario));
 
-    let (servers, wanted) = (bootstrap.clone(), scenario.topics.clone());
+    let (servers, wanted) = (bootstrap.clone(), Arc::new(scenario.clone()));
     let create = move |host| create_topics(host, servers.clone(), wanted.clone());
     let topics = tasks::run(world, tasks::ADMIN, STARTUP_MAX, create)
         .await
@@ -52,6 +55,13 @@ pub async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Plan>) ->
     topics.iter().for_each(|(name, info)| monitor.name_topic(name, info.id));
     progress.topics.clone_from(&topics);
     old::finish(&nodes, scenario, &bootstrap, old_logs).await?;
+    if (0..scenario.consumers.len()).any(|place| is_established(scenario, place)) {
+        let (servers, wanted) = (bootstrap.clone(), Arc::new(scenario.clone()));
+        let commit = move |host| establish_groups(host, servers.clone(), wanted.clone());
+        tasks::run(world, tasks::ADMIN, STARTUP_MAX, commit)
+            .await
+            .ok_or("the groups could not commit their first offsets: check offsets.topic.replication.factor")?;
+    }
     Ok(ReadyCluster { nodes, bootstrap, topics })
 }
 

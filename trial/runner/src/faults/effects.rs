@@ -8,6 +8,7 @@ use crate::nodes::Nodes;
 pub(super) fn of(kind: &FaultKind) -> Effect {
     match kind {
         FaultKind::Node(_) => Effect::Process,
+        FaultKind::Operator(fault) if fault.of().means_clients() => Effect::Process,
         FaultKind::Network(NetworkFault::Partition(Cut { from: None, direction: Direction::Both, .. })) => {
             Effect::Isolation
         }

@@ -33,7 +33,7 @@ use sim::{ProcessId, Stream, Streams};
 
 use crate::faults::moments::AwaitingWrites;
 use crate::faults::operator::{Job, Operator};
-use crate::faults::selection::select;
+use crate::faults::selection::targets;
 use crate::faults::triggers::Triggers;
 use crate::nodes::{Nodes, Role};
 use crate::real;
@@ -128,6 +128,7 @@ enum Undo {
     DamagedFile(damaged_file::Undo),
     Clock(clock::Undo),
     ObjectStore(sim::StoreTrouble),
+    Scale,
 }
 
 /// What a fault's family needs to inject it.
@@ -141,6 +142,7 @@ struct FaultContext<'a> {
     chosen: Option<Vec<usize>>,
     /// See [`FaultSpec::spare_quorum`].
     spare_quorum: bool,
+    kind: &'a FaultAction,
 }
 
 impl FaultContext<'_> {
@@ -150,7 +152,7 @@ impl FaultContext<'_> {
             return chosen;
         }
         let nodes = &*self.nodes;
-        select(selector, nodes.roles(), &|member| nodes.is_up(member), self.view, self.stream)
+        targets(selector, self.kind, nodes, self.view, self.stream)
     }
 
     /// The same for process and clock faults, which skip the gateway: it ties simulated time to real time.
@@ -308,6 +310,11 @@ impl Faults {
                         Some((_, Undo::Node(undo))) => undo.finish_now(nodes, &self.recorder),
                         Some((_, Undo::DamagedFile(undo))) => undo.finish_now(nodes),
                         Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
+                        // Scaling back would only add a rebalance, unless nobody is left to read the rest.
+                        Some((index, undo @ Undo::Scale)) if matches!(&self.faults[*index].fault.kind, FaultAction::Scale(scale) if 0 < scale.to) =>
+                        {
+                            *undo = Undo::Nothing;
+                        }
                         _ => {}
                     }
                     self.end(id, nodes, view);
@@ -348,7 +355,8 @@ impl Faults {
         let stream = nodes.world.stream(&format!("faults/by hand/{index}"));
         let stops = matches!(&fault.kind, FaultKind::Node(fault) if !matches!(fault, NodeFault::Reconfigure(_)));
         for (_, selector) in fault.kind.selectors() {
-            let mut members = select(selector, nodes.roles(), &|member| nodes.is_up(member), view, &mut stream.clone());
+            let mut members =
+                targets(selector, &FaultAction::Base(fault.kind.clone()), nodes, view, &mut stream.clone());
             members.retain(|&member| !(stops && nodes.roles()[member] == Role::Gateway));
             if members.is_empty() {
                 return Err(format!("\"{selector}\" selects no node now, so the fault would have no effect"));
@@ -482,7 +490,7 @@ impl Faults {
         };
         let mut target = None;
         if let Some((_, selector)) = fault.kind.selectors().first().filter(|_| trigger.same_node) {
-            let selected = select(selector, nodes.roles(), &|member| nodes.is_up(member), view, stream);
+            let selected = targets(selector, &fault.kind, nodes, view, stream);
             target = selected.into_iter().find(|&member| process.is_some() && nodes.node(member).process() == process);
             if target.is_none() {
                 return;
@@ -499,7 +507,8 @@ impl Faults {
         let PlannedFault { fault, stream, ends, has_hit, .. } = &mut self.faults[index];
         let lasts = fault.lasts.map(|lasts| draw(lasts, stream));
         let (kind, spare_quorum) = (fault.kind.clone(), fault.spare_quorum);
-        let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen, spare_quorum };
+        let mut context =
+            FaultContext { nodes, view, stream, recorder: &self.recorder, chosen, spare_quorum, kind: &kind };
         let mut job = None;
         let Injected { targets, undo } = match &kind {
             FaultAction::Base(FaultKind::Node(fault)) => node::begin(fault, context),
@@ -516,6 +525,11 @@ impl Faults {
             FaultAction::DamagedFile(fault) => damaged_file::begin(fault, context),
             FaultAction::LateRequests(fault) => network::delay_requests(fault, context),
             FaultAction::ObjectStore(fault) => object_store::begin(*fault, &context.nodes.world),
+            FaultAction::Scale(scale) => {
+                let role = Role::client(&scale.of.to_string());
+                let members = context.nodes.begin_scaling(self.next_id, role, scale.to, &self.recorder);
+                Injected { targets: context.names(&members), undo: Undo::Scale }
+            }
             other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;
@@ -524,6 +538,7 @@ impl Faults {
         let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
         match &kind {
+            FaultAction::Scale(_) => effects::announce(id, Effect::Process, &targets, nodes),
             FaultAction::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
             // It excuses no server: writes and local reads must go on.
             FaultAction::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),
@@ -570,6 +585,10 @@ impl Faults {
             }
             Undo::Clock(undo) => {
                 undo.undo(nodes);
+                None
+            }
+            Undo::Scale => {
+                nodes.end_scaling(id, &self.recorder);
                 None
             }
             Undo::ObjectStore(trouble) => {

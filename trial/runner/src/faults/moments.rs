@@ -88,8 +88,16 @@ impl Faults {
         let selectors = fault.kind.selectors();
         let of = selectors.first().map(|(_, of)| (*of).clone());
         let members = of.map_or_else(Vec::new, |of| {
-            FaultContext { nodes, view, stream, recorder: &self.recorder, chosen: None, spare_quorum: false }
-                .choose(&of)
+            FaultContext {
+                nodes,
+                view,
+                stream,
+                recorder: &self.recorder,
+                chosen: None,
+                spare_quorum: false,
+                kind: &fault.kind,
+            }
+            .choose(&of)
         });
         let waiting = AwaitingWrites { fault: index, members, until: now + wait_max, disks: Vec::new() };
         self.look_for_writes(waiting, nodes, view);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use scenarios::{Clients, Connections, Cut, Direction, LateRequests, NetworkFault, Range, Requests, Selector};
+use scenarios::{Clients, Connections, Cut, Direction, LateRequests, NetworkFault, Place, Range, Requests, Selector};
 use sim::{Links, NodeIndex, Stream};
 
 use super::{FaultContext, Injected};
@@ -249,7 +249,13 @@ fn other_side(cut: &Cut, split: &[usize], from: Option<Vec<usize>>, nodes: &Node
     }
     let with_clients = cut.clients == Clients::StayWithOthers && !cut.split.means_clients();
     let others = nodes.roles().iter().enumerate().filter(|(member, _)| !inside.contains(member));
-    others.filter(|(_, role)| with_clients || !role.is_client()).map(|(member, _)| member).collect()
+    // A client in another rack is on that side of the cut.
+    let is_of_racks = cut.split.parts().iter().any(|part| matches!(part.place(), Some(Place::Rack(_))));
+    let is_placed = |member: usize| is_of_racks && nodes.racks()[member].is_some();
+    others
+        .filter(|(member, role)| with_clients || !role.is_client() || is_placed(*member))
+        .map(|(member, _)| member)
+        .collect()
 }
 
 /// The links between two sides, as the first sees the direction.

@@ -3,18 +3,40 @@
 use std::collections::BTreeSet;
 
 use model::BrokerId;
-use scenarios::Selector;
+use scenarios::{FaultAction, FaultKind, NetworkFault, NodeFault, Place, Selector};
 use sim::Stream;
 
-use crate::nodes::Role;
+use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
 use crate::workload::pipeline::transactional_id;
 
+/// The nodes that a selector of this fault matches now. An accident in a rack also hits the clients there.
+pub(super) fn targets(
+    selector: &Selector,
+    kind: &FaultAction,
+    nodes: &Nodes,
+    view: &ClusterView,
+    stream: &mut Stream,
+) -> Vec<usize> {
+    let racks = match kind.base() {
+        Some(
+            FaultKind::Network(NetworkFault::Bridge(_) | NetworkFault::Ring(_))
+            | FaultKind::Node(NodeFault::Restart(_) | NodeFault::Reconfigure(_))
+            | FaultKind::Disk(_)
+            | FaultKind::Operator(_),
+        )
+        | None => nodes.racks_of_servers(),
+        Some(FaultKind::Node(_) | FaultKind::Network(_) | FaultKind::Clock(_)) => nodes.racks(),
+    };
+    select(selector, (nodes.roles(), racks), &|member| nodes.is_up(member), view, stream)
+}
+
 /// Draws from `roles` (a node's place in the list is its index here) whom `selector` means: sorted, and empty if there
 /// is nobody. `is_up` tells who runs: chance prefers them, since breaking what is broken shows nothing.
+/// `racks` ends after the servers if a rack is not to select its clients.
 pub(crate) fn select(
     selector: &Selector,
-    roles: &[Role],
+    (roles, racks): (&[Role], &[Option<String>]),
     is_up: &dyn Fn(usize) -> bool,
     view: &ClusterView,
     stream: &mut Stream,
@@ -45,6 +67,15 @@ pub(crate) fn select(
     };
     let instances = || having(&|role| role == Role::client(&selector.to_string()));
     match selector {
+        _ if let Some(place) = selector.place() => match place {
+            Place::Rack(rack) => (0..racks.len()).filter(|&member| racks[member].as_deref() == Some(rack)).collect(),
+            Place::Controller(id) => nodes([BrokerId(id.cast_signed())].into()),
+            Place::AllControllers => {
+                let dedicated = having(&|role| matches!(role, Role::Controller(_)));
+                if dedicated.is_empty() { brokers() } else { dedicated }
+            }
+            other => unreachable!("the simulator cannot select {other:?}"),
+        },
         _ if selector.named_workload().is_some() => match selector.to_string().split_once('.') {
             Some((workload, number)) => {
                 let all = (1..).zip(having(&|role| role == Role::client(workload)));
@@ -91,7 +122,7 @@ pub(crate) fn select(
         Selector::Several(parts) => {
             let mut all = BTreeSet::new();
             for part in parts {
-                all.extend(select(part, roles, is_up, view, stream));
+                all.extend(select(part, (roles, racks), is_up, view, stream));
             }
             all.into_iter().collect()
         }
@@ -124,8 +155,9 @@ mod tests {
     fn draws(text: &str) -> Vec<Vec<usize>> {
         let selector = text.parse().unwrap();
         let mut stream = Streams::new(1).stream("faults");
+        let racks = ["a", "b", "a", "b", "a", "b", "b"].map(|rack| Some(rack.into()));
         (0..200)
-            .map(|_| select(&selector, &roles(), &|index| index != 4, &ClusterView::default(), &mut stream))
+            .map(|_| select(&selector, (&roles(), &racks), &|index| index != 4, &ClusterView::default(), &mut stream))
             .collect()
     }
 
@@ -147,6 +179,9 @@ mod tests {
         assert_eq!(draws("all brokers")[0], [0, 1, 2, 3, 4]);
         assert_eq!(draws("all clients")[0], [6, 7]);
         assert_eq!(draws("consumer 1")[0], [7]);
+        assert_eq!(draws("rack b")[0], [1, 3, 5, 6]);
+        assert_eq!(draws("controller 6 and consumer 1.1")[0], [5, 7]);
+        assert_eq!(draws("all controllers")[0], [5]);
         assert_eq!(draws("producer 1 and broker 2 and broker 2")[0], [1, 6]);
         assert!(draws("any 2 brokers").iter().all(|drawn| drawn.len() == 2 && drawn[1] < 4));
     }

@@ -2,10 +2,12 @@
 //!
 //! A node is addressed by its index in [`Nodes`], called `member`.
 
+mod client_status;
 pub(crate) mod disk_use;
 pub(crate) mod durability;
 mod log_files;
 pub(crate) mod log_samples;
+mod scaling;
 pub(crate) mod stored_logs;
 
 use std::collections::BTreeMap;
@@ -17,11 +19,14 @@ use evidence::{Action, Recorder};
 use host::Disk as _;
 use model::{BrokerId, Time};
 use parking_lot::Mutex;
-use scenarios::{ConfigValue, LogDir, PartitionName};
+use scenarios::{ConfigValue, LogDir, PartitionName, Range, Spec};
 use server::Config;
 use sim::{LinkSettings, Links, Node, NodeIndex, Operation, SimHost, World};
 use tokio::sync::watch;
 
+pub use self::client_status::ClientStatus;
+pub(crate) use self::client_status::Life;
+use self::scaling::Scaling;
 use crate::cluster::{self, Plan};
 use crate::real::RealCluster;
 use crate::view::ClusterView;
@@ -41,6 +46,11 @@ pub struct Nodes {
     pub world: World,
     members: Vec<Member>,
     roles: Vec<Role>,
+    /// By member.
+    racks: Vec<Option<String>>,
+    /// Of the links between racks, while no fault raises it.
+    latencies: Arc<BTreeMap<(NodeIndex, NodeIndex), Range>>,
+    scalings: Vec<Scaling>,
     /// Changes to links, in the order in which they came.
     overlays: Vec<(u32, Overlay)>,
     next_overlay: u32,
@@ -67,7 +77,13 @@ struct Member {
     is_protected: bool,
     /// The operator keeps it down: nothing else starts it.
     is_held: Arc<AtomicBool>,
+    /// The same for an instance beyond the current scale of its workload.
+    is_unwanted: Arc<AtomicBool>,
+    /// Starts an instance that exists only for a `scale` fault.
+    spare: Option<Start>,
 }
+
+type Start = Arc<dyn Fn(&Node) + Send + Sync>;
 
 /// A node's role in the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,41 +135,15 @@ pub(crate) enum LinkChange {
     Bandwidth(u64),
 }
 
-/// What a client reports about itself.
-#[derive(Clone, Default)]
-pub struct ClientStatus(Arc<Mutex<Status>>);
-
-#[derive(Default)]
-struct Status {
-    /// Its current process in the history, if it has one.
-    process: Option<u64>,
-    /// What it still waits for, and the result of its last attempt.
-    waiting_for: Option<String>,
-}
-
-impl ClientStatus {
-    /// The client acts as `process` from now on.
-    pub(crate) fn is(&self, process: u64) {
-        self.0.lock().process = Some(process);
-    }
-
-    /// The client acts no more as `process`.
-    pub(crate) fn ended(&self, process: u64) {
-        self.0.lock().process.take_if(|current| *current == process);
-    }
-
-    /// Notes what the client still waits for.
-    pub(crate) fn set_waiting_for(&self, what: String) {
-        self.0.lock().waiting_for = Some(what);
-    }
-}
-
 impl Nodes {
     pub fn new(world: World) -> Nodes {
         Nodes {
             world,
             members: Vec::new(),
             roles: Vec::new(),
+            racks: Vec::new(),
+            latencies: Arc::default(),
+            scalings: Vec::new(),
             overlays: Vec::new(),
             next_overlay: 0,
             reset_logs: Arc::default(),
@@ -193,9 +183,54 @@ impl Nodes {
         self.add(role, node, watch::Sender::new(false), status);
     }
 
+    /// Adds a client that only a `scale` fault starts.
+    pub(crate) fn add_spare_client<F, P>(&mut self, role: Role, name: &str, status: ClientStatus, program: F)
+    where
+        F: Fn(SimHost) -> P + Send + Sync + 'static,
+        P: Future<Output = Result<(), String>> + Send + 'static,
+    {
+        self.add(role, self.world.node(name), watch::Sender::new(false), status);
+        let (Some(member), program) = (self.members.last_mut(), Arc::new(program)) else { return };
+        member.is_unwanted.store(true, Ordering::Relaxed);
+        member.spare = Some(Arc::new(move |node| {
+            let program = program.clone();
+            node.start(move |host| program(host));
+        }));
+    }
+
     fn add(&mut self, role: Role, node: Node, stop: watch::Sender<bool>, status: ClientStatus) {
-        self.members.push(Member { node, stop, status, config: None, is_protected: true, is_held: Arc::default() });
+        let (config, is_held, is_unwanted, spare) = Default::default();
+        self.members.push(Member { node, stop, status, config, is_protected: true, is_held, is_unwanted, spare });
         self.roles.push(role);
+        self.racks.push(None);
+    }
+
+    /// By member. Servers come first.
+    pub(crate) fn racks(&self) -> &[Option<String>] {
+        &self.racks
+    }
+
+    pub(crate) fn racks_of_servers(&self) -> &[Option<String>] {
+        &self.racks[..self.servers().count()]
+    }
+
+    pub(crate) fn set_rack(&mut self, member: usize, rack: Option<&str>) {
+        self.racks[member] = rack.map(String::from);
+    }
+
+    /// Sets the latency between racks, once all nodes are there.
+    pub(crate) fn connect_racks(&mut self, scenario: &Spec) {
+        let placed =
+            || self.members.iter().zip(&self.racks).filter_map(|(one, rack)| Some((one.node.index(), rack.as_ref()?)));
+        let latencies = placed().flat_map(|(from, here)| {
+            placed().filter_map(move |(to, there)| Some(((from, to), scenario.rack_latency(here, there)?)))
+        });
+        self.latencies = Arc::new(latencies.collect());
+        self.latencies.keys().for_each(|link| self.set_link(link));
+    }
+
+    pub(crate) fn life(&self, member: usize) -> Life {
+        self.members[member].status.life()
     }
 
     pub fn roles(&self) -> &[Role] {
@@ -355,22 +390,28 @@ impl Nodes {
         self.members[member].node.power_loss();
     }
 
-    /// Requests a controlled shutdown of a server. A client has none, and crashes.
+    /// Requests a controlled shutdown. A client that has none crashes.
     pub(crate) fn stop(&self, member: usize, recorder: &Recorder) {
-        if self.roles[member].is_client() {
+        if !self.roles[member].is_client() {
+            self.members[member].stop.send_replace(true);
+        } else if self.life(member) == Life::Killable {
             self.crash(member, recorder);
         } else {
-            self.members[member].stop.send_replace(true);
+            self.members[member].status.reach(Life::Stopping);
         }
     }
 
     /// Starts a node that is down, unless the operator holds it.
     pub(crate) fn start_if_down(&self, member: usize) {
-        let Member { node, stop, config, .. } = &self.members[member];
+        let Member { node, stop, config, status, spare, .. } = &self.members[member];
         if node.is_running() || self.is_held(member) {
             return;
         }
         stop.send_replace(false);
+        status.restart();
+        if let Some(start) = spare {
+            return start(node);
+        }
         // The last program on a server may have been an offline command.
         let Some(config) = config else { return node.restart() };
         let config = config.lock().clone();
@@ -390,7 +431,8 @@ impl Nodes {
     }
 
     pub(crate) fn is_held(&self, member: usize) -> bool {
-        self.members[member].is_held.load(Ordering::Relaxed)
+        let Member { is_held, is_unwanted, .. } = &self.members[member];
+        is_held.load(Ordering::Relaxed) || is_unwanted.load(Ordering::Relaxed)
     }
 
     /// Records a client's crash in the history. Call it before the crash, which drops the client's process number.
@@ -426,23 +468,25 @@ impl Nodes {
             });
             self.world.network().set_card(*card, limits.min());
         }
-        for link in &changed.links {
-            let (mut settings, mut latency) = (LinkSettings::LOCAL, (Duration::ZERO, Duration::ZERO));
-            for (_, overlay) in self.overlays.iter().filter(|(_, overlay)| overlay.links.contains(link)) {
-                match overlay.change {
-                    LinkChange::Latency { min, max } => {
-                        latency = latency.max((min, (max - min) / 2));
-                        (settings.latency_min, settings.latency_mean_extra) = latency;
-                        settings.tail_chance = 0.0;
-                    }
-                    LinkChange::Loss(loss) => settings.loss = settings.loss.max(loss),
-                    LinkChange::Bandwidth(rate) => {
-                        settings.bandwidth = Some(settings.bandwidth.unwrap_or(rate).min(rate))
-                    }
+        changed.links.iter().for_each(|link| self.set_link(link));
+    }
+
+    fn set_link(&self, link: &(NodeIndex, NodeIndex)) {
+        let (mut settings, mut latency) = (LinkSettings::LOCAL, (Duration::ZERO, Duration::ZERO));
+        let of_racks = self.latencies.get(link).map(|range| LinkChange::Latency { min: range.from, max: range.to });
+        let in_force = self.overlays.iter().filter(|(_, overlay)| overlay.links.contains(link));
+        for change in in_force.map(|(_, overlay)| overlay.change).chain(of_racks) {
+            match change {
+                LinkChange::Latency { min, max } => {
+                    latency = latency.max((min, (max - min) / 2));
+                    (settings.latency_min, settings.latency_mean_extra) = latency;
+                    settings.tail_chance = 0.0;
                 }
+                LinkChange::Loss(loss) => settings.loss = settings.loss.max(loss),
+                LinkChange::Bandwidth(rate) => settings.bandwidth = Some(settings.bandwidth.unwrap_or(rate).min(rate)),
             }
-            self.world.network().set_links(&Links::one_way(&[link.0], &[link.1]), settings);
         }
+        self.world.network().set_links(&Links::one_way(&[link.0], &[link.1]), settings);
     }
 
     /// Not a byte more can be written to the disk of a node.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use miette::miette;
 use scenarios::{
-    Change, ChangeKind, Condition, Expect, FaultAction, FaultKind, FaultSpec, Goal, Moment, NodeFault, Old, Reach,
-    Reconfigure, Scenario, Span, Spec,
+    Change, ChangeKind, Condition, Expect, FaultAction, FaultKind, FaultSpec, Goal, Moment, NodeFault, Old,
+    OperatorFault, Reach, Reconfigure, Roll, Scenario, Span, Spec,
 };
 
 use super::Profile;
@@ -29,7 +29,8 @@ const KEYS_OF_RANDOM: &[&str] = &[
 /// Names everything in the scenario that is impossible on real processes.
 pub fn check(scenario: &Spec, source: &str) -> miette::Result<()> {
     let Scenario { cluster, old, security, changes, .. } = &scenario.base;
-    let is_compacted = cluster.config.contains_key("log.cleanup.policy") || changes.iter().any(Change::compacts_topic);
+    let is_compacted = cluster.config.get("log.cleanup.policy").is_some_and(|policy| policy.to_string() != "delete")
+        || changes.iter().any(Change::compacts_topic);
     let parts = [
         (*old != Old::default(), "[old]"),
         (security.is_some(), "[security]"),
@@ -64,7 +65,15 @@ pub(crate) fn impossible_fault(fault: &FaultSpec) -> Option<String> {
         {
             return Some("an earlier release".into());
         }
-        FaultAction::Base(FaultKind::Node(_) | FaultKind::Network(_)) | FaultAction::LateRequests(_) => {}
+        FaultAction::Base(FaultKind::Node(_) | FaultKind::Network(_))
+        | FaultAction::LateRequests(_)
+        | FaultAction::Scale(_) => {}
+        FaultAction::Base(FaultKind::Operator(OperatorFault::Roll(Roll {
+            with,
+            voters: None,
+            log_dirs: None,
+            ..
+        }))) if with.is_empty() => {}
         kind @ FaultAction::Base(FaultKind::Clock(_)) if kind.selectors().iter().all(|(_, of)| of.means_clients()) => {}
         kind => return Some(format!("the fault {}", kind.key())),
     }

@@ -99,6 +99,9 @@ pub(super) struct Instance {
     pub(super) table: usize,
     pub(super) name: String,
     role: Role,
+    pub(super) rack: Option<String>,
+    /// Only a `scale` fault starts it.
+    is_spare: bool,
     pub(super) from: Time,
     /// The end of its `for`, or else of its phase.
     pub(super) to: Option<Time>,
@@ -116,14 +119,26 @@ impl Starter<'_> {
         let mut instances = Vec::new();
         for (table, workload) in self.scenario.workloads().filter(|workload| workload.kind == kind).enumerate() {
             let (window, role) = (self.windows.of(workload.during.as_deref()), Role::client(&workload.name));
-            for copy in 1..=workload.count {
-                let name =
-                    if workload.count == 1 { workload.name.clone() } else { format!("{}.{copy}", workload.name) };
+            let count = self.scenario.instances_max(&workload);
+            for copy in 1..=count {
+                let name = if count == 1 { workload.name.clone() } else { format!("{}.{copy}", workload.name) };
                 let mut stream = self.nodes.world.stream(&format!("workload/{name}"));
                 let from = window.begin + workload.starts.map_or(Duration::ZERO, |starts| draw(starts, &mut stream));
                 let to = workload.lasts.map(|lasts| from + draw(lasts, &mut stream));
                 let to = to.or(workload.during.is_some().then_some(window.end));
-                instances.push(Instance { table, name, role, from, to, stream, status: ClientStatus::default() });
+                let (rack, is_spare) =
+                    (self.scenario.client_rack(kind, table, copy).map(String::from), workload.count < copy);
+                instances.push(Instance {
+                    table,
+                    name,
+                    role,
+                    rack,
+                    is_spare,
+                    from,
+                    to,
+                    stream,
+                    status: ClientStatus::default(),
+                });
             }
         }
         instances
@@ -135,8 +150,14 @@ impl Starter<'_> {
         F: Fn(SimHost) -> P + Send + Sync + 'static,
         P: Future<Output = Result<(), String>> + Send + 'static,
     {
-        self.nodes.start_client(instance.role, &instance.name, instance.status, program);
-        self.nodes.roles().len() - 1
+        let (Instance { role, name, status, rack, is_spare, .. }, member) = (instance, self.nodes.roles().len());
+        if is_spare {
+            self.nodes.add_spare_client(role, &name, status, program);
+        } else {
+            self.nodes.start_client(role, &name, status, program);
+        }
+        self.nodes.set_rack(member, rack.as_deref());
+        member
     }
 
     /// Tells the ledger what an instance is to read.

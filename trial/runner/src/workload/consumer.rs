@@ -5,18 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClientConfig, ConsumeError, ConsumerConfig, Position, TopicPartition};
+use evidence::internal::Note;
 use evidence::{Action, Annotation, MicroOperation};
 use invariants::Clue;
 use model::{Offset, Time};
 use parking_lot::Mutex;
 use scenarios::ReadFrom;
+use scenarios::internal::Properties;
 use tokio::sync::watch;
 
 use super::clients::{Finishing, Kind, Processes, READING_MAX, SleepingConsumer, Stage, Starter, Unfinished};
 use super::member::one_of;
 use super::time_lookups::TimeLookups;
-use super::{ClientHost, Identity, WorkloadContext, key_of, polled, sleep_until};
-use crate::nodes::ClientStatus;
+use super::{ClientHost, Identity, WorkloadContext, key_of, like_java, polled, sleep_until};
+use crate::cluster::client_timeouts;
+use crate::nodes::{ClientStatus, Life};
 
 /// How long one poll waits for records.
 pub(super) const POLL_WAIT: Duration = Duration::from_secs(1);
@@ -49,12 +52,19 @@ impl Kind for Consumers {
             if is_first {
                 starter.readers.any.push(processes.clone());
             }
-            if is_first && to.is_none() && plan.from == ReadFrom::Earliest {
+            let reads_all =
+                plan.from == ReadFrom::Earliest || like_java::is_established(starter.scenario, instance.table);
+            if is_first && to.is_none() && reads_all {
                 starter.readers.of_all.push(processes.clone());
             }
+            let properties = starter.scenario.consumer_properties(instance.table);
+            if properties.is_some() {
+                starter.context.recorder.note(Note::Pipelined { client: instance.name.clone() });
+            }
             let task = ConsumerTask {
+                properties,
                 context: starter.context.clone(),
-                plan: plan.clone(),
+                plan: scenarios::Consumer { rack: instance.rack.clone(), ..plan.clone() },
                 groups: groups.clone(),
                 from,
                 to,
@@ -72,12 +82,13 @@ impl Kind for Consumers {
 
     async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
         self.ends.send_replace(run.ends.clone());
-        if run.wait_for(&self.members, READING_MAX).await {
+        let limit = READING_MAX + client_timeouts(run.scenario).reading();
+        if run.wait_for(&self.members, limit).await {
             return Ok(());
         }
         let details = run.waiting_for(&self.members);
         Err(Unfinished(
-            format!("a consumer had not read everything {} s after the faults ended{details}", READING_MAX.as_secs()),
+            format!("a consumer had not read everything {} s after the faults ended{details}", limit.as_secs()),
             Some(Clue::Assignment { group: None, seen: run.nodes.world.now() }),
         ))
     }
@@ -88,6 +99,8 @@ impl Kind for Consumers {
 pub(crate) struct ConsumerTask {
     pub(crate) context: WorkloadContext,
     pub(crate) plan: scenarios::Consumer,
+    /// Only if it behaves like Java's consumer.
+    pub(crate) properties: Option<Properties>,
     pub(crate) groups: Arc<Vec<scenarios::Group>>,
     pub(crate) from: Time,
     /// None: until all is read.
@@ -107,12 +120,11 @@ impl ConsumerTask {
         let identity = Identity::new(&self.context.recorder, self.status.clone());
         self.processes.lock().insert(identity.process());
         sleep_until(&host, self.from).await;
-        let config = ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(&host) };
-        let mut config = ConsumerConfig::new(config);
-        if let Some(bytes) = self.plan.fetch_bytes {
-            config.partition_bytes_max = i32::try_from(bytes).unwrap_or(i32::MAX);
+        self.status.reach(Life::Ready);
+        let mut consumer = client::Consumer::new(host.clone(), self.config(&host));
+        if self.properties.is_some() {
+            consumer.imitate_java();
         }
-        let mut consumer = client::Consumer::new(host.clone(), config);
         let partitions = self.context.all_of(&self.plan.topics);
         let mut begins = Vec::new();
         for partition in &partitions {
@@ -147,6 +159,19 @@ impl ConsumerTask {
         Ok(())
     }
 
+    pub(super) fn config(&self, host: &impl ClientHost) -> ConsumerConfig {
+        let mut config =
+            ConsumerConfig::new(ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(host) });
+        if let Some(bytes) = self.plan.fetch_bytes {
+            config.partition_bytes_max = i32::try_from(bytes).unwrap_or(i32::MAX);
+        }
+        self.properties.iter().fold(config, like_java::consumer)
+    }
+
+    pub(super) fn must_close(&self, host: &impl ClientHost) -> bool {
+        self.to.is_some_and(|to| to <= host.world_time()) || self.status.life() == Life::Stopping
+    }
+
     /// `failed` is why the last poll did, if it did.
     fn is_done<H: ClientHost>(
         &self,
@@ -155,7 +180,7 @@ impl ConsumerTask {
         partitions: &[TopicPartition],
         failed: Option<&str>,
     ) -> bool {
-        if self.to.is_some_and(|to| to <= host.world_time()) {
+        if self.must_close(host) {
             return true;
         }
         let ends = self.ends.borrow();

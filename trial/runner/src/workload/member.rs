@@ -8,13 +8,15 @@ use client::{
     Assignor, ChangeKind, ConsumerConfig, GroupConfig, GroupConsumer, GroupError, GroupOffset, GroupProtocol,
     OutOfRange, Polled, TopicPartition,
 };
-use evidence::{Action, Key, Membership, MicroOperation, Offsets};
+use evidence::internal::MemberEvent;
+use evidence::{Action, Annotation, Key, Membership, MicroOperation, Offsets};
 use host::buggify;
 use model::Offset;
 use scenarios::{Commits, Range, ReadFrom};
 
 use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
-use super::{ClientHost, Identity, REQUEST_TIMEOUT, key_of, polled, sleep_until};
+use super::{ClientHost, Identity, REQUEST_TIMEOUT, WorkloadContext, key_of, like_java, polled, sleep_until};
+use crate::nodes::Life;
 
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
@@ -32,37 +34,42 @@ pub(super) struct Member<H: ClientHost> {
     pub(super) consumer: GroupConsumer<H>,
     /// In which it was last given something.
     generation: i64,
+    /// What each of its consumers traces first. None if it traces nothing.
+    joins: Option<MemberEvent>,
+    /// The last generation in the trace.
+    traced: Option<i32>,
 }
 
 impl ConsumerTask {
     pub(crate) async fn run_in_group(self, host: impl ClientHost, name: &str) -> Result<(), String> {
         let plan = self.groups.iter().find(|group| group.name == name);
-        let is_static = plan.is_some_and(|plan| plan.static_members);
-        let (protocol, commits) = plan.map_or_else(Default::default, |plan| (plan.protocol, plan.commits));
-        let protocol = self.plan.protocol.unwrap_or(protocol);
         let identity = Identity::new(&self.context.recorder, self.status.clone());
         self.processes.lock().insert(identity.process());
         sleep_until(&host, self.from).await;
-        let auto_commit = (commits == Commits::ByItself).then_some(HEARTBEAT);
-        let instance = is_static.then(|| host.name().replace(' ', "-"));
-        let config =
-            GroupConfig { auto_commit, instance, ..group_config(name, protocol, self.context.session_timeout) };
+        self.status.reach(Life::Joining);
+        let config = self.group_config(name, plan, host.name().replace(' ', "-"));
+        let commits = match plan.map(|plan| plan.commits) {
+            _ if config.auto_commit.is_some() => Commits::ByItself,
+            Some(Commits::Before) => Commits::Before,
+            Some(Commits::After | Commits::ByItself) | None => Commits::After,
+        };
         let out_of_range = match self.plan.from {
             ReadFrom::Earliest => OutOfRange::Earliest,
             // Its check allows no other one here.
             ReadFrom::Latest | ReadFrom::Anywhere => OutOfRange::Latest,
         };
         let join = || {
-            let client = client::ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(&host) };
-            let reading = ConsumerConfig { out_of_range, ..ConsumerConfig::new(client) };
-            self.context.streams.join(&host, reading, config.clone(), &self.plan.topics)
+            let reading = ConsumerConfig { out_of_range, ..self.config(&host) };
+            let mut consumer = self.context.streams.join(&host, reading, config.clone(), &self.plan.topics);
+            if let Some(properties) = &self.properties {
+                consumer.imitate_java(properties.number("max.poll.records") as usize);
+            }
+            consumer
         };
         let wants = self.context.all_of(&self.plan.topics);
         let mut member = Member::new(host.clone(), identity, name, &wants, join());
-        loop {
-            if self.to.is_some_and(|to| to <= host.world_time()) {
-                break;
-            }
+        member.start_tracing(&config, &self.context);
+        while !self.must_close(&host) {
             let ends = self.ends.borrow().clone();
             if let Some(ends) = ends
                 && member.has_committed(&self.context.all_of(&self.plan.topics), &ends).await
@@ -71,6 +78,9 @@ impl ConsumerTask {
             }
             match member.poll().await {
                 Ok(records) => {
+                    if member.traced.is_some() {
+                        self.status.reach(Life::Ready);
+                    }
                     if commits == Commits::Before {
                         member.commit().await;
                     }
@@ -78,13 +88,18 @@ impl ConsumerTask {
                     if !records.is_empty() && host.world_time() < self.workload_ends {
                         let is_long = buggify!(host, "a member took long over its records", 0.3);
                         let usual = self.plan.works.map_or(WORK, |works| one_of(&host, works));
-                        host.sleep(if is_long { usual + LONG_WORK } else { usual }).await;
+                        let work = if is_long { usual + LONG_WORK } else { usual };
+                        host.sleep(work.min(config.poll_interval_max)).await;
+                        if config.poll_interval_max < work {
+                            member.trace(MemberEvent::ExceedsPollInterval);
+                            host.sleep(work - config.poll_interval_max).await;
+                        }
                     }
                     if commits == Commits::After {
                         member.commit().await;
                     }
-                    // No fault ends a client in order, and only then does a consumer group keep its place for it.
-                    let may_restart = is_static && host.world_time() < self.workload_ends;
+                    // Only after a clean shutdown does a consumer group keep its place for it.
+                    let may_restart = config.instance.is_some() && host.world_time() < self.workload_ends;
                     if may_restart && buggify!(host, "a static member was restarted in order", 0.02) {
                         member = member.restart(join).await;
                     }
@@ -92,7 +107,7 @@ impl ConsumerTask {
                 Err(()) => {
                     // As a process that is started again.
                     host.sleep(POLL_WAIT).await;
-                    member.consumer = join();
+                    member.rejoin(join());
                 }
             }
             self.processes.lock().insert(member.identity.process());
@@ -100,8 +115,21 @@ impl ConsumerTask {
         if member.consumer.assignment().next().is_some() {
             member.record_leaving();
         }
+        member.trace(MemberEvent::Closes);
         member.consumer.close().await;
         Ok(())
+    }
+
+    fn group_config(&self, name: &str, plan: Option<&scenarios::Group>, instance: String) -> GroupConfig {
+        if let Some(properties) = &self.properties {
+            return like_java::member(name, instance, properties);
+        }
+        let protocol = self.plan.protocol.or(plan.map(|plan| plan.protocol)).unwrap_or_default();
+        GroupConfig {
+            auto_commit: plan.filter(|plan| plan.commits == Commits::ByItself).and(Some(HEARTBEAT)),
+            instance: plan.filter(|plan| plan.static_members).and(Some(instance)),
+            ..group_config(name, protocol, self.context.session_timeout)
+        }
     }
 }
 
@@ -136,9 +164,56 @@ impl<H: ClientHost> Member<H> {
         consumer: GroupConsumer<H>,
     ) -> Member<H> {
         let wants: Vec<Key> = wants.iter().map(key_of).collect();
-        let member = Member { identity, group: group.into(), wants, consumer, host, generation: -1 };
+        let member =
+            Member { identity, group: group.into(), wants, consumer, host, generation: -1, joins: None, traced: None };
         member.record_notice(Action::Subscribe(member.wants.clone()));
         member
+    }
+
+    /// Adds its joins and assignments to the trace, from which reports derive rebalances.
+    pub(super) fn start_tracing(&mut self, config: &GroupConfig, context: &WorkloadContext) {
+        let silence = match config.protocol {
+            GroupProtocol::Classic(_) => config.session_timeout.saturating_sub(config.heartbeat_interval),
+            GroupProtocol::Consumer(_) => context.consumer_silence,
+        };
+        self.joins =
+            Some(MemberEvent::Joins { is_static: config.instance.is_some(), silence_ms: silence.as_millis() as u64 });
+        self.trace_join();
+    }
+
+    pub(super) fn rejoin(&mut self, consumer: GroupConsumer<H>) {
+        self.consumer = consumer;
+        self.trace_join();
+    }
+
+    fn trace_join(&mut self) {
+        self.traced = None;
+        self.joins.iter().for_each(|joins| self.trace(joins.clone()));
+    }
+
+    pub(super) fn trace(&self, event: MemberEvent) {
+        if self.joins.is_some() {
+            self.host.note(Annotation::Member { group: self.group.to_string(), event }.into());
+        }
+    }
+
+    fn trace_changes(&mut self, changes: &[client::Change]) {
+        let owned = self.consumer.assignment().count();
+        for &client::Change { kind, generation, ref partitions } in changes {
+            self.trace(match kind {
+                ChangeKind::Assigned => MemberEvent::Assigned { generation, gained: partitions.len(), owned },
+                ChangeKind::Revoked => MemberEvent::Revoked { generation, partitions: partitions.len() },
+                ChangeKind::Lost => MemberEvent::Lost { generation },
+            });
+            self.traced = Some(generation);
+        }
+        // An empty assignment is no change.
+        if owned == 0
+            && let Ok(client::Standing { generation: generation @ 1.., .. }) = self.consumer.member()
+            && self.traced.replace(generation) != Some(generation)
+        {
+            self.trace(MemberEvent::Assigned { generation, gained: 0, owned });
+        }
     }
 
     /// Without this it would still own its partitions when its group expires and the generations start over.
@@ -154,8 +229,10 @@ impl<H: ClientHost> Member<H> {
     /// Closes its consumer, and goes on with another one.
     async fn restart(mut self, join: impl Fn() -> GroupConsumer<H>) -> Member<H> {
         self.record_leaving();
+        self.trace(MemberEvent::Closes);
         self.consumer.close().await;
         self.consumer = join();
+        self.trace_join();
         self.introduce();
         self
     }
@@ -169,7 +246,9 @@ impl<H: ClientHost> Member<H> {
             Ok(batches) => self.identity.ok(&self.host, Action::Poll(vec![polled(batches)])),
             Err(error) => self.identity.fail(&self.host, asked, error.to_string()),
         }
-        for change in self.consumer.take_changes() {
+        let changes = self.consumer.take_changes();
+        self.trace_changes(&changes);
+        for change in changes {
             let generation = i64::from(change.generation);
             self.generation = generation;
             let keys = match change.kind {

@@ -10,6 +10,7 @@ pub mod consumer;
 pub(crate) mod extremes;
 pub mod final_logs;
 pub(crate) mod job;
+pub(crate) mod like_java;
 pub(crate) mod log_dir_moves;
 mod member;
 pub(crate) mod old_producer;
@@ -88,6 +89,8 @@ pub struct WorkloadContext {
     pub(crate) compacted: Arc<BTreeSet<String>>,
     /// Of the members of classic groups.
     pub(crate) session_timeout: Duration,
+    /// In other groups: the session timeout less one heartbeat interval.
+    pub(crate) consumer_silence: Duration,
     pub(crate) written: written::Written,
     pub(crate) surges: surges::Surges,
     pub(crate) streams: streams::StreamsGroups,

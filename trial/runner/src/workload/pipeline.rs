@@ -176,6 +176,7 @@ impl PipelineTask {
         let identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let mut member = Member::new(host.clone(), identity, &self.plan.name, &self.sources(), self.join(&host));
+        member.start_tracing(&self.group_config(), &self.context);
         if !self.plan.transactions {
             return self.run_without(host, member).await;
         }
@@ -197,7 +198,7 @@ impl PipelineTask {
             };
             let Ok(batches) = member.poll().await else {
                 host.sleep(POLL_WAIT).await;
-                member.consumer = self.join(&host);
+                member.rejoin(self.join(&host));
                 continue;
             };
             has_work = !batches.is_empty();
@@ -239,6 +240,7 @@ impl PipelineTask {
                 member.introduce();
             }
         }
+        member.trace(evidence::internal::MemberEvent::Closes);
         member.consumer.close().await;
         Ok(())
     }
@@ -253,7 +255,7 @@ impl PipelineTask {
             self.rest_after_work(&host, &mut member.consumer);
             let Ok(batches) = member.poll().await else {
                 host.sleep(POLL_WAIT).await;
-                member.consumer = self.join(&host);
+                member.rejoin(self.join(&host));
                 continue;
             };
             let made = self.make(&batches);
@@ -278,6 +280,7 @@ impl PipelineTask {
             }
             member.commit().await;
         }
+        member.trace(evidence::internal::MemberEvent::Closes);
         member.consumer.close().await;
         Ok(())
     }
@@ -318,8 +321,12 @@ impl PipelineTask {
     fn join<H: ClientHost>(&self, host: &H) -> GroupConsumer<H> {
         let reading =
             ConsumerConfig { out_of_range: OutOfRange::Earliest, ..ConsumerConfig::new(self.context.client(host)) };
-        let group = group_config(&self.plan.name, self.plan.protocol.unwrap_or_default(), self.context.session_timeout);
+        let group = self.group_config();
         self.context.streams.join(host, reading, group, std::slice::from_ref(&self.plan.from))
+    }
+
+    fn group_config(&self) -> client::GroupConfig {
+        group_config(&self.plan.name, self.plan.protocol.unwrap_or_default(), self.context.session_timeout)
     }
 
     async fn begin<H: ClientHost>(&self, host: &H) -> Result<Writer<H>, TransactionError> {

@@ -1,7 +1,8 @@
 //! A producer: numbered records at a steady rate, now and then several at once.
 //!
 //! It waits for its answers before it goes on, as long as its client tries; what was due meanwhile is left out, and
-//! counted. So a key's records have one order, which readers must see.
+//! counted. So a key's records have one order, which readers must see. One that behaves like Kafka's Java producer
+//! keeps to its rate instead, however many records are in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,16 +13,18 @@ use client::{Compression, Message, ProducerConfig, RecordHeader, SendError, part
 use evidence::internal::Note;
 use evidence::{Action, Key, MicroOperation, Process};
 use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::buggify;
 use model::Time;
 use parking_lot::Mutex;
+use scenarios::internal::Properties;
 use scenarios::{Acks, Codec};
 use sim::Stream;
 
 use super::clients::{Finishing, IN_FLIGHT_MAX, Kind, Stage, Starter, Unfinished};
-use super::{ClientHost, Identity, WorkloadContext, sleep_until};
-use crate::cluster::claims;
-use crate::nodes::ClientStatus;
+use super::{ClientHost, Identity, WorkloadContext, like_java, sleep_until};
+use crate::cluster::{claims, client_timeouts};
+use crate::nodes::{ClientStatus, Life};
 use crate::workload::old_producer::OldProducer;
 
 /// One send in so many is of several records.
@@ -46,6 +49,11 @@ pub(super) const NUMBER: &str = "number";
 /// After this a record is given up: longer than an election, shorter than a run.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How often a producer with a low rate checks whether it is to stop.
+const STOP_POLL: Duration = Duration::from_millis(250);
+
+const PHASE_MAX: Duration = Duration::from_millis(100);
+
 /// A timer fires up to this late, which is no delay of the cluster.
 const TIMER_SLACK: Duration = Duration::from_micros(100);
 
@@ -65,7 +73,12 @@ impl Kind for Producers {
             let claims = if starter.nodes.real.is_some() { claims::of_real_producer } else { claims::of_producer };
             let (acks, idempotent) = claims(starter.scenario, &plan);
             starter.context.recorder.note(Note::Producer { client: instance.name.clone(), acks, idempotent });
+            let properties = starter.scenario.producer_properties(instance.table);
+            if properties.is_some() {
+                starter.context.recorder.note(Note::Pipelined { client: instance.name.clone() });
+            }
             let task = ProducerTask {
+                properties,
                 next_due: Arc::new(Mutex::new(instance.from)),
                 context: starter.context.clone(),
                 number,
@@ -83,7 +96,7 @@ impl Kind for Producers {
     }
 
     async fn finish(self, run: &Finishing<'_>) -> Result<(), Unfinished> {
-        run.wait_for(&self.0, IN_FLIGHT_MAX).await;
+        run.wait_for(&self.0, IN_FLIGHT_MAX + client_timeouts(run.scenario).delivery).await;
         run.kill(&self.0);
         Ok(())
     }
@@ -96,6 +109,7 @@ struct ProducerTask {
     /// Which producer of the run, from 1; no two have the same.
     number: u32,
     plan: scenarios::Producer,
+    properties: Option<Properties>,
     /// What its first process continues.
     old: Option<OldProducer>,
     from: Time,
@@ -119,19 +133,83 @@ struct Chosen {
 
 impl ProducerTask {
     async fn run(mut self, host: impl ClientHost) -> Result<(), String> {
-        let mut identity = Identity::new(&self.context.recorder, self.status.clone());
+        let identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let topic: Arc<str> = self.plan.topic.as_str().into();
-        let producer = client::Producer::new(host.clone(), self.config(&host));
+        self.status.reach(Life::Ready);
+        let producer = match &self.properties {
+            Some(properties) => {
+                let config = like_java::producer(self.config(&host), properties);
+                client::Producer::like_java(host.clone(), config, self.plan.retries.unwrap_or(u32::MAX))
+            }
+            None => client::Producer::new(host.clone(), self.config(&host)),
+        };
         if let Some(old) = self.old.filter(|_| self.counter.load(Ordering::Relaxed) == 0) {
             let partitions = self.context.topics.get(&self.plan.topic).map_or(0, |topic| topic.partitions.len());
             let sequence = |index| (client::TopicPartition::new(&topic, index), old.next_sequence);
             producer.resume(old.id, old.epoch, (0..partitions as i32).map(sequence).collect());
         }
-        let interval = self.plan.rate.interval();
+        if self.properties.is_some() {
+            self.send_at_rate(host.clone(), &producer).await;
+        } else {
+            self.send_in_turn(host.clone(), &producer, identity).await;
+        }
+        if self.status.life() != Life::Stopping {
+            self.leave_out(&host, self.to);
+        }
+        Ok(())
+    }
+
+    /// Each record in flight has a process of its own in the history.
+    async fn send_at_rate<H: ClientHost>(&mut self, host: H, producer: &client::Producer<H>) {
+        let (topic, interval): (Arc<str>, _) = (self.plan.topic.as_str().into(), self.plan.rate.interval());
+        let (mut idle, mut in_flight) = (Vec::<Identity>::new(), FuturesUnordered::new());
+        // Otherwise every fault would come at the same time after a record.
+        let phase = self.stream.duration(Duration::ZERO..interval.min(PHASE_MAX));
+        loop {
+            let due = *self.next_due.lock();
+            let is_sending = due.max(host.world_time()) < self.to && self.status.life() != Life::Stopping;
+            let wake = (due + phase).min(host.world_time() + STOP_POLL);
+            tokio::select! {
+                biased;
+                Some(identity) = in_flight.next() => idle.push(identity),
+                () = sleep_until(&host, wake), if is_sending => {}
+                else => return,
+            }
+            // Only a crash or a pause makes it that late.
+            if is_sending && due + phase + STOP_POLL < host.world_time() {
+                self.leave_out(&host, host.world_time());
+            }
+            while is_sending && *self.next_due.lock() < self.to && *self.next_due.lock() + phase <= host.world_time() {
+                self.next_due.lock().0 += self.interval_ns();
+                let new = || Identity::new(&self.context.recorder, ClientStatus::default());
+                let (mut identity, record, host) = (idle.pop().unwrap_or_else(new), self.choose(&host), &host);
+                identity.invoke(host, Action::Send(vec![MicroOperation::send(&record.key, record.value)]));
+                let result = self.send(producer, &topic, &record);
+                in_flight.push(async move {
+                    answer(&mut identity, host, &[record], vec![result.await]);
+                    identity
+                });
+            }
+        }
+    }
+
+    fn send<H: ClientHost>(
+        &self,
+        producer: &client::Producer<H>,
+        topic: &Arc<str>,
+        record: &Chosen,
+    ) -> impl Future<Output = Result<client::Sent, SendError>> + use<H> {
+        // With a key the client chooses the partition, and must choose as we did.
+        let partition = record.message.key.is_none().then_some(record.partition);
+        producer.send_observed(topic, partition, record.message.clone(), Some(Box::new(self.on_retry(record))))
+    }
+
+    async fn send_in_turn<H: ClientHost>(&mut self, host: H, producer: &client::Producer<H>, mut identity: Identity) {
+        let (topic, interval): (Arc<str>, _) = (self.plan.topic.as_str().into(), self.plan.rate.interval());
         let mut due = self.from.max(host.world_time());
         self.leave_out(&host, due.min(self.to));
-        while due < self.to {
+        while due < self.to && self.status.life() != Life::Stopping {
             sleep_until(&host, due).await;
             let sent = host.world_time();
             let count = if self.stream.below(BURST_ODDS) == 0 { self.stream.between(2..BURST_MAX + 1) } else { 1 };
@@ -141,14 +219,7 @@ impl ProducerTask {
             self.note_delay(&identity, sent, count);
             let mut answers = Vec::new();
             for record in &records {
-                // With a key the client chooses the partition, and must choose as we did.
-                let partition = record.message.key.is_none().then_some(record.partition);
-                answers.push(producer.send_observed(
-                    &topic,
-                    partition,
-                    record.message.clone(),
-                    Some(Box::new(self.on_retry(record))),
-                ));
+                answers.push(self.send(producer, &topic, record));
                 if self.is_pipelined() {
                     host.sleep(PIPELINE_GAP).await;
                 }
@@ -165,8 +236,6 @@ impl ProducerTask {
                 *self.next_due.lock() = due;
             }
         }
-        self.leave_out(&host, self.to);
-        Ok(())
     }
 
     /// Skips records overdue by a whole interval at `now`. Returns when the first was due, and their number.
@@ -179,7 +248,11 @@ impl ProducerTask {
 
     /// With surges, only the lower rate is certain to be due.
     fn interval_ns(&self) -> u64 {
-        let interval = self.plan.rate.interval().max(self.context.surges.interval().unwrap_or_default());
+        let interval = self
+            .plan
+            .rate
+            .interval()
+            .max(self.context.surges.interval().filter(|_| self.properties.is_none()).unwrap_or_default());
         u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX).max(1)
     }
 

@@ -11,10 +11,10 @@ use client::{
 use evidence::{Action, MicroOperation, Recorder, What};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::Host;
-use model::{Endpoint, Offset};
+use model::{BrokerId, Endpoint, Offset};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
-use scenarios::Topic;
+use scenarios::{Spec, Topic};
 use sim::{Node, SimHost, World};
 use tokio::sync::watch;
 
@@ -34,7 +34,7 @@ pub const AUDITOR: &str = "auditor";
 pub(crate) const NODES: [&str; 2] = [PROBE, AUDITOR];
 
 /// Backoff between attempts.
-const PAUSE: Duration = Duration::from_millis(200);
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs `task` on a node of its own. Crashes the node and returns none if it takes longer than `wait_max`.
 pub async fn run<T, F, P>(world: &World, name: &str, wait_max: Duration, task: F) -> Option<T>
@@ -85,12 +85,21 @@ where
 pub(crate) async fn create_topics(
     host: SimHost,
     bootstrap: Vec<Endpoint>,
-    topics: Vec<Topic>,
+    scenario: Arc<Spec>,
 ) -> BTreeMap<String, TopicInfo> {
     let admin = Admin::new(host.clone(), client_config(bootstrap, host.name()));
-    for topic in &topics {
-        let new = new_topic(topic);
-        while let Err(error) = admin.create_topic(&new).await {
+    let topics = &scenario.topics;
+    // Replicas are spread only over the brokers that are up, and real ones start seconds apart.
+    let expected = scenario.cluster.brokers as usize - scenario.late_brokers().len();
+    while scenario.cluster.is_like_kafka()
+        && !admin.describe_cluster().await.is_ok_and(|cluster| expected <= cluster.brokers.len())
+    {
+        host.sleep(PAUSE).await;
+    }
+    for (place, topic) in topics.iter().enumerate() {
+        let brokers = |replicas: &Vec<u32>| replicas.iter().map(|id| BrokerId(id.cast_signed())).collect();
+        let (new, assignment) = (new_topic(topic), Vec::from_iter(scenario.assignment(place).iter().map(brokers)));
+        while let Err(error) = admin.create_topic_on(&new, &assignment).await {
             if matches!(&error, ClientError::Refused { code: ErrorCode::TopicAlreadyExists, .. }) {
                 break;
             }

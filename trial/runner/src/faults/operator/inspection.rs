@@ -17,6 +17,9 @@ type Journaled = BTreeMap<String, BTreeMap<Offset, BatchHeader>>;
 impl Session {
     /// Records the logs on every server's disk in the trace, whether the node runs or not.
     pub(super) fn inspect(&self) {
+        if self.nodes.real.is_some() {
+            return;
+        }
         let mut logs = Vec::new();
         for member in self.nodes.servers() {
             let disk = self.nodes.node(member).disk().look();

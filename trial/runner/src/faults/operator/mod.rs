@@ -3,6 +3,7 @@
 //! ```text
 //! session      the steps that all procedures use: stop, start, wait, send a request, run a command
 //! procedures   roll, grow, retire, replace_disk, change_address
+//! clients      a rolling deployment of producers or consumers, which waits for no other procedure
 //! recovery     restore_backup, lose_voters, damaged_metadata
 //! mistakes     old_disk, unmounted, duplicate, misconfigure
 //! inspection   reads the disks, for "acknowledged records are never deleted without an order"
@@ -10,6 +11,7 @@
 //! Unlike other faults, a procedure waits for the cluster, so it is a task. Procedures run one at a time, in the order
 //! they were due. Those unfinished when the workload ends are completed after the other faults are healed.
 
+mod clients;
 mod inspection;
 mod mistakes;
 mod procedures;
@@ -23,7 +25,7 @@ use std::time::Duration;
 use evidence::{OperatorStep, What};
 use model::Endpoint;
 use parking_lot::Mutex;
-use scenarios::{OperatorFault, Range, Scenario};
+use scenarios::{FaultKind, OperatorFault, Range, Scenario, Spec};
 use sim::{Stream, World};
 
 use self::session::Session;
@@ -34,7 +36,7 @@ use crate::workload::admin_log::AdminLog;
 use crate::workload::phases::draw;
 
 /// How long procedures may take after the other faults are healed.
-pub(crate) const FINISHING_MAX: Duration = Duration::from_secs(120);
+const FINISHING_MAX: Duration = Duration::from_secs(120);
 
 /// The `for` of a fault that has none.
 const PAUSE_DEFAULT: Duration = Duration::from_secs(3);
@@ -97,11 +99,17 @@ impl Operator {
         self.progress.lock().open.insert(job.id, job.fault.clone());
         let session = Session { operator: self.clone(), nodes: nodes.clone() };
         nodes.world.spawn(async move {
-            let _turn = session.operator.turn.lock().await;
             let id = job.id;
-            session.inspect();
-            let result = carry_out(&session, job).await;
-            session.inspect();
+            let result = if job.fault.of().means_clients() {
+                clients::roll(&session, &job.members, job.lasts.unwrap_or(PAUSE_DEFAULT)).await;
+                Ok(())
+            } else {
+                let _turn = session.operator.turn.lock().await;
+                session.inspect();
+                let result = carry_out(&session, job).await;
+                session.inspect();
+                result
+            };
             session.nodes.world.note(match result {
                 Ok(()) => What::Operator(OperatorStep::Done),
                 Err(Skipped(why)) => What::Note { text: format!("the operator abandons the procedure: {why}") },
@@ -112,13 +120,13 @@ impl Operator {
     }
 
     /// Waits until all procedures are done. Returns false if one is stuck.
-    pub(crate) async fn finish(&self, world: &World) -> bool {
-        let deadline = world.now() + FINISHING_MAX;
+    pub(crate) async fn finish(&self, world: &World, limit: Duration) -> bool {
+        let deadline = world.now() + limit;
         while world.now() < deadline && !self.progress.lock().open.is_empty() {
             world.sleep(session::POLL).await;
         }
         let Progress { open, waiting_for, problems } = &mut *self.progress.lock();
-        let seconds = FINISHING_MAX.as_secs();
+        let seconds = limit.as_secs();
         let stuck =
             |fault| format!("{fault} is not done {seconds} s after the faults ended: waiting for {waiting_for}");
         problems.extend(open.values().next().map(stuck));
@@ -134,6 +142,20 @@ impl Operator {
     pub(crate) fn inspect(&self, nodes: &Nodes) {
         Session { operator: self.clone(), nodes: nodes.clone() }.inspect();
     }
+}
+
+/// A roll also takes its own `for` for each node, and a client may need its timeouts to close and to join.
+pub(crate) fn finishing_max(scenario: &Spec) -> Duration {
+    let rolls = scenario.faults.iter().filter_map(|fault| {
+        let FaultKind::Operator(OperatorFault::Roll(roll)) = &fault.kind else { return None };
+        let downtime = fault.lasts.map_or(PAUSE_DEFAULT, |lasts| lasts.to);
+        Some(if roll.of.means_clients() {
+            (downtime + 2 * clients::GRACE_PERIOD) * scenario.workloads().map(|one| scenario.instances_max(&one)).sum()
+        } else {
+            downtime * (scenario.cluster.brokers + scenario.cluster.controllers)
+        })
+    });
+    FINISHING_MAX + rolls.sum()
 }
 
 async fn carry_out(session: &Session, job: Job) -> Result<(), Skipped> {

@@ -35,7 +35,9 @@ pub(super) async fn roll(session: &Session, members: &[usize], roll: &Roll, down
         let started = nodes.world.now();
         session.start(&[member]).await;
         session.until_ready(member).await;
-        if let Some(partition) = session.view().out_of_sync_since(session.id(member), started) {
+        if nodes.real.is_none()
+            && let Some(partition) = session.view().out_of_sync_since(session.id(member), started)
+        {
             let name = session.name(member);
             session.report(format!("{name} reports ready before it is back in the in-sync set of {partition}"));
         }

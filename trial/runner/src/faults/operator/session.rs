@@ -129,12 +129,25 @@ impl Session {
     /// Lets a node start, with a listener for `/ready`.
     fn release(&self, member: usize) {
         let listener = Endpoint::new(self.name(member), METRICS_PORT);
-        self.nodes.edit(member, |config| config.metrics_listener = Some(listener));
+        self.nodes
+            .edit(member, |config| config.metrics_listener = Some(listener).filter(|_| self.nodes.real.is_none()));
         self.nodes.release(member);
     }
 
     /// Polls `/ready` of a node that the operator has started.
     pub(super) async fn until_ready(&self, member: usize) {
+        if let Some(real) = &self.nodes.real {
+            // Until then it has the responses of its last process.
+            self.sleep(POLL).await;
+            let up = || {
+                self.nodes
+                    .servers()
+                    .filter(|&one| self.nodes.is_up(one))
+                    .map(|one| evidence::NodeName(self.name(one).into()))
+            };
+            let is_ready = |_: &ClusterView| real.stall(&Vec::from_iter(up())).is_none().then_some(());
+            return self.until("every replica to be in sync", is_ready).await;
+        }
         let endpoint = Endpoint::new(self.name(member), METRICS_PORT);
         loop {
             let endpoint = endpoint.clone();

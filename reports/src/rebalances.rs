@@ -1,0 +1,220 @@
+//! The rebalances of each group, as its members saw them. So they are also known for a real cluster.
+//!
+//! A rebalance is a new generation, or a new group epoch in KIP-848. It lasts from the join or leave that caused it, or
+//! else from the first member's reaction, until the last member has its partitions.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::internal::MemberEvent;
+use evidence::{Annotation, Entry, What};
+use model::Time;
+
+#[derive(Debug)]
+pub(crate) struct Rebalance {
+    pub(crate) generation: i32,
+    pub(crate) from: Time,
+    pub(crate) to: Time,
+    /// By what they did: the members that caused it.
+    causes: BTreeMap<&'static str, Vec<String>>,
+    first_assigned: Time,
+    /// Only the first members of the group have caused it.
+    is_start: bool,
+    /// A member gave up partitions with its assignment, which takes another rebalance in the cooperative protocol.
+    needs_second_round: bool,
+    is_second_round: bool,
+}
+
+impl Rebalance {
+    pub(crate) fn reason(&self) -> String {
+        let mut causes = Vec::from_iter(&self.causes);
+        causes.sort_by_key(|(what, _)| what.ends_with("joined"));
+        let causes = causes.into_iter().map(|(what, members)| match &members[..] {
+            [first, others @ ..] if 1 < others.len() => format!("{first} and {} more {what}", others.len()),
+            _ => format!("{} {what}", members.join(" and ")),
+        });
+        match causes.collect::<Vec<_>>().join("; ") {
+            reason if !reason.is_empty() => reason,
+            _ if self.is_second_round => "second round, for the revoked partitions".into(),
+            _ => "no member saw a cause, as when partitions or the coordinator change".into(),
+        }
+    }
+}
+
+/// Something that belongs to the first rebalance after the member's last one.
+struct Cause<'a> {
+    member: &'a str,
+    /// None for a revocation, which only shows when the rebalance began.
+    what: Option<&'static str>,
+    next: usize,
+    not_before: Time,
+    /// The coordinator knew of it at `not_before`.
+    is_beginning: bool,
+}
+
+#[derive(Default)]
+struct Member {
+    is_running: bool,
+    is_static: bool,
+    silence: Duration,
+    /// Since when it waits for an assignment, and the verb for that.
+    joining: Option<(Time, &'static str)>,
+    /// The place of the rebalance after the last one that it took part in.
+    next: usize,
+    exceeded_poll_interval: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Group<'a> {
+    all: Vec<Rebalance>,
+    by_generation: BTreeMap<i32, usize>,
+    members: BTreeMap<&'a str, Member>,
+    causes: Vec<Cause<'a>>,
+    /// When the first fault began after its first member had started.
+    disturbed: Option<Time>,
+    /// Its members have read everything, and are closing.
+    is_over: bool,
+}
+
+/// Empty for a run of a release that did not trace members.
+pub(crate) fn groups(entries: &[Entry]) -> BTreeMap<String, Group<'_>> {
+    let (mut groups, mut is_quiet) = (BTreeMap::<String, Group<'_>>::new(), false);
+    for Entry { time, node, what, .. } in entries {
+        match what {
+            What::QuietBegan { .. } => is_quiet = true,
+            What::FaultBegan { .. } => groups.values_mut().for_each(|group| _ = group.disturbed.get_or_insert(*time)),
+            What::NodeCrashed | What::PowerLost | What::NodeStopped { .. } => {
+                groups.values_mut().for_each(|group| group.depart(&node.0, *time, "died and timed out"));
+            }
+            what if let Some(Annotation::Member { group, event }) = what.annotation() => {
+                let group = groups.entry(group).or_default();
+                group.is_over |= is_quiet && event == MemberEvent::Closes;
+                if !group.is_over {
+                    group.observe(&node.0, *time, event);
+                }
+            }
+            _ => {}
+        }
+    }
+    groups.values_mut().for_each(Group::attribute);
+    groups
+}
+
+impl<'a> Group<'a> {
+    /// Without those in which the group formed.
+    pub(crate) fn rebalances(&self) -> impl Iterator<Item = &Rebalance> {
+        self.all.iter().filter(|rebalance| !rebalance.is_start)
+    }
+
+    /// When it had formed, or a fault came before that.
+    pub(crate) fn started(&self) -> Option<Time> {
+        let formed = self.all.iter().filter(|rebalance| rebalance.is_start).map(|rebalance| rebalance.to).max();
+        formed.into_iter().chain(self.disturbed).min()
+    }
+
+    fn observe(&mut self, name: &'a str, now: Time, event: MemberEvent) {
+        let member = self.members.entry(name).or_default();
+        let mut cause = |what, not_before, is_beginning| {
+            self.causes.push(Cause { member: name, what, next: member.next, not_before, is_beginning });
+        };
+        match event {
+            MemberEvent::Joins { is_static, silence_ms } => {
+                let (silence, joining) = (Duration::from_millis(silence_ms), Some((now, "joined")));
+                *member = Member { is_running: true, is_static, silence, joining, ..Member::default() };
+                self.causes.retain(|cause| !(is_static && cause.member == name && now < cause.not_before));
+            }
+            MemberEvent::Closes if member.is_static => self.depart(name, now, "stayed away for a whole session"),
+            MemberEvent::Closes => {
+                cause(Some("left"), now, true);
+                member.is_running = false;
+            }
+            MemberEvent::ExceedsPollInterval => member.exceeded_poll_interval = true,
+            MemberEvent::Revoked { .. } => cause(None, now, true),
+            MemberEvent::Lost { .. } => {
+                let what = if member.exceeded_poll_interval { "exceeded max.poll.interval.ms" } else { "timed out" };
+                cause(Some(what), Time::ZERO, false);
+                member.joining = Some((now, "rejoined"));
+            }
+            MemberEvent::Assigned { generation, gained, .. } => self.assign(name, now, generation, gained),
+            _ => {}
+        }
+    }
+
+    /// A member goes silent without leaving.
+    fn depart(&mut self, name: &'a str, now: Time, what: &'static str) {
+        if let Some(member) = self.members.get_mut(name).filter(|member| member.is_running) {
+            member.is_running = false;
+            let (next, not_before) = (member.next, now + member.silence);
+            self.causes.push(Cause { member: name, what: Some(what), next, not_before, is_beginning: false });
+        }
+    }
+
+    fn assign(&mut self, name: &'a str, now: Time, generation: i32, gained: usize) {
+        let member = self.members.entry(name).or_default();
+        let joining = member.joining.take();
+        // The generations start over in a group that has expired or was lost.
+        if let Some(((joined, _), last)) = joining.zip(self.all.last())
+            && !member.is_static
+            && last.first_assigned < joined
+            && generation < last.generation + i32::from(member.next == 0)
+        {
+            self.by_generation.clear();
+        }
+        let place = *self.by_generation.entry(generation).or_insert(self.all.len());
+        if place == self.all.len() {
+            let (causes, is_start, needs_second_round, is_second_round) = Default::default();
+            let (from, to, first_assigned) = (now, now, now);
+            self.all.push(Rebalance {
+                generation,
+                from,
+                to,
+                causes,
+                first_assigned,
+                is_start,
+                needs_second_round,
+                is_second_round,
+            });
+        }
+        (member.next, member.exceeded_poll_interval) = (place + 1, false);
+        let (formed, rebalance) = (self.all[0].first_assigned, &mut self.all[place]);
+        match joining {
+            // It has its old place back, without a rebalance.
+            Some((joined, _)) if rebalance.first_assigned < joined => {
+                return self.causes.retain(|cause| cause.member != name || cause.next <= place);
+            }
+            Some((joined, what)) => {
+                rebalance.is_start |= joined <= formed;
+                rebalance.from = rebalance.from.min(joined);
+                rebalance.causes.entry(what).or_default().push(name.into());
+            }
+            None => {}
+        }
+        let has_revoked =
+            self.causes.last().is_some_and(|last| (last.member, last.what, last.not_before) == (name, None, now));
+        rebalance.needs_second_round |= has_revoked;
+        if 0 < gained || has_revoked {
+            rebalance.to = now;
+        }
+    }
+
+    fn attribute(&mut self) {
+        for Cause { member, what, next, not_before, is_beginning } in std::mem::take(&mut self.causes) {
+            let due = if what.is_some() { self.all.partition_point(|one| one.first_assigned < not_before) } else { 0 };
+            let Some(rebalance) = self.all.get_mut(next.max(due)) else { continue };
+            if is_beginning {
+                rebalance.from = rebalance.from.min(not_before);
+            }
+            if let Some(what) = what {
+                rebalance.causes.entry(what).or_default().push(member.into());
+                rebalance.is_start = false;
+            }
+        }
+        for place in 1..self.all.len() {
+            let Rebalance { to, is_start, needs_second_round, .. } = self.all[place - 1];
+            let next = &mut self.all[place];
+            if needs_second_round && next.causes.is_empty() {
+                (next.from, next.is_start, next.is_second_round) = (next.from.min(to), is_start, true);
+            }
+        }
+    }
+}
