@@ -352,7 +352,7 @@ impl Watch {
         verdicts.extend(self.judge_records(history, table, &self.remade, &mut clues, &mut excused));
         let longer = self.world.orders.configured_duration("group.timeouts.added.ms").unwrap_or_default();
         verdicts.push(groups_settle::judge(&self.calm, table, longer, &mut clues));
-        verdicts.push(consumers_keep_up::judge(&self.calm, table, &mut excused));
+        verdicts.push(consumers_keep_up::judge(&self.calm, table, self.client_waits(), &mut excused));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
         }
@@ -362,12 +362,17 @@ impl Watch {
         (verdicts, clues, excused)
     }
 
+    fn client_waits(&self) -> [std::time::Duration; 2] {
+        ["client.reconnection.ms", "client.fetch.ms"]
+            .map(|key| self.world.orders.configured_duration(key).unwrap_or_default())
+    }
+
     /// The verdicts on the start of a history, which ends before any of its topics is deleted.
     #[doc(hidden)]
     pub fn judge_start(&self, history: &History, table: &Table) -> Vec<Verdict> {
         let (clues, excused) = (&mut Clues::new(), &mut Vec::new());
         let mut verdicts = self.judge_records(history, table, &BTreeSet::new(), clues, excused);
-        verdicts.push(consumers_keep_up::judge(&self.calm, table, excused));
+        verdicts.push(consumers_keep_up::judge(&self.calm, table, self.client_waits(), excused));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), clues, excused));
         }

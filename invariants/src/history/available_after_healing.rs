@@ -11,6 +11,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use evidence::history::{Kind, Row};
+use evidence::internal::MemberEvent;
 use evidence::{Annotation, Entry, Key, Outcome, Table, What};
 use model::{EntityName, Event, QuotaEntity, QuotaKey, SecurityChange, Time};
 
@@ -74,7 +75,7 @@ impl Calm {
             | What::LogKept { .. }
             | What::DiskMeasured { .. }
             | What::Probed(_) => false,
-            _ => annotation.is_none(),
+            _ => matches!(annotation, None | Some(Annotation::Member { event: MemberEvent::ExceedsPollInterval, .. })),
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
             self.unrest.push(entry.time);

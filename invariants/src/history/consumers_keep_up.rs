@@ -34,8 +34,15 @@ struct Consumer {
     read: BTreeSet<u32>,
 }
 
-pub(crate) fn judge(calm: &Calm, table: &Table, excused: &mut Vec<Excused>) -> Verdict {
-    let (periods, committed) = (quiet_periods(calm), commit_times(table));
+/// `reconnection` and `fetch` are the waits that the clients' own settings add after a fault, and to each record.
+pub(crate) fn judge(
+    calm: &Calm,
+    table: &Table,
+    [reconnection, fetch]: [Duration; 2],
+    excused: &mut Vec<Excused>,
+) -> Verdict {
+    let ledger = Ledger::new(table);
+    let (periods, committed) = (quiet_periods(calm, AFTER_FAULTS + reconnection), commit_times(table, &ledger));
     let mut consumers: BTreeMap<u32, Consumer> = BTreeMap::new();
     let (mut judged, mut broken) = (0_u64, None);
     let mut throttled: Option<Excused> = None;
@@ -65,7 +72,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, excused: &mut Vec<Excused>) -> V
                 let in_vain = &consumer.polls[place(from.max(since))..place(to)];
                 if let [early, .., late] = in_vain
                     && POLLS_MIN + passed <= in_vain.len()
-                    && DELAY_MAX < *late - *early
+                    && DELAY_MAX + fetch < *late - *early
                 {
                     if let Some(quota) = calm.quotas.values().find(|quota| quota.start <= *late && since <= quota.end) {
                         throttled = Some(Excused::new(Excuse::Quota, None, None, quota.start, now));
@@ -81,7 +88,10 @@ pub(crate) fn judge(calm: &Calm, table: &Table, excused: &mut Vec<Excused>) -> V
                 }
             }
         }
-        consumer.polls.push(began);
+        // With `max.poll.records`, a partition waits while the records of others are handed out.
+        if !ledger.client(row).is_pipelined || table.lists(row).next().is_none() {
+            consumer.polls.push(began);
+        }
     }
     let (outcome, detail) = match (broken, &throttled) {
         (Some(why), _) => (crate::Outcome::Broken, why),
@@ -94,10 +104,10 @@ pub(crate) fn judge(calm: &Calm, table: &Table, excused: &mut Vec<Excused>) -> V
 }
 
 /// The periods that are judged, in order.
-fn quiet_periods(calm: &Calm) -> Vec<(Time, Time)> {
+fn quiet_periods(calm: &Calm, after_faults: Duration) -> Vec<(Time, Time)> {
     let mut periods = Vec::new();
     for (from, to) in calm.windows(calm.end()) {
-        let from = if from == Time::ZERO { from } else { from + AFTER_FAULTS };
+        let from = if from == Time::ZERO { from } else { from + after_faults };
         let unrest = &calm.unrest()[calm.unrest().partition_point(|time| *time <= from)..];
         let within = unrest.iter().copied().take_while(|time| *time < to);
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
@@ -107,12 +117,11 @@ fn quiet_periods(calm: &Calm) -> Vec<(Time, Time)> {
 }
 
 /// By record: when it was acknowledged, if consumers could read it from then on.
-fn commit_times(table: &Table) -> Vec<Option<Time>> {
+fn commit_times(table: &Table, ledger: &Ledger<'_>) -> Vec<Option<Time>> {
     let mut times = vec![None; table.records.len()];
     let in_transactions = table.rows().iter().filter(|row| row.kind == Kind::Txn).flat_map(|row| table.sends(row));
     let transactional: BTreeSet<u32> = in_transactions.map(|sent| table.records.key(sent.record)).collect();
     let acknowledged = table.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
-    let ledger = Ledger::new(table);
     for row in acknowledged.filter(|row| ledger.client(row).terms.acks_all) {
         for sent in table.sends(row).iter().filter(|sent| !transactional.contains(&table.records.key(sent.record))) {
             times[sent.record as usize] = row.told.and_then(|completion| completion.time);

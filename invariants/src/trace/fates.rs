@@ -308,10 +308,8 @@ impl Fates {
             let refusing = world.topic_names().get(&id.topic).and_then(|name| self.refusing.get(name));
             periods.extend(refusing.map(|since| *since..FOREVER));
         }
-        periods
-            .iter_mut()
-            .filter(|period| period.end != FOREVER)
-            .for_each(|period| period.end = period.end + TIME_TO_NOTICE);
+        let noticing = TIME_TO_NOTICE + world.orders.configured_duration("client.reconnection.ms").unwrap_or_default();
+        periods.iter_mut().filter(|period| period.end != FOREVER).for_each(|period| period.end = period.end + noticing);
         [periods, first_starts].concat()
     }
 }
