@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! run/        run a scenario and show the result: run, report, compare, inspect, check
-//! campaign/   search many runs for failures, in worker processes: fuzz, explore, why, hunt, shrink
+//! campaign/   search many runs for failures, in worker processes: fuzz, explore, why, hunt, shrink, sweep
 //! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
 //! test        the flags of `trial test`
 //! real        the flags for a real cluster
@@ -16,6 +16,7 @@ pub(crate) mod campaign;
 pub(crate) mod catalogue;
 pub(crate) mod conform;
 pub(crate) mod course;
+pub(crate) mod import;
 pub(crate) mod new;
 pub(crate) mod real;
 pub(crate) mod run;

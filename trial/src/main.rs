@@ -24,6 +24,10 @@ enum Command {
     Test(Box<test::Arguments>),
     /// Run scenarios, with one seed or several
     Run(run::Arguments),
+    /// Print a scenario for your Kafka cluster, from its properties files and its topics
+    Import(commands::import::Arguments),
+    /// Compare what incidents and settings cost the topics and groups of a scenario
+    Sweep(campaign::sweep::Arguments),
     /// Run random scenarios, and shrink those that fail
     Fuzz(Box<campaign::fuzz::Arguments>),
     /// Place a fault at every write, sync and message of a short scenario
@@ -71,7 +75,7 @@ enum Command {
     Bench(bench::Arguments),
     /// Print the JSON Schema of scenario files, for completion in editors
     Schema,
-    /// Run jobs read from standard input (used by fuzz, explore, why, hunt and shrink)
+    /// Run jobs read from standard input (used by fuzz, explore, why, hunt, shrink and sweep)
     #[command(hide = true)]
     Worker,
     /// Print a completion script for a shell
@@ -81,6 +85,7 @@ enum Command {
 /// Each heading of `trial --help`, and the commands below it.
 const TASKS: &[(&str, &[&str])] = &[
     ("Test your application", &["test", "serve", "fault", "heal", "status", "replay", "new"]),
+    ("Ask about your cluster", &["import", "sweep"]),
     ("Run scenarios", &["run", "scenarios", "invariants", "report", "bench"]),
     ("Search for failures", &["fuzz", "explore", "hunt"]),
     ("Understand a failure", &["why", "shrink", "inspect", "compare"]),
@@ -119,6 +124,8 @@ fn main() -> ExitCode {
         None => run::first::first(),
         Some(Command::Test(arguments)) => test::test(arguments),
         Some(Command::Run(arguments)) => run::run(arguments),
+        Some(Command::Import(arguments)) => commands::import::import(arguments),
+        Some(Command::Sweep(arguments)) => campaign::sweep::sweep(arguments),
         Some(Command::Fuzz(arguments)) => campaign::fuzz::fuzz(arguments),
         Some(Command::Explore(arguments)) => campaign::explore::explore(arguments),
         Some(Command::Why(arguments)) => campaign::why::why(arguments),

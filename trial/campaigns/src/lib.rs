@@ -33,6 +33,8 @@ pub mod shard;
 mod shrink;
 mod simulation;
 #[doc(hidden)]
+pub mod sweep;
+#[doc(hidden)]
 pub mod twice;
 #[doc(hidden)]
 pub mod why;

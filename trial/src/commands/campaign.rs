@@ -6,6 +6,7 @@ pub(crate) mod hunt;
 pub(crate) mod interrupt;
 mod progress;
 pub(crate) mod shrink;
+pub(crate) mod sweep;
 pub(crate) mod why;
 
 use std::time::{SystemTime, UNIX_EPOCH};

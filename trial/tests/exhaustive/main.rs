@@ -17,6 +17,7 @@ mod misuse;
 mod new;
 mod one_screen;
 mod outages;
+mod own_cluster;
 mod own_code;
 mod own_faults;
 mod own_requests;

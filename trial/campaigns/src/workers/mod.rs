@@ -4,6 +4,7 @@
 //! fuzz, shrink ── Job ────────▶ trial worker ── RunResult ────▶    one line of JSON each
 //! hunt ────────── BranchJob ──▶ trial worker ── RunResult ────▶
 //! explore, why ── BranchJob ──▶ trial worker ── BranchResult ─▶
+//! sweep ───────── a scenario ─▶ trial worker ── SeedResult ───▶
 //! ```
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
 //! [`Response::Died`].
@@ -23,6 +24,7 @@ use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
+use reports::internal::{SeedResult, Service};
 use runner::{Branch, Finished, Fork, Options, Reason, Runner};
 use rustix::time::{ClockId, clock_gettime};
 use scenarios::{Generator, Happened, Spec};
@@ -62,6 +64,7 @@ enum Request {
     Run(Job),
     Probe(BranchJob),
     Branch(BranchJob),
+    Measure { scenario: String, seed: u64 },
 }
 
 /// A branch of a run, without a trace.
@@ -188,6 +191,11 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
                 let result = RunResult::of(&run_branch(&job)?);
                 serde_json::to_string(&RunResult { cpu: cpu_time().saturating_sub(before), ..result })
             }
+            Request::Measure { scenario, seed } => {
+                let Finished { run, history, .. } = Runner::new(&Spec::parse("the scenario", &scenario)?).run(seed);
+                let (disappointments, service) = (run.disappointments(), Service::of(&run, &history));
+                serde_json::to_string(&SeedResult { seed, disappointments, service, replay: run.replay })
+            }
             Request::Branch(job) => serde_json::to_string(&BranchResult::of(run_branch(&job)?)),
         };
         print(&format!("{}\n", result.into_diagnostic()?));
@@ -246,6 +254,11 @@ impl Worker {
     /// If no process can be started, or its response cannot be parsed.
     pub(crate) fn run(&mut self, job: &Job) -> miette::Result<Response> {
         self.request(&Request::Run(job.clone()))
+    }
+
+    /// Runs the text of a scenario for the figures of its topics and groups.
+    pub(crate) fn measure(&mut self, scenario: &str, seed: u64) -> miette::Result<Response<SeedResult>> {
+        self.request(&Request::Measure { scenario: scenario.into(), seed })
     }
 
     /// Runs a scenario with these bugs. Unlike a job it is not run again for its trace if it fails, so the result lacks

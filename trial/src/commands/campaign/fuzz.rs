@@ -44,8 +44,8 @@ pub(crate) struct Arguments {
     /// The number of processes [default: one per CPU; with --on, one cluster at a time]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
-    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk, steady (two days) or users
-    /// (risky settings)
+    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk, steady (two days), users
+    /// (risky settings) or incidents (racks, and Kafka's defaults and client properties)
     #[arg(long, value_name = "P", default_value = "standard", value_parser = parse_profile)]
     profile: Generator,
     /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. An interrupted campaign resumes when it
