@@ -11,6 +11,7 @@ use toml::de::DeTable;
 use toml::{Table, Value};
 
 use crate::cluster::{Cluster, ConfigValue, FlushPolicy};
+use crate::error::Mistake;
 use crate::nested::ConfigTable;
 use crate::spec::Spec;
 
@@ -84,4 +85,26 @@ pub(crate) fn set_defaults(config: &mut Config, brokers: u32) {
     config.shares.heartbeat_interval = usual.shares.heartbeat_interval;
     config.topic_defaults.added.streams = usual.topic_defaults.added.streams;
     config.topic_defaults.added.has_fast_failure_detection = false;
+}
+
+/// Refuses the flush settings that mean something else to Trial's broker than to Kafka.
+pub(crate) fn check_flush(cluster: &Cluster, name: &str, value: &ConfigValue) -> Result<(), Mistake> {
+    let applies = cluster.is_like_kafka() && cluster.flush_policy == FlushPolicy::Os;
+    match unpredictable_flush(name, &value.to_string()).filter(|_| applies) {
+        Some(why) => Err(Mistake::new(format!("like = \"kafka\" cannot predict {name}"), format!("remove it: {why}"))),
+        None => Ok(()),
+    }
+}
+
+/// What to know about such a setting.
+pub(crate) fn unpredictable_flush(name: &str, value: &str) -> Option<&'static str> {
+    match name {
+        "flush.ms" | "log.flush.interval.ms" if value != i64::MAX.to_string() => Some(
+            "Kafka applies it only with log.flush.scheduler.interval.ms, and a power loss still takes the last interval",
+        ),
+        "flush.messages" if value == "1" => {
+            Some("responses wait for syncs only with log.flush.interval.messages = 1 for the whole cluster")
+        }
+        _ => None,
+    }
 }

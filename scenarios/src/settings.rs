@@ -11,6 +11,7 @@ use crate::check::{Checked, wrong};
 use crate::cluster::{ConfigValue, configure};
 use crate::error::Mistake;
 use crate::fault::{FaultKind, NodeFault, OperatorFault, Reconfigure, Roll};
+use crate::like::check_flush;
 use crate::nested::TopicKeys;
 use crate::parse::is_stated;
 use crate::scenario::Scenario;
@@ -26,6 +27,9 @@ const TOPIC_DEFAULTS: [&str; 3] = ["num.partitions", "default.replication.factor
 /// reports invalid values there.
 pub(crate) fn inherit(scenario: &mut Spec, file: &DeTable<'_>) -> Checked {
     let Spec { base: Scenario { cluster, topics, changes, .. }, nested, .. } = scenario;
+    for (name, value) in &cluster.config {
+        check_flush(cluster, name, value).map_err(|mistake| (path!["cluster", "config", name.as_str()], mistake))?;
+    }
     for (place, topic) in topics.iter_mut().enumerate() {
         let is_own = |key| is_stated(file, "topics", place, key);
         let [mut partitions, mut replicas, mut in_sync] = TOPIC_DEFAULTS
@@ -38,6 +42,7 @@ pub(crate) fn inherit(scenario: &mut Spec, file: &DeTable<'_>) -> Checked {
             let mut settings = BTreeMap::new();
             for (name, value) in std::mem::take(config) {
                 check_topic_setting(&name, &value).map_err(|mistake| (here(&name), mistake))?;
+                check_flush(cluster, &name, &value).map_err(|mistake| (here(&name), mistake))?;
                 settings.insert(name, value.to_string().trim().to_owned());
             }
             if let Some(value) = settings.remove(IN_SYNC_MIN) {

@@ -79,3 +79,23 @@ fn a_large_cluster_keeps_its_one_badly_placed_partition() {
     });
     assert_eq!(Vec::from_iter(placed.filter(|(_, racks)| racks.len() < 3)), [("t1256", ["b"].into())]);
 }
+
+#[test]
+fn a_legal_file_is_translated_or_gets_a_note() {
+    let offsets = "Topic: __consumer_offsets PartitionCount: 1 Configs: min.insync.replicas=2
+        Topic: __consumer_offsets Partition: 0 Replicas: 1,4,2 Isr: 1,4,2";
+    for (text, expected) in [
+        ("spring.kafka.producer.batch-size=32KB", "\"batch.size\" = 32768"),
+        ("spring.kafka.producer.properties[linger.ms]=50", "\"linger.ms\" = 50"),
+        ("spring.kafka.consumer.fetchMaxWait=2s", "\"enable.auto.commit\" = false, \"fetch.max.wait.ms\" = 2000"),
+        ("auto.offset.reset=none", "CHECK: the value of auto.offset.reset at file1:1 is not simulated"),
+        ("message.timeout.ms=5000", "\"request.timeout.ms\" = 4995"),
+        ("group.max.session.timeout.ms=30000", "{ \"session.timeout.ms\" = 30000 }"),
+        ("log.flush.interval.ms=1000", "CHECK: log.flush.interval.ms is left out"),
+        ("node.id=0\nbroker.rack=a", "brokers 1 to 7 are your 0, 1,"),
+        (offsets, "CHECK: __consumer_offsets has too few in-sync replicas without rack a,"),
+    ] {
+        let scenario = import(&[text.as_bytes()], 6).unwrap();
+        assert!(scenario.contains(expected), "{scenario}");
+    }
+}

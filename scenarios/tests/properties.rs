@@ -64,6 +64,8 @@ fn a_mistake_is_refused_with_its_line_and_a_remedy() {
         ("producers.0.config.max.in.flight.requests.per.connection=6", 5, "enable.idempotence"),
         ("producers.0.acks=1; producers.0.config.acks=all", 5, "only one"),
         ("cluster.like=kafka; consumers.0.config.session.timeout.ms=4000", 6, "group.min.session.timeout.ms"),
+        ("cluster.like=kafka; topics.0.config.flush.ms=1000", 4, "log.flush.scheduler.interval.ms"),
+        ("cluster.like=kafka; topics.0.config.flush.messages=1", 4, "for the whole cluster"),
         ("topics.0.config.retension.ms=1", 4, "retention.ms"),
         ("topics.0.assignment=[[1, 2], [3, 3]]", 4, "correct the list"),
         ("cluster.rack_latency=1s", 3, "slow ="),

@@ -6,9 +6,12 @@ use config::keys::Key;
 
 use super::Input;
 use super::properties::ServerFile;
+use super::reduce::INTERNAL;
+use super::topology::Topology;
 use crate::cluster::{Cluster, ConfigValue};
+use crate::like::unpredictable_flush;
 use crate::nested::ConfigTable;
-use crate::settings::topic_settings;
+use crate::settings::{IN_SYNC_MIN, topic_settings};
 
 const OFFSETS_FACTOR: &str = "offsets.topic.replication.factor";
 
@@ -32,6 +35,12 @@ pub(super) fn shared(input: &mut Input<'_>) -> ConfigTable {
             input.notes.push(format!("CHECK: {name} is left out, because only controllers use it and theirs lack it."));
             continue;
         };
+        let lacks_it = |server: &&ServerFile<'_>| server.is_controller && !server.config.contains_key(name);
+        if let Some(other) = input.servers.iter().find(lacks_it).filter(|_| name.starts_with("unclean.")) {
+            input
+                .notes
+                .push(format!("CHECK: {} lacks {name}, and on Kafka the controller's value counts.", other.name));
+        }
         let of = |server: &ServerFile<'_>| server.config.get(name).cloned().or_else(|| default(name));
         if let Some(other) = servers.iter().find(|server| of(server) != of(first)) {
             input.notes.push(format!("CHECK: {name} differs in {}. All nodes get that of {}.", other.name, first.name));
@@ -55,5 +64,35 @@ pub(super) fn shared(input: &mut Input<'_>) -> ConfigTable {
     for topic in input.topics.values_mut() {
         topic.settings.retain(|name, value| inherited.get(name.as_str()) != Some(value));
     }
+    for table in input.topics.values_mut().map(|topic| &mut topic.settings).chain([&mut config]) {
+        table.retain(|name, value| {
+            let why = unpredictable_flush(name, &value.to_string());
+            input.notes.extend(why.map(|why| format!("CHECK: {name} is left out: {why}.")));
+            why.is_none()
+        });
+    }
     config
+}
+
+/// A scenario cannot place or configure internal topics, so their weaknesses get a note.
+pub(super) fn check_internal_topics(input: &mut Input<'_>, topology: &Topology, config: &ConfigTable) {
+    for (name, topic) in input.topics.iter().filter(|(name, _)| INTERNAL.contains(&name.as_str())) {
+        let least = topic.settings.get(IN_SYNC_MIN).or(config.get(IN_SYNC_MIN));
+        let least: usize = least.and_then(|least| least.to_string().parse().ok()).unwrap_or(1);
+        let mut causes = BTreeSet::new();
+        for replicas in topic.partitions.values() {
+            let racks = || replicas.iter().filter_map(|broker| topology.rack(*broker));
+            let is_needed = |rack: &&str| racks().filter(|other| other != rack).count() < least;
+            match replicas.len() <= least {
+                true => causes.extend(["any of its brokers".to_owned()]),
+                false => causes.extend(racks().filter(is_needed).map(|rack| format!("rack {rack}"))),
+            }
+        }
+        input.notes.extend(causes.iter().map(|cause| {
+            format!(
+                "CHECK: {name} has too few in-sync replicas without {cause}, so commits then fail on your cluster. A \
+                 simulation may miss that: it does not copy this topic's placement and settings."
+            )
+        }));
+    }
 }

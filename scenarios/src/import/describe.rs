@@ -8,11 +8,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ImportError, Line};
+use super::{ImportError, Input, Line, some_of};
 use crate::check::{BROKERS_MAX, is_topic_name};
 use crate::cluster::ConfigValue;
 use crate::nested::ConfigTable;
-use crate::settings::check_topic_setting;
+use crate::settings::{check_topic_setting, topic_settings};
 
 /// Those that decide what a failure costs.
 const SETTINGS: [&str; 8] = [
@@ -45,7 +45,8 @@ pub(super) fn is_in(text: &str) -> bool {
         .any(|line| !line.trim_start().starts_with('#') && line.contains("Topic:") && line.contains("Partition"))
 }
 
-pub(super) fn read<'a>(file: &'a str, text: &str, topics: &mut Topics<'a>) -> Result<(), ImportError> {
+pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Result<(), ImportError> {
+    let Input { topics, notes, .. } = input;
     let (mut checked, mut follows_header) = (BTreeSet::new(), false);
     for (number, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.trim().is_empty()) {
         let line = Line(file, number);
@@ -88,6 +89,10 @@ pub(super) fn read<'a>(file: &'a str, text: &str, topics: &mut Topics<'a>) -> Re
             return Err(line.error(format!("partition {index} of {name} is repeated, or beyond its count"), SAVE_IT));
         }
     }
+    let known = topic_settings().map(|(name, _)| name).chain(["remote.storage.enable"]);
+    let unused = known.filter(|name| checked.contains(&((*name).into(), String::new())));
+    let unused = some_of(unused.collect::<BTreeSet<_>>(), usize::MAX);
+    notes.extend((!unused.is_empty()).then(|| format!("Not used from {file}: {unused}.")));
     Ok(())
 }
 
@@ -108,7 +113,7 @@ fn brokers(line: &str, label: &str) -> Option<Vec<u32>> {
     field(line, label)?.split(',').take(4 * BROKERS_MAX as usize).map(|id| id.parse().ok()).collect()
 }
 
-/// `checked` has the pairs that are known to be valid, because most topics repeat them.
+/// `checked` has the pairs that are known to be valid, because most topics repeat them, and the unused names.
 fn settings(line: Line<'_>, text: &str, checked: &mut BTreeSet<(String, String)>) -> Result<ConfigTable, ImportError> {
     let list = text.split_once("Configs:").map_or("", |(_, list)| list);
     let mut pairs: Vec<(&str, String)> = Vec::new();
@@ -121,7 +126,11 @@ fn settings(line: Line<'_>, text: &str, checked: &mut BTreeSet<(String, String)>
         }
     }
     let mut settings = ConfigTable::new();
-    for (name, text) in pairs.into_iter().filter(|(name, _)| SETTINGS.contains(name)) {
+    for (name, text) in pairs {
+        if !SETTINGS.contains(&name) {
+            checked.insert((name.into(), String::new()));
+            continue;
+        }
         let value = ConfigValue::of_text(&text);
         if checked.insert((name.into(), text)) && check_topic_setting(name, &value).is_err() {
             return Err(line.error(format!("the value of {name} is not valid"), SAVE_IT));

@@ -11,6 +11,7 @@ mod configuration;
 mod describe;
 mod properties;
 mod reduce;
+mod spring;
 mod topology;
 mod write;
 
@@ -84,7 +85,7 @@ pub fn import(files: &[(String, Vec<u8>)], racks: &BTreeMap<u32, String>) -> Res
         }
         let text = config::decode(bytes).map_err(unreadable)?;
         if describe::is_in(&text) {
-            describe::read(name, &text, &mut input.topics)?;
+            describe::read(name, &text, &mut input)?;
         } else if config::FILE_BYTES_MAX < text.len() {
             return Err(unreadable("it describes no topic, and is too large for properties"));
         } else {
@@ -94,6 +95,7 @@ pub fn import(files: &[(String, Vec<u8>)], racks: &BTreeMap<u32, String>) -> Res
     describe::check_complete(&input.topics)?;
     let topology = Topology::new(&mut input, racks)?;
     let config = configuration::shared(&mut input);
+    configuration::check_internal_topics(&mut input, &topology, &config);
     let reduced = reduce::reduce(&mut input, topology)?;
     write::scenario(input, reduced, config)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::keys::Key;
 use config::{Config, Severity, canonical_name};
 
-use super::{ImportError, Input, Line, some_of};
+use super::{ImportError, Input, Line, some_of, spring};
 use crate::cluster::{ConfigValue, configure};
 use crate::nested::ConfigTable;
 use crate::properties::{Client, Form};
@@ -101,9 +101,14 @@ pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Resu
     // A password on a line of its own looks like a key.
     let is_plain =
         |name: &str| name.contains('.') && name.bytes().all(|byte| byte.is_ascii_lowercase() || b".-_".contains(&byte));
-    let unused = entries.iter().filter(|(name, _)| !is_in(IDENTITY, name)).map(|(name, (Line(_, line), value))| {
-        if is_plain(name) && !value.is_empty() { name.clone() } else { format!("line {line}") }
-    });
+    let mut unused = Vec::from_iter(entries.iter().filter(|(name, _)| !is_in(IDENTITY, name) || *name == "log.dirs"));
+    unused.sort_by_key(|(_, (Line(_, line), _))| *line);
+    let unused =
+        unused.into_iter().map(
+            |(name, (Line(_, line), value))| {
+                if is_plain(name) && !value.is_empty() { name.clone() } else { format!("line {line}") }
+            },
+        );
     let unused = some_of(unused, NAMED_MAX);
     // The files of a cluster's brokers have the same keys.
     if !unused.is_empty() && !input.notes.iter().any(|note| note.ends_with(&format!(": {unused}."))) {
@@ -155,6 +160,10 @@ fn is_placeholder(name: &str, Line(file, line): Line<'_>, value: &str, notes: &m
     is_it
 }
 
+fn not_simulated(name: &str, Line(file, line): Line<'_>) -> String {
+    format!("CHECK: the value of {name} at {file}:{line} is not simulated, so the default is used.")
+}
+
 /// Removes the entries that it copies.
 fn server<'a>(
     file: &'a str,
@@ -176,6 +185,10 @@ fn server<'a>(
             .iter()
             .any(|problem| problem.severity == Severity::Error)
         {
+            if name == "replica.selector.class" {
+                notes.push(not_simulated(&name, line));
+                continue;
+            }
             return Err(invalid(&line, &name));
         }
         config.insert(name, value);
@@ -220,7 +233,7 @@ fn is_name(text: &str) -> bool {
 
 /// Java's name, without the prefixes of Kafka Connect, Kafka Streams and Spring Boot. None if it is for the other kind.
 fn client_name(client: Client, name: &str) -> Option<String> {
-    let of_spring = name.strip_prefix("spring.kafka.").map(|rest| rest.replace('-', ".").replace("properties.", ""));
+    let of_spring = spring::name(name);
     let name = match of_spring.as_deref().unwrap_or(name) {
         name if let Some(rest) = name.strip_prefix("producer.") => (client == Client::Producer).then_some(rest)?,
         name if let Some(rest) = name.strip_prefix("consumer.") => (client == Client::Consumer).then_some(rest)?,
@@ -237,9 +250,15 @@ fn client_file<'a>(
 ) -> Result<ClientFile<'a>, ImportError> {
     let mut read = ClientFile { name: file, client, config: ConfigTable::new(), lines: BTreeMap::new() };
     // A key with a prefix overrides one without.
-    let mut entries: Vec<_> = entries.iter().filter(|(_, (_, text))| !text.is_empty()).collect();
+    let mut entries: Vec<_> = entries.iter().filter(|(_, (_, text))| !["", "null"].contains(&text.as_str())).collect();
     entries.sort_by_key(|(name, _)| name.len());
+    // Spring's listeners commit after they have processed the records of a poll.
+    if client == Client::Consumer && entries.iter().any(|(name, _)| name.starts_with(spring::PREFIX)) {
+        read.config.insert("enable.auto.commit".into(), ConfigValue::of_text("false"));
+    }
+    let is_librdkafka = entries.iter().any(|(name, _)| ALIASES.iter().any(|(alias, _)| name == alias));
     for (name, (line, text)) in entries {
+        let number = spring::number(text).filter(|_| name.starts_with(spring::PREFIX));
         let Some(name) = client_name(client, name) else { continue };
         let Some(&(name, default, form)) = client.property(&name) else {
             let typo = |meant| format!("CHECK: Kafka ignores {file}:{}. Did you mean {meant}?", line.1);
@@ -254,10 +273,35 @@ fn client_file<'a>(
         if matches!(form, Form::Name) && !is_name(text) {
             return Err(line.error(format!("{name} is not a plain name"), "remove quotes, or a comment after it"));
         }
-        let value = form.read(name, text).map_err(|mistake| line.mistake(mistake))?;
+        let text = number.as_deref().filter(|_| matches!(form, Form::Number(..))).unwrap_or(text);
+        let value = match form.read(name, text) {
+            // Kafka has more policies, and takes any class.
+            Err(_) if name == "auto.offset.reset" || matches!(form, Form::Assignors) => {
+                notes.push(not_simulated(name, *line));
+                continue;
+            }
+            value => value.map_err(|mistake| line.mistake(mistake))?,
+        };
         read.lines.insert(name, *line);
         read.config.remove(name);
         read.config.extend((value != default).then(|| (name.into(), ConfigValue::of_text(&value))));
     }
+    if is_librdkafka {
+        notes
+            .push(format!("CHECK: {file} is for librdkafka, but it gets the defaults and behaviour of a Java client."));
+        fit_request_timeout(&mut read.config);
+    }
     Ok(read)
+}
+
+/// librdkafka shortens a request's timeout to that of its records. Java refuses to start.
+fn fit_request_timeout(config: &mut ConfigTable) {
+    let number = |name| {
+        let default = Client::Producer.property(name).map(|(_, default, _)| (*default).to_owned());
+        config.get(name).map(ToString::to_string).or(default).and_then(|text| text.parse::<i64>().ok()).unwrap_or(0)
+    };
+    let room = number("delivery.timeout.ms") - number("linger.ms");
+    if config.contains_key("delivery.timeout.ms") && (1..number("request.timeout.ms")).contains(&room) {
+        config.insert("request.timeout.ms".into(), ConfigValue::Number(room));
+    }
 }

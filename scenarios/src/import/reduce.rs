@@ -17,14 +17,18 @@ const PARTITIONS_WANTED: usize = 120;
 const TOPICS_WANTED: usize = 12;
 const BROKERS_WANTED: usize = 6;
 
-/// Topics that differ only in these are merged, because a run is too short to tell them apart.
+/// Topics that differ only in these are merged, because a run is too short to tell them apart, unless their
+/// `retention.ms` is below [`SHORT_RETENTION_MS`].
 const RETENTION: [&str; 3] = ["retention.ms", "retention.bytes", "segment.ms"];
+const SHORT_RETENTION_MS: i64 = 3_600_000;
 
-const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+pub(super) const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 pub(super) struct Reduced {
     pub(super) topology: Topology,
     pub(super) topics: Vec<Topic>,
+    /// The number of brokers before the reduction.
+    pub(super) brokers: usize,
 }
 
 pub(super) struct Topic {
@@ -37,7 +41,7 @@ pub(super) struct Topic {
 }
 
 pub(super) fn reduce(input: &mut Input<'_>, topology: Topology) -> Result<Reduced, ImportError> {
-    let mut cluster = Reduced { topics: topics(input), topology };
+    let mut cluster = Reduced { topics: topics(input), brokers: topology.brokers.len(), topology };
     let before = cluster.size();
     let mut how = "one partition of each placement (leader and followers)";
     if cluster.is_large() {
@@ -128,7 +132,9 @@ impl Reduced {
             let settings = topic.settings.iter().filter(|(name, _)| !RETENTION.contains(&name.as_str()));
             let settings: Vec<String> = settings.map(|(name, value)| format!("{name}={value}")).collect();
             let crowded = topic.assignment.iter().flat_map(|replicas| self.per_rack(replicas).into_values()).max();
-            let class = (topic.assignment[0].len(), settings, crowded);
+            let is_short =
+                matches!(topic.settings.get("retention.ms"), Some(ConfigValue::Number(0..SHORT_RETENTION_MS)));
+            let class = (topic.assignment[0].len(), settings, crowded, is_short);
             let Some(first) = merged.get_mut(&class) else {
                 merged.insert(class, topic);
                 continue;

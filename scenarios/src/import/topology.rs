@@ -35,6 +35,10 @@ impl Topology {
         let mut brokers: BTreeSet<u32> =
             topics.values().flat_map(|topic| topic.partitions.values().flatten().copied()).collect();
         brokers.extend(servers.iter().filter(|server| server.is_broker).filter_map(|server| server.id));
+        let unknown = some_of(given_racks.keys().filter(|id| !voters.contains(id) && !brokers.contains(id)), 8);
+        if !unknown.is_empty() && !topics.is_empty() {
+            notes.push(format!("CHECK: only --rack names these ids, so they are brokers without replicas: {unknown}."));
+        }
         brokers.extend(given_racks.keys().filter(|id| !voters.contains(id)));
         let is_combined =
             servers.iter().any(|server| server.is_broker && server.is_controller) || !voters.is_disjoint(&brokers);
@@ -69,12 +73,18 @@ impl Topology {
             );
         } else if quorum_size == 0 {
             notes.push(format!("CHECK: no file names the controllers, so {USUAL_COUNT} are assumed."));
+        } else if servers.iter().all(|server| server.voters.is_empty() && server.quorum_size == 0) {
+            notes.push(format!("CHECK: no file lists the controllers, so only the {quorum_size} with a file count."));
         }
         let quorum_size = if quorum_size == 0 { USUAL_COUNT } else { quorum_size };
 
         let mut racks: BTreeMap<u32, String> =
             servers.iter().filter_map(|server| server.id.zip(server.rack.clone())).collect();
-        racks.extend(given_racks.clone());
+        for (id, rack) in given_racks {
+            if racks.insert(*id, rack.clone()).is_some_and(|own| own != *rack) {
+                notes.push(format!("CHECK: --rack overrides the broker.rack of node {id}."));
+            }
+        }
         let unplaced = some_of(brokers.iter().filter(|id| !racks.contains_key(id)), 8);
         if !unplaced.is_empty() && (!racks.is_empty() || servers.iter().any(|server| server.rack.is_some())) {
             racks.clear();

@@ -34,17 +34,19 @@ pub(super) fn scenario(
 ) -> Result<String, ImportError> {
     for client in Client::ALL {
         if input.clients.iter().all(|file| file.client != client) {
-            let (config, lines) = Default::default();
-            input.clients.push(ClientFile { name: "Kafka's defaults", client, config, lines });
+            let config = allowed_session(&config).filter(|_| client == Client::Consumer).into_iter().collect();
+            input.clients.push(ClientFile { name: "Kafka's defaults", client, config, lines: BTreeMap::new() });
         }
     }
     let mut writer = Writer { notes: std::mem::take(&mut input.notes), ..Writer::default() };
-    writer.key("title", "An imported cluster");
+    writer.key("title", title(&cluster));
     writer.key("teaches", "What each incident costs its topics and groups.");
     let racks = writer.cluster(&cluster.topology);
     for (name, value) in &mut config {
-        if let (true, ConfigValue::Number(factor)) = (name.ends_with("replication.factor"), value) {
-            *factor = (*factor).min(cluster.topology.brokers.len() as i64);
+        let brokers = cluster.topology.brokers.len() as i64;
+        if name.ends_with("replication.factor") && matches!(value, ConfigValue::Number(factor) if brokers < *factor) {
+            *value = ConfigValue::Number(brokers);
+            writer.notes.push(format!("CHECK: {name} is lowered to the number of brokers."));
         }
     }
     if !config.is_empty() {
@@ -57,12 +59,35 @@ pub(super) fn scenario(
     }
     cluster.topics.iter().for_each(|topic| writer.topic(topic, &cluster.topology, &config));
     writer.lines.push(String::new());
-    writer.comment("The files do not say who uses which topic, how fast, or in which rack. Adjust the clients below.");
+    writer.comment(
+        "The files do not say who uses which topic, how fast, with how many members or in which rack: adjust these.",
+    );
     let of = |client| input.clients.iter().filter(move |file| file.client == client);
     of(Client::Producer).for_each(|file| writer.producers(file, &cluster, &config));
-    let mut groups = BTreeSet::new();
+    let mut groups = BTreeMap::new();
     of(Client::Consumer).for_each(|file| writer.consumers(file, &cluster, &racks, &mut groups));
     writer.finish()
+}
+
+/// Every result shows the title, so it says how to read the numbers of brokers.
+fn title(Reduced { topology, brokers: before, .. }: &Reduced) -> String {
+    let (ids, count) = (&topology.brokers, topology.brokers.len());
+    if count < *before {
+        format!("An imported cluster, whose {count} brokers stand for your {before}")
+    } else if ids.iter().copied().eq(1..=count as u32) {
+        "An imported cluster".into()
+    } else {
+        format!("An imported cluster, whose brokers 1 to {count} are your {}", some_of(ids, count))
+    }
+}
+
+/// What a consumer needs if the brokers refuse Kafka's default session timeout.
+fn allowed_session(config: &ConfigTable) -> Option<(String, ConfigValue)> {
+    let limit = match (config.get("group.min.session.timeout.ms"), config.get("group.max.session.timeout.ms")) {
+        (Some(limit @ ConfigValue::Number(45_001..)), _) | (_, Some(limit @ ConfigValue::Number(..45_000))) => limit,
+        _ => return None,
+    };
+    Some(("session.timeout.ms".into(), limit.clone()))
 }
 
 fn value(value: impl Serialize) -> String {
@@ -75,9 +100,6 @@ impl<'a> Writer<'a> {
         let Topology { brokers, combined, controllers, .. } = topology;
         self.table("[cluster]");
         self.key("like", "kafka");
-        if !brokers.iter().copied().eq(1..=brokers.len() as u32) {
-            self.comment(&format!("Brokers 1 to {} are your {}.", brokers.len(), some_of(brokers, brokers.len())));
-        }
         self.key("brokers", brokers.len());
         if !controllers.is_empty() {
             self.key("controllers", controllers.len());
@@ -150,7 +172,7 @@ impl<'a> Writer<'a> {
         file: &'a ClientFile<'a>,
         cluster: &Reduced,
         racks: &[&str],
-        groups: &mut BTreeSet<String>,
+        groups: &mut BTreeMap<String, bool>,
     ) {
         let mut config = file.config.clone();
         let group = config.remove("group.id").map_or(format!("group-{}", groups.len() + 1), |group| group.to_string());
@@ -167,7 +189,11 @@ impl<'a> Writer<'a> {
             None => {}
         }
         self.client_config(file, &config);
-        if groups.insert(group.clone()) {
+        if let Some(first) = groups.get(&group) {
+            let note = format!("CHECK: only some files of group {group} have a group.instance.id. The first decides.");
+            self.notes.extend((*first != is_static).then_some(note));
+        } else {
+            groups.insert(group.clone(), is_static);
             self.table("[[groups]]");
             self.key("name", group);
             self.key("static_members", is_static);
