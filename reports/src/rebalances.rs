@@ -156,7 +156,7 @@ impl<'a> Group<'a> {
         if let Some(((joined, _), last)) = joining.zip(self.all.last())
             && !member.is_static
             && last.first_assigned < joined
-            && generation < last.generation + i32::from(member.next == 0)
+            && generation < last.generation + i32::from(member.next == 0 || member.next == self.all.len())
         {
             self.by_generation.clear();
         }

@@ -17,6 +17,9 @@ use crate::run::Run;
 /// Ends the workload in the trace.
 const WORKLOAD_ENDS: &str = "the workload ends";
 
+/// Times are only as precise as the gap between two records of a partition.
+const RECORD_GAP_MAX: Duration = Duration::from_secs(4);
+
 /// A figure of a topic or a group, in the order in which tables show them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -225,10 +228,34 @@ fn caveats(run: &Run) -> Vec<String> {
         .position(|entry| matches!(&entry.what, What::Note { text } if text.starts_with(WORKLOAD_ENDS)));
     let (cluster, faults) = (&run.scenario.cluster, || run.scenario.faults.iter().map(|fault| fault.kind.key()));
     let is_done = |entry: &evidence::Entry| entry.what == What::Operator(evidence::OperatorStep::Done);
+    let stops_producer = |entry: &evidence::Entry| {
+        matches!(entry.what, What::NodeCrashed | What::PowerLost) && entry.node.0.starts_with("producer")
+    };
+    let is_cut = |fault: &scenarios::Fault| match (fault.when, fault.lasts) {
+        (scenarios::When::At(at), Some(lasts)) => run.scenario.length() < at.from + lasts.from,
+        _ => false,
+    };
+    let is_sparse = |producer: &scenarios::Producer| {
+        let partitions = run.scenario.topic(&producer.topic).map_or(1, |topic| topic.partitions);
+        RECORD_GAP_MAX < producer.rate.interval().saturating_mul(partitions)
+    };
+    let is_prediction = cluster.is_like_kafka();
     let caveats = [
         (
-            run.excuses().contains(&evidence::Excuse::NotSynced),
-            "a power loss here takes a random part of what is not synced; on Linux, expect up to the last 30 s",
+            is_prediction && run.excuses().contains(&evidence::Excuse::NotSynced),
+            "a power loss here takes all that is not synced; on Linux, expect up to the last 30 s",
+        ),
+        (
+            is_prediction && run.entries.iter().any(stops_producer),
+            "a producer was down, which does not count as time without writes",
+        ),
+        (
+            is_prediction && run.scenario.producers.iter().any(is_sparse),
+            "a partition gets so few records that an outage may fall between them: raise `rate`",
+        ),
+        (
+            is_prediction && run.scenario.faults.iter().any(is_cut),
+            "a fault ended early, with the workload: raise `duration`",
         ),
         (
             faults().any(|key| key == "roll") && end.is_some_and(|end| run.entries[end..].iter().any(is_done)),

@@ -164,8 +164,9 @@ impl Sweep {
 
     /// The replay commands, then the table, so that it stays on the screen.
     pub fn text(&self) -> String {
-        let mut text = format!("{}\n\nTo replay the worst seed of a row:\n", self.title);
+        let mut text = "To replay the worst seed of a row:\n".to_owned();
         (1..).zip(&self.cells).for_each(|(number, cell)| _ = writeln!(text, "{number:>3}  {}", cell.replay));
+        let _ = writeln!(text, "\n{}", self.title);
         let (columns, _) = self.columns();
         let short = |key: &String| key.rsplit("config.").next().unwrap_or(key).replace('"', "");
         let head = self.keys.iter().map(short).chain(columns.iter().map(|figure| figure.label().into())).collect();
@@ -193,6 +194,8 @@ impl Sweep {
         for (number, cell) in (1..).zip(&self.cells) {
             cell.remarks().into_iter().for_each(|remark| rows.entry(remark).or_default().push(format!("{number}")));
         }
+        let mut rows = Vec::from_iter(rows);
+        rows.sort_by_key(|(_, rows)| rows[0].parse::<usize>().ok());
         let line = |(remark, rows): (String, Vec<String>)| {
             format!("{} {}: {remark}.", if rows.len() == 1 { "Row" } else { "Rows" }, rows.join(", "))
         };

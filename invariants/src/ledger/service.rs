@@ -12,6 +12,9 @@ use super::figures::{Counter, has_succeeded};
 use super::{Figures, Wait, period};
 use crate::history::{Case, judge};
 
+/// How long a new group needs for its first fetches.
+const CATCH_UP: Duration = Duration::from_secs(1);
+
 /// What the producers of one topic got.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -178,7 +181,7 @@ struct Delays {
 }
 
 impl Delays {
-    /// Adds the records of one partition that were sent in `period`.
+    /// Adds the records of one partition that were waiting in `period`.
     fn add(
         &mut self,
         records: &[Written],
@@ -192,12 +195,15 @@ impl Delays {
         let mut passed = period.end;
         for one in records.iter().rev() {
             passed = read_at(one).unwrap_or(passed);
-            if !is_workload[one.record as usize] || !period.contains(&one.sent) {
+            // What was written while the group formed counts only if it is still waiting afterwards.
+            let is_first_backlog = one.sent < period.start && passed < period.start + CATCH_UP;
+            if !is_workload[one.record as usize] || period.end <= one.sent || is_first_backlog {
                 continue;
             }
+            let sent = one.sent.max(period.start);
             let previous = reads.range(..passed).next_back().copied().unwrap_or_default();
-            self.without_reads = self.without_reads.max(passed.since(one.sent.max(previous)));
-            self.latencies.extend(read_at(one).map(|at| at.since(one.sent)));
+            self.without_reads = self.without_reads.max(passed.since(sent.max(previous)));
+            self.latencies.extend(read_at(one).map(|at| at.since(sent)));
             if let Some(acknowledged) = one.acknowledged.filter(|at| *at < passed && !one.is_lost) {
                 self.lag.extend([(acknowledged, 1), (passed, -1)]);
             }

@@ -156,3 +156,27 @@ fn the_example_of_the_manual_finds_its_badly_placed_partition() {
     assert_eq!(above("/topics/payments/without_writes_ms", 50_000), ["rack b loses power"]);
     assert_eq!(above("/figures/lost", 0), ["all nodes lose power"]);
 }
+
+#[test]
+fn a_group_that_never_gets_past_its_first_records_is_without_reads() {
+    let stuck =
+        "consumers.0.config={ 'max.poll.interval.ms' = 5000, 'max.poll.records' = 2, 'enable.auto.commit' = false }";
+    assert_figure(&service(&[], &[stuck, "consumers.0.works=8s"]), WithoutReadsMs, 30_000..);
+}
+
+#[test]
+fn a_power_loss_of_all_nodes_takes_all_unsynced_records_and_the_group_forms_again() {
+    let service = service(&["power_loss = 'all nodes', for = '5s'"], &[]);
+    assert_figure(&service, Lost, 12 * 12 - 2..=12 * 12);
+    assert_figure(&service, Rebalances, 1..);
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the operator's files")]
+fn a_sweep_lets_a_fault_last_as_long_as_it_says() {
+    let home = tempfile::tempdir().unwrap();
+    let text = format!("{CLUSTER}\nfaults = [{{ at = '10s', crash = 'all brokers', for = '1s' }}]");
+    std::fs::write(home.path().join("t.toml"), text).unwrap();
+    let sweep = json(home.path(), "sweep t.toml --seeds 1 --vary faults.0.for=70s", 0);
+    assert!(70_000 < sweep["cells"][0]["figures"]["without_writes_ms"]["worst"].as_u64().unwrap());
+}

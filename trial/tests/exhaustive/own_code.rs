@@ -218,7 +218,7 @@ fn an_impossible_fault_of_an_application_is_refused() {
         ("crash = 'application biling'", "there is no application biling"),
         ("crash = 'application billing.2'", "there is no application billing.2"),
         ("bit_rot = { of = 'application billing' }", "needs the log directories"),
-        ("roll = { of = 'application billing' }", "not a broker"),
+        ("roll = { of = 'application biling' }", "there is no application biling"),
     ] {
         let error = parse(&format!("faults = [{{ at = '1s', {fault} }}]")).unwrap_err();
         assert!(error.message().contains(message), "{error}");

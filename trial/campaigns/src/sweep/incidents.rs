@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::{Setting, Span, Spec};
+use scenarios::{Setting, Span, Spec, When};
 
 /// Groups have formed by then.
 const WARM_UP: Duration = Duration::from_secs(10);
@@ -19,9 +19,7 @@ pub(super) fn of(scenario: &Spec) -> Vec<(String, Vec<Setting>)> {
     let at = WARM_UP + scenario.workloads().filter_map(|workload| Some(workload.starts?.to)).max().unwrap_or_default();
     let incident = |name: &str, kind: &str, lasts: Duration, whole: Duration| {
         let fault = format!("faults=[{{ at = \"{}\", {kind}, for = \"{}\" }}]", Span(at), Span(lasts));
-        let settings = std::iter::once(fault).chain(lasting(scenario, at + whole + RECOVERY));
-        let parsed = settings.map(|text| text.parse().unwrap_or_else(|error| unreachable!("{text}: {error}")));
-        (name.to_owned(), parsed.collect())
+        (name.to_owned(), parsed(std::iter::once(fault).chain(lasting(scenario, at + whole + RECOVERY))))
     };
     let machines = (1..=brokers).map(|id| format!("broker {id}"));
     let racks = scenario.occupied_racks().into_iter().map(|rack| format!("rack {rack}"));
@@ -36,6 +34,21 @@ pub(super) fn of(scenario: &Spec) -> Vec<(String, Vec<Setting>)> {
         incident("a disk is slow", r#"slow_disk = { of = "random broker", times = 250 }"#, 4 * DOWNTIME, 4 * DOWNTIME),
     ];
     std::iter::once(("none".to_owned(), Vec::new())).chain(outages).chain(others).collect()
+}
+
+/// The settings that make room for faults which would otherwise end early, with the workload.
+pub(super) fn room_for_faults(scenario: &Spec) -> Vec<Setting> {
+    let ends = scenario.all_faults().into_iter().filter_map(|fault| match fault.when {
+        When::At(at) if scenario.phases.is_empty() => Some(at.to + fault.lasts?.to),
+        _ => None,
+    });
+    parsed(
+        ends.max().filter(|end| scenario.length() < *end).into_iter().flat_map(|end| lasting(scenario, end + RECOVERY)),
+    )
+}
+
+fn parsed(settings: impl Iterator<Item = String>) -> Vec<Setting> {
+    settings.map(|text| text.parse().unwrap_or_else(|error| unreachable!("{text}: {error}"))).collect()
 }
 
 /// The settings that keep the run and its clients going until `end`. An outage is measured only while clients try.

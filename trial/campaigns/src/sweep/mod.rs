@@ -80,6 +80,11 @@ impl Plan {
             rows.sort_by_key(|(place, _)| *place);
             combinations = rows.into_iter().map(|(_, row)| row).collect();
             keys.insert(0, "incident".into());
+        } else if varied.iter().all(|vary| vary.key != "cluster.duration") {
+            for (combination, scenario) in combinations.iter_mut().zip(&scenarios) {
+                combination.settings.extend(incidents::room_for_faults(scenario));
+                read(combination).wrap_err("cannot extend the run to the end of its faults")?;
+            }
         }
         let (next, results) = Default::default();
         Ok(Plan { title, source: source.into(), keys, combinations, seeds, warnings, next, results })

@@ -95,6 +95,10 @@ impl Workload {
         let clients = starter.start_all();
         let Starter { readers, sleepers, .. } = starter;
         nodes.connect_racks(scenario);
+        if scenario.cluster.is_like_kafka() {
+            // Linux keeps writes in memory for 30 s, so a lucky seed would be a wrong prediction.
+            nodes.survivors = sim::Survivors::Names;
+        }
         if scenario.expect.levels_off {
             world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
         }

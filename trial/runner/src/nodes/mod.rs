@@ -50,6 +50,8 @@ pub struct Nodes {
     racks: Vec<Option<String>>,
     /// Of the links between racks, while no fault raises it.
     latencies: Arc<BTreeMap<(NodeIndex, NodeIndex), Range>>,
+    /// What a power loss leaves of the writes that a server has not synced.
+    pub(crate) survivors: sim::Survivors,
     scalings: Vec<Scaling>,
     /// Changes to links, in the order in which they came.
     overlays: Vec<(u32, Overlay)>,
@@ -143,6 +145,7 @@ impl Nodes {
             roles: Vec::new(),
             racks: Vec::new(),
             latencies: Arc::default(),
+            survivors: sim::Survivors::Random,
             scalings: Vec::new(),
             overlays: Vec::new(),
             next_overlay: 0,
@@ -387,7 +390,8 @@ impl Nodes {
 
     pub(crate) fn power_loss(&self, member: usize, recorder: &Recorder) {
         self.record_client_crash(member, recorder);
-        self.members[member].node.power_loss();
+        let survivors = if self.roles[member].is_client() { sim::Survivors::Random } else { self.survivors };
+        self.members[member].node.power_loss_with(survivors);
     }
 
     /// Requests a controlled shutdown. A client that has none crashes.
