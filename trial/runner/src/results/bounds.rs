@@ -17,6 +17,8 @@ use crate::view::number_of;
 #[derive(Debug, Default)]
 struct Measured {
     down: BTreeSet<BrokerId>,
+    /// Their process has ended, and the next one has not been made a leader yet.
+    ended: BTreeSet<BrokerId>,
     leaders: BTreeMap<PartitionId, (LeaderEpoch, Option<BrokerId>)>,
     /// Partitions without a living leader, and since when.
     without: BTreeMap<PartitionId, Time>,
@@ -82,7 +84,9 @@ impl Measured {
         match &entry.what {
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
                 self.down.extend(node);
+                self.ended.extend(node.filter(|_| entry.what != What::NodePaused));
             }
+            What::Witnessed(Event::BecameLeader { .. }) => self.ended.retain(|other| Some(*other) != node),
             What::NodeStarted | What::NodeResumed => {
                 node.map(|node| self.down.remove(&node));
             }
@@ -93,6 +97,8 @@ impl Measured {
                 }
                 let is_new = known.is_some_and(|(epoch, _)| epoch < *leader_epoch);
                 self.elections += u32::from(counts && is_new && leader.is_some());
+                // A real cluster reports only its metadata.
+                self.ended.retain(|other| !(is_new && Some(*other) == *leader && !self.down.contains(other)));
                 self.leaders.insert(*partition, (*leader_epoch, *leader));
             }
             _ => {}
@@ -102,7 +108,7 @@ impl Measured {
     /// Who has a living leader now, and who has not.
     fn look_at_the_clock(&mut self, now: Time, from: Time) {
         for (partition, (_, leader)) in &self.leaders {
-            if leader.is_some_and(|leader| !self.down.contains(&leader)) {
+            if leader.is_some_and(|leader| !self.down.contains(&leader) && !self.ended.contains(&leader)) {
                 if let Some(since) = self.without.remove(partition).filter(|_| from <= now) {
                     self.failover = self.failover.max(now.since(since.max(from)));
                 }
@@ -155,6 +161,8 @@ mod tests {
             missed_bounds(&within(3), &entries),
             ["a partition had no live leader for 4s (expected: at most 3s)"]
         );
+        let restarted = [&entries[..2], &[entry(6, "broker 1", What::NodeStarted)], &entries[2..]].concat();
+        assert_eq!(missed_bounds(&within(3), &restarted), missed_bounds(&within(3), &entries));
         let never = &entries[..2];
         assert_eq!(
             missed_bounds(&within(20), never),
