@@ -17,6 +17,7 @@ use model::{Endpoint, Time};
 pub(super) use ending::Half;
 pub(super) use severance::Severance;
 
+use super::capture::{Capture, Segment};
 use super::connection::{Connection, End, EndState, HELD, Pipe, Side};
 use super::link::{Card, Flight, Link, LinkSettings, Queue};
 use crate::clock::Clock;
@@ -55,6 +56,7 @@ pub(super) struct State {
     pub(super) aliases: BTreeMap<Endpoint, Endpoint>,
     /// By the number of their fault.
     pub(super) delays: BTreeMap<u32, Delay>,
+    pub(super) capture: Option<Capture>,
 }
 
 /// How late a message arrives, by its sender and its first bytes.
@@ -105,6 +107,7 @@ impl Fabric {
             serial: 0,
             aliases: BTreeMap::new(),
             delays: BTreeMap::new(),
+            capture: None,
         };
         Fabric { clock, hooks, state: Arc::new(Confined::new(state)) }
     }
@@ -337,11 +340,15 @@ impl State {
         id: ConnectionId,
         side: Side,
         now: Time,
-        parts: impl Iterator<Item = Bytes>,
+        parts: impl Iterator<Item = Bytes> + Clone,
         length: usize,
     ) {
         let (slot, to_side) = (id.slot, 1 - side);
-        let (from, _) = self.nodes(slot, side);
+        let nodes @ (from, _) = self.nodes(slot, side);
+        if let Some(capture) = &mut self.capture {
+            let written = parts.clone().collect::<Vec<_>>().concat();
+            capture.push(Segment { time: now, connection: id.serial, nodes, is_request: side == 0, written, read: 0 });
+        }
         let mut flight = self.fly_on(slot, side, now, length).unwrap_or(Flight { departure: HELD, arrival: HELD });
         let mut parts = parts.peekable();
         if !self.delays.is_empty() && side == 0 && flight.arrival < HELD {
@@ -372,6 +379,17 @@ impl State {
     pub(super) fn acknowledge(&mut self, id: ConnectionId, side: Side, now: Time, length: usize) {
         let (slot, serial) = (id.slot, id.serial);
         let (reader, sender) = self.nodes(slot, side);
+        if let Some(capture) = &mut self.capture {
+            let (nodes, written) = ((sender, reader), Vec::new());
+            capture.push(Segment {
+                time: now,
+                connection: serial,
+                nodes,
+                is_request: side == 1,
+                written,
+                read: length,
+            });
+        }
         self.digest.event_at(now, Kind::Received, reader, serial, length as u64);
         if self.is_blocked(reader, sender) || self.connection(slot).is_stranded {
             self.pipe(slot, side).acknowledge_later(length);

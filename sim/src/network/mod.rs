@@ -12,6 +12,7 @@
 //!
 //! As in TCP, nothing is corrupted, duplicated or reordered within a connection.
 
+mod capture;
 mod connection;
 mod fabric;
 mod link;
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use crate::confined::Confined;
 
+pub use capture::Segment;
 pub use connection::{GIVEN_UP_AFTER, WINDOW};
 pub(crate) use fabric::Fabric;
 pub use fabric::Knock;
@@ -116,6 +118,16 @@ impl Network {
         let fault = self.bar(&Links::default(), Bar::Hold);
         self.fabric.state().delays.insert(fault.0, Box::new(delay));
         fault
+    }
+
+    /// Begins to copy all traffic.
+    pub fn capture(&self) {
+        self.fabric.state().capture = Some(capture::Capture::default());
+    }
+
+    /// Ends that.
+    pub fn take_capture(&self) -> Vec<Segment> {
+        self.fabric.state().capture.take().unwrap_or_default().segments
     }
 
     /// From now on a connection to `alias` goes to `endpoint`.

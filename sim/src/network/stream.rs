@@ -327,7 +327,7 @@ impl<'a> Rest<'a> {
     }
 
     /// Takes up to `room` bytes without copying. Returns the parts and their total length.
-    fn split(&mut self, room: usize) -> (impl Iterator<Item = Bytes> + use<'a>, usize) {
+    fn split(&mut self, room: usize) -> (impl Iterator<Item = Bytes> + Clone + use<'a>, usize) {
         let (parts, first) = (self.parts, self.taken);
         let mut length = 0;
         let mut whole = 0;
