@@ -60,6 +60,8 @@ pub use why::{Explanation, Jump, LaterFaults, Sample};
 /// For the project's other crates.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::page::stage::{METADATA, Message, RECORDS, Wire, plain_fault};
+    pub use crate::page::{GAME_SCRIPT, STAGE_STYLE, run_page_with, stage_data};
     pub use crate::service::{Figure, Service};
     pub use crate::sweep::{Cell, SeedResult, Sweep};
 }

@@ -53,7 +53,7 @@ impl Names {
 
     pub(crate) fn partition(&self, partition: PartitionId) -> String {
         if partition == PartitionId::METADATA {
-            return "metadata".into();
+            return crate::page::stage::METADATA.into();
         }
         match self.topics.get(&partition.topic) {
             Some(topic) => format!("{topic}/{}", partition.index),

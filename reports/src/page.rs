@@ -4,6 +4,7 @@
 //! view.rs    the run as data: lanes.rs  what lasts      logs.rs    what happens to logs
 //!                             rates.rs  how clients fared   causes.rs  what led to what
 //!                             readers.rs  how far they read
+//! stage/     the run as steps, which lessons show too
 //! comparison.rs  two runs side by side
 //! script/    draws it, each part in a file      vendor/    uPlot, for curves
 //! ```
@@ -14,6 +15,7 @@ mod lanes;
 mod logs;
 mod rates;
 mod readers;
+pub(crate) mod stage;
 mod view;
 
 use evidence::History;
@@ -21,47 +23,57 @@ use invariants::{Outcome, Verdict, compare};
 use maud::{Markup, PreEscaped, html};
 use model::Time;
 use scenarios::Spec;
+use scenarios::internal::AnomalyKind;
 use serde::Serialize;
 
 use self::comparison::LINKS;
 pub use self::comparison::comparison_page;
+use self::stage::Wire;
 use self::view::{View, ended_early};
 use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
 use crate::titles::{title, with_title};
 
-pub(crate) const STYLE: &str =
-    concat!(include_str!("page/vendor/uplot.min.css"), include_str!("figures.css"), include_str!("page/style.css"));
+macro_rules! files {
+    ($($path:literal),*) => { concat!($(include_str!($path), "\n"),*) };
+}
 
-/// In the order in which they use each other.
+/// The style sheet of the stage, for a page of the course.
+pub const STAGE_STYLE: &str = files!("page/stage.css");
+
+pub(crate) const STYLE: &str = files!("page/vendor/uplot.min.css", "figures.css", "page/style.css", "page/stage.css");
+
+/// Scripts are in the order in which they use each other.
+macro_rules! stage_script {
+    () => {
+        files!(
+            "page/script/data.js",
+            "page/script/replicas.js",
+            "page/script/moment.js",
+            "page/script/logs.js",
+            "page/script/lanes.js",
+            "page/script/messages.js",
+            "page/script/stage.js"
+        )
+    };
+}
+
+/// The stage, and the moves of a lesson.
+pub const GAME_SCRIPT: &str = concat!(stage_script!(), files!("page/script/moves.js", "page/script/game.js"));
+
 const SCRIPT: &str = concat!(
-    include_str!("page/vendor/uplot.min.js"),
-    "\n\"use strict\";\n",
-    include_str!("page/script/data.js"),
-    include_str!("page/script/trace.js"),
-    include_str!("page/script/replicas.js"),
-    include_str!("page/script/moment.js"),
-    include_str!("page/script/timeline.js"),
-    include_str!("page/script/logs.js"),
-    include_str!("page/script/queues.js"),
-    include_str!("page/script/charts.js"),
-    include_str!("page/script/events.js"),
-    include_str!("page/script/page.js"),
+    files!("page/vendor/uplot.min.js"),
+    stage_script!(),
+    files!("page/script/trace.js", "page/script/timeline.js", "page/script/charts.js"),
+    files!("page/script/queues.js", "page/script/events.js", "page/script/page.js"),
 );
 
-/// What the signs of time line and logs mean.
-const LEGEND: &str = "<summary>Legend</summary>\
-    <p>A record is <i class=\"is-written\"></i>written once a broker has it in its log, and \
-    <i class=\"is-committed\"></i>committed once all in-sync replicas have it. \
-    With acks=all it is acknowledged when it is committed; with acks=1, as soon as the leader has it.</p><ul>\
-    <li>colour: the broker that was leader when the record was written</li>\
-    <li><i class=\"is-high\"></i>the leader's high watermark: records below it are committed</li>\
-    <li><i class=\"is-open\"></i>part of an open transaction</li>\
-    <li><i class=\"is-aborted\"></i>aborted: read_committed consumers skip it</li>\
-    <li><i class=\"is-unsynced\"></i>not synced to disk: lost if the power fails</li>\
-    <li><i class=\"is-differs\"></i>not in the leader's log</li><li>✕ acknowledged, and lost</li>\
-    <li>▴ a consumer's position</li><li><i class=\"is-deleted\"></i>deleted</li><li>▲ a new leader</li>\
-    <li><i class=\"is-out\"></i>an out-of-sync replica</li></ul>";
+/// The part of a run's data that the stage needs. It looks for the `wanted` anomaly first.
+pub fn stage_data(run: &Run, history: &History, wire: &Wire, wanted: Option<AnomalyKind>) -> serde_json::Value {
+    let mut data = serde_json::json!(View::of(run, history, &[], wire, wanted));
+    ["events", "rates", "marks"].into_iter().for_each(|key| _ = data[key].take());
+    data
+}
 
 /// The page of a run. [`Run::scenario`] is only the base of `scenario`.
 pub fn run_page(scenario: &Spec, run: &Run, history: &History) -> String {
@@ -70,8 +82,13 @@ pub fn run_page(scenario: &Spec, run: &Run, history: &History) -> String {
 
 /// The same, with the lines that the user's applications have logged.
 pub fn run_page_with_log(scenario: &Spec, run: &Run, history: &History, log: &[String]) -> String {
+    run_page_with(scenario, (run, history), &Wire::default(), log)
+}
+
+/// The same, with messages.
+pub fn run_page_with(scenario: &Spec, (run, history): (&Run, &History), wire: &Wire, log: &[String]) -> String {
     let findings = findings(run, history);
-    let view = View::of(run, history, &findings);
+    let view = View::of(run, history, &findings, wire, None);
     let body = html! {
         main {
             (article(scenario, run, &findings, &view, Layout::Single, LINKS[0]))
@@ -127,8 +144,7 @@ fn article(scenario: &Spec, run: &Run, findings: &[Finding], view: &View, layout
                     p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }
                 }
             }
-            div.controls {} div.timeline {} div.replicas {}
-            details.legend open[layout == Layout::Single] { (PreEscaped(LEGEND)) }
+            div.timeline {} div.stage {}
             div.charts {}
             section { h3 { "Topics and groups" } (view.service.html()) }
             div.events {}

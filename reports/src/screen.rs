@@ -42,7 +42,7 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     let figures = Figures::of(history);
     let records = first_rows(&[crate::spared::rows(run), crate::records::rows(&figures)].concat());
     let service = service_rows(&Service::of(run, history));
-    let limit = limit.saturating_sub(service.lines().count().min(2) + 1);
+    let limit = limit.saturating_sub(service.lines().count().min(2));
     let (events, left_out) =
         key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
     for event in &events {

@@ -3,6 +3,7 @@
 /// Each key that is not its own title, and that title.
 const TITLES: &[(&str, &str)] = &[
     ("acknowledged offsets are true", "records are at their acknowledged offsets"),
+    ("no duplicate when nothing was retried", "each record is written once"),
     ("refused records stay away", "rejected records are never read"),
     ("transactions are whole", "transactions are atomic"),
     ("transactions never depend on each other in a circle", "transactions have no dependency cycle"),

@@ -3,6 +3,9 @@
 //! A lesson is a folder of `scenarios/course`: `lesson.toml` for its words, and `scenario.toml` as a student would
 //! write it. All are carried inside the program. Absent from here: running them.
 
+pub(crate) mod puzzle;
+pub(crate) mod unit;
+
 use std::ops::Range;
 
 use serde::Deserialize;
@@ -128,9 +131,7 @@ impl Lesson {
     /// The first mistake in either, or in what the scenario becomes by a change.
     pub fn parse(name: &str, text: &str, scenario: &str) -> Result<Lesson, ScenarioError> {
         let file = format!("{name}/lesson.toml");
-        let mut lesson: Lesson = toml::from_str(text).map_err(|error| {
-            ScenarioError::new(&file, text, error.span().unwrap_or(0..0), translate(error.message()))
-        })?;
+        let mut lesson: Lesson = read(&file, text)?;
         lesson.name = name.into();
         lesson.scenario = scenario.into();
         let read = Scenario::parse(&lesson.file(), scenario)?;
@@ -207,6 +208,11 @@ impl Lesson {
     }
 }
 
+fn read<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> Result<T, ScenarioError> {
+    toml::from_str(text)
+        .map_err(|error| ScenarioError::new(file, text, error.span().unwrap_or(0..0), translate(error.message())))
+}
+
 /// Where a text is in another, or its beginning.
 fn place(text: &str, about: &str) -> Range<usize> {
     text.find(about).map_or(0..0, |start| start..start + about.len())
@@ -242,7 +248,11 @@ const LESSONS: &[(&str, &str, &str)] = lessons![
     "16-real",
 ];
 
-/// The lessons in order.
+/// The same for the first part of the course, whose lessons have letters.
+const MECHANISMS: &[(&str, &str, &str)] =
+    lessons!["a-log", "b-partitions", "c-consumers", "d-followers", "e-high-watermark", "f-epochs", "g-quorum",];
+
+/// The numbered lessons in order.
 ///
 /// # Errors
 /// Never for the files of this project: a test reads them all.

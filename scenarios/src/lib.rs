@@ -97,6 +97,8 @@ pub mod node {
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::course::puzzle::{Puzzle, puzzles};
+    pub use crate::course::unit::{AnomalyKind, Unit, units};
     pub use crate::import::{IMPORT_BYTES_MAX, ImportError, import};
     pub use crate::properties::Properties;
     pub use crate::random::variation::{vary, with_default_intervals};

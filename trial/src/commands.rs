@@ -7,7 +7,7 @@
 //! test        the flags of `trial test`
 //! real        the flags for a real cluster
 //! conform/    compare a broker with Apache Kafka
-//! course/     the lessons: lesson, site
+//! course/     the lessons: lesson, play, site
 //! bench/      the speed of the simulator
 //! ```
 

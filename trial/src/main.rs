@@ -65,6 +65,8 @@ enum Command {
     /// List the lessons
     #[command(hide = true)]
     Lessons,
+    /// Watch a scenario in a browser, and add faults by a click
+    Play(course::live::Arguments),
     /// Write the lessons as a static web site
     Site(course::site::Arguments),
     /// List or search the built-in scenarios
@@ -90,7 +92,7 @@ const TASKS: &[(&str, &[&str])] = &[
     ("Search for failures", &["fuzz", "explore", "hunt"]),
     ("Understand a failure", &["why", "shrink", "inspect", "compare"]),
     ("Check other brokers", &["conform", "check"]),
-    ("Learn", &["lesson", "site"]),
+    ("Learn", &["lesson", "play", "site"]),
     ("Set up your tools", &["schema", "completions"]),
 ];
 
@@ -145,6 +147,7 @@ fn main() -> ExitCode {
         Some(Command::New(arguments)) => new::new(arguments),
         Some(Command::Lesson(arguments)) => course::lesson::lesson(arguments),
         Some(Command::Lessons) => course::lesson::lessons(),
+        Some(Command::Play(arguments)) => course::live::play(arguments),
         Some(Command::Site(arguments)) => course::site::site(arguments),
         Some(Command::Scenarios(arguments)) => catalogue::scenarios(arguments),
         Some(Command::Bench(arguments)) => bench::bench(arguments),

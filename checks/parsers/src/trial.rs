@@ -42,6 +42,10 @@ pub(crate) fn imports(data: &[u8]) {
 /// A word of scenario files, as each kind of word: what is read is written, and read again as the same.
 pub(crate) fn words(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
+    if text.parse::<campaigns::play::Move>().is_ok() {
+        let scenario = scenarios::internal::Puzzle::SCENARIO.into();
+        let _position = campaigns::play::Game { scenario, ..Default::default() }.after(&[text.into()]);
+    }
     word::<Span>(text);
     word::<Range>(text);
     word::<Rate>(text);

@@ -16,7 +16,8 @@ use crate::run::Run;
 /// The page of two runs.
 pub fn comparison_page(scenarios: [&Spec; 2], one: (&Run, &History), other: (&Run, &History)) -> String {
     let found = [one, other].map(|(run, history)| findings(run, history));
-    let views = [View::of(one.0, one.1, &found[0]), View::of(other.0, other.1, &found[1])];
+    let views = [(one, &found[0]), (other, &found[1])]
+        .map(|((run, history), found)| View::of(run, history, found, &super::Wire::default(), None));
     let body = html! {
         main.pair {
             header { h1 { (headline(&found)) } p { (first_difference(one.0, other.0)) } (changes(one.0, other.0)) }

@@ -8,6 +8,7 @@
 //!   3 committed   high watermark                 8 begun anew at
 //!   4 lead        epoch, log end, high watermark 9 removed
 //!  10 transaction base, producer                11 its end     at, producer, 1 if committed
+//!  12 compacted   offset                        13 quorum      epoch, 1 if it leads
 //! ```
 //! A transactional batch appears twice: as an append, and then as part of its producer's transaction. The variant
 //! distinguishes batches with the same offset and epoch but other records: 0 is the first that any node appended there.
@@ -18,7 +19,11 @@ use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use super::micros;
+use super::stage::Letters;
 use crate::names::Names;
+
+/// The offsets of a saved run may be anything.
+const BATCH_RECORDS_MAX: usize = 10_000;
 
 /// The numbers of one partition.
 #[derive(Debug, Default)]
@@ -68,6 +73,15 @@ pub(super) fn logs(entries: &[Entry], names: &Names) -> BTreeMap<PartitionId, Lo
             Event::TransactionMarked { partition, producer, is_commit, offset, .. } => {
                 note(partition, 11, &[offset.0, producer.0, (*is_commit).into()]);
             }
+            Event::BatchCompacted { partition, base, end, kept, .. } => {
+                let removed =
+                    (base.0..end.0).take(BATCH_RECORDS_MAX).filter(|at| kept.binary_search(&Offset(*at)).is_err());
+                removed.for_each(|offset| note(partition, 12, &[offset]));
+            }
+            Event::QuorumLeader { epoch, .. } => note(&PartitionId::METADATA, 13, &[epoch.0.into(), 1]),
+            Event::QuorumFollower { epoch, .. } | Event::QuorumUnattached { epoch } => {
+                note(&PartitionId::METADATA, 13, &[epoch.0.into(), 0]);
+            }
             _ => {}
         }
     }
@@ -75,6 +89,18 @@ pub(super) fn logs(entries: &[Entry], names: &Names) -> BTreeMap<PartitionId, Lo
 }
 
 impl Log {
+    /// Of each record, by "offset epoch variant".
+    pub(super) fn letters(&self, letters: &Letters<'_>) -> BTreeMap<String, String> {
+        let mut all = BTreeMap::new();
+        for ((base, epoch), variants) in &self.variants {
+            for (variant, crc) in variants.iter().enumerate() {
+                let records = letters.of_batch(base.0, *crc).into_iter();
+                all.extend(records.map(|(name, offset)| (format!("{offset} {} {variant}", epoch.0), name)));
+            }
+        }
+        all
+    }
+
     fn variant(&mut self, base: Offset, epoch: LeaderEpoch, crc: u32) -> i64 {
         let variants = self.variants.entry((base, epoch)).or_default();
         let place = variants.iter().position(|known| *known == crc).unwrap_or_else(|| {

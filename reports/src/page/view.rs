@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use evidence::{Entry, History, Table, What};
 use model::{Event, PartitionId, Time};
+use scenarios::internal::AnomalyKind;
 use serde::Serialize;
 
 use super::causes::Causes;
@@ -13,6 +14,7 @@ use super::logs::logs;
 use super::micros;
 use super::rates::Rates;
 use super::readers::{Positions, positions};
+use super::stage::{Letters, Sources, Stage, Wire};
 use crate::describe::{Description, Importance};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
@@ -47,6 +49,7 @@ pub(super) struct View {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     queues: Vec<Queue>,
     events: Events,
+    stage: Stage,
     /// The event at which the page opens.
     pub(super) opens_at: Option<u64>,
     #[serde(skip)]
@@ -63,6 +66,7 @@ struct Partition {
     states: Vec<State>,
     /// See `logs.rs`.
     log: Vec<i64>,
+    letters: BTreeMap<String, String>,
     /// Acknowledged records that are gone: from, to, and the leader epoch that began without them.
     lost: Vec<(i64, i64, i32)>,
     /// See `readers.rs`.
@@ -97,7 +101,13 @@ struct Events {
 }
 
 impl View {
-    pub(super) fn of(run: &Run, history: &History, findings: &[Finding]) -> View {
+    pub(super) fn of(
+        run: &Run,
+        history: &History,
+        findings: &[Finding],
+        wire: &Wire,
+        wanted: Option<AnomalyKind>,
+    ) -> View {
         let names = Names::of(&run.entries, run.topics.clone());
         let end = Time(u64::try_from(run.stats.simulated.as_nanos()).unwrap_or(u64::MAX));
         let end = run.entries.last().map_or(end, |entry| entry.time.max(end)).max(Time(1));
@@ -108,7 +118,10 @@ impl View {
         let figures = invariants::internal::Figures::of(history);
         // Without times nothing can be drawn.
         let table = Table::of(history).ok().filter(Table::is_timed);
-        let (mut partitions, ids) = partitions(run, &names, &mut omitted);
+        let letters = &Letters::new(history, wire);
+        let (mut partitions, ids) = partitions(run, &names, letters, &mut omitted);
+        let named = ids.iter().map(|id| (*id, names.partition(*id))).collect();
+        let stage = Sources { run, history, wire, letters, names: &names, partitions: named }.stage(wanted);
         let mut read = table.as_ref().map(|table| positions(table, healed)).unwrap_or_default();
         for (key, positions) in &mut read {
             if let Some(partition) = partitions.iter_mut().find(|partition| *partition.name == *key.0) {
@@ -132,6 +145,7 @@ impl View {
             nodes: names.nodes,
             partitions,
             events,
+            stage,
             omitted,
         }
     }
@@ -151,7 +165,12 @@ fn focus(run: &Run, event: Option<u64>, end: u64) -> (u64, u64) {
 }
 
 /// The partitions that the page shows, those with losses first, then those of users, and who they are.
-fn partitions(run: &Run, names: &Names, omitted: &mut Vec<String>) -> (Vec<Partition>, Vec<PartitionId>) {
+fn partitions(
+    run: &Run,
+    names: &Names,
+    letters: &Letters<'_>,
+    omitted: &mut Vec<String>,
+) -> (Vec<Partition>, Vec<PartitionId>) {
     let mut lost: BTreeMap<PartitionId, Vec<(i64, i64, i32)>> = BTreeMap::new();
     for Loss { partition, from, to, epoch, .. } in losses(&run.entries) {
         lost.entry(partition).or_default().push((from.0, to.0, epoch.0));
@@ -170,7 +189,8 @@ fn partitions(run: &Run, names: &Names, omitted: &mut Vec<String>) -> (Vec<Parti
     }
     let mut numbers = 0;
     let partition = |id: &PartitionId| {
-        let log = logs.remove(id).unwrap_or_default().numbers;
+        let log = logs.remove(id).unwrap_or_default();
+        let (letters, log) = (log.letters(letters), log.numbers);
         numbers += log.len();
         let is_too_much = LOG_NUMBERS_MAX < numbers;
         if is_too_much {
@@ -180,6 +200,7 @@ fn partitions(run: &Run, names: &Names, omitted: &mut Vec<String>) -> (Vec<Parti
             name: names.partition(*id),
             states: states.remove(id).unwrap_or_default(),
             log: if is_too_much { Vec::new() } else { log },
+            letters: if is_too_much { BTreeMap::new() } else { letters },
             lost: lost.get(id).cloned().unwrap_or_default(),
             read: Vec::new(),
         }

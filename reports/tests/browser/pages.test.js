@@ -1,28 +1,8 @@
 // The report page in a real browser. `run` makes the pages that are opened here.
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
-import { after, before, test } from "node:test";
-import { chromium } from "playwright-core";
-
-const folder = process.env.PAGES ?? "";
-/** @type {import("playwright-core").Browser} */
-let browser;
-before(async () => (browser = await chromium.launch({ executablePath: process.env.CHROMIUM })));
-after(() => browser.close());
-
-/** Opens a page, and fails if it reaches for anything or throws. */
-async function open(name, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ...options });
-  const page = await context.newPage();
-  const wrong = [];
-  page.on("pageerror", (error) => wrong.push(error.message));
-  page.on("console", (message) => message.type() === "error" && wrong.push(message.text()));
-  page.on("request", (request) => /^(file|data):/.test(request.url()) || wrong.push(request.url()));
-  await page.goto(`file://${folder}/${name}`);
-  return { page, done: async () => (assert.deepEqual(wrong, []), context.close()) };
-}
-
-const widths = [1280, 390];
+import { test } from "node:test";
+import { folder, open, widths } from "./browser.js";
 
 for (const width of widths) {
   test(`a loss is the first thing that is said and shown, ${width} pixels wide`, async () => {

@@ -48,7 +48,8 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
         FaultAction::Base(FaultKind::Network(_) | FaultKind::Clock(_))
         | FaultAction::LateRequests(_)
         | FaultAction::ObjectStore(_)
-        | FaultAction::Scale(_) => false,
+        | FaultAction::Scale(_)
+        | FaultAction::Send(_) => false,
     };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
@@ -77,6 +78,8 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
             wrong(here(key), "the cluster has no object store", help)
         }
         FaultAction::DamagedFile(_) | FaultAction::LateRequests(_) | FaultAction::ObjectStore(_) => Ok(()),
+        FaultAction::Send(of) if of.to_string().split(" and ").all(|part| part.contains("producer")) => Ok(()),
+        FaultAction::Send(_) => wrong(here(key), "only a producer can send a record", "write send = \"producer 1\""),
         FaultAction::Scale(scale) => match scale.of {
             Selector::Consumer(number) if scenario.consumers[number as usize - 1].group.is_some() => {
                 between(path!["faults", place, key, "to"], "to", scale.to, 0, COUNT_MAX)

@@ -207,6 +207,8 @@ kinds! {
     object_store: StoreFault => ObjectStore,
     /// A table of consumers gets another number of instances.
     scale: Scale => Scale,
+    /// Producers send one more record.
+    send: Selector => Send,
 }
 
 impl TryFrom<FaultFile> for Fault {

@@ -42,6 +42,8 @@ pub enum FaultAction {
     ObjectStore(StoreFault),
     /// `scale`: a table of consumers gets another number of instances.
     Scale(Scale),
+    /// `send`: producers send one more record.
+    Send(Selector),
 }
 
 impl FaultSpec {
@@ -71,7 +73,8 @@ impl FaultAction {
             FaultAction::DamagedFile(_)
             | FaultAction::LateRequests(_)
             | FaultAction::ObjectStore(_)
-            | FaultAction::Scale(_) => None,
+            | FaultAction::Scale(_)
+            | FaultAction::Send(_) => None,
         }
     }
 
@@ -83,12 +86,13 @@ impl FaultAction {
             FaultAction::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
             FaultAction::ObjectStore(_) => Vec::new(),
             FaultAction::Scale(scale) => vec![(Some("of"), &scale.of)],
+            FaultAction::Send(producers) => vec![(None, producers)],
         }
     }
 
     /// See [`FaultKind::is_instant`].
     pub fn is_instant(&self) -> bool {
-        self.base().is_some_and(FaultKind::is_instant)
+        matches!(self, FaultAction::Send(_)) || self.base().is_some_and(FaultKind::is_instant)
     }
 }
 
@@ -100,6 +104,7 @@ impl fmt::Display for FaultAction {
             FaultAction::LateRequests(fault) => fault.fmt(f),
             FaultAction::ObjectStore(fault) => fault.fmt(f),
             FaultAction::Scale(scale) => scale.fmt(f),
+            FaultAction::Send(producers) => write!(f, "one more record from {producers}"),
         }
     }
 }

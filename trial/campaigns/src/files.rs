@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use evidence::History;
 use miette::{IntoDiagnostic, WrapErr};
+use reports::internal::{Wire, run_page_with};
 use reports::{Finding, Run};
 use runner::Finished;
 use runner::files::write_file;
@@ -45,7 +46,8 @@ pub(crate) const GENERATED_FILE: &str = "drawn.toml";
 
 /// Writes everything about a run into `folder`, and says where its page is.
 pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBuf> {
-    write_run(folder, &finished.scenario, &finished.run, &finished.history)
+    let Finished { scenario, run, history, .. } = finished;
+    write_files(folder, scenario, (run, history), &finished.wire(), &Manifest::of(run, Build::current()))
 }
 
 /// Whether the folder has a `scenario.toml` without the other files of a saved run or an exploration.
@@ -83,14 +85,24 @@ pub fn write_run(folder: &Path, scenario: &Spec, run: &Run, history: &History) -
 pub fn write_saved(
     folder: &Path,
     scenario: &Spec,
+    run: (&Run, &History),
+    manifest: &Manifest,
+) -> miette::Result<PathBuf> {
+    write_files(folder, scenario, run, &Wire::default(), manifest)
+}
+
+fn write_files(
+    folder: &Path,
+    scenario: &Spec,
     (run, history): (&Run, &History),
+    wire: &Wire,
     manifest: &Manifest,
 ) -> miette::Result<PathBuf> {
     let saved = serde_json::json!(manifest);
     let mut summary = json(run, history, &reports::findings(run, history));
     summary["saved"] = saved.clone();
     let page = folder.join("report.html");
-    write_file(&page, reports::run_page(scenario, run, history).as_bytes())?;
+    write_file(&page, run_page_with(scenario, (run, history), wire, &[]).as_bytes())?;
     write_scenario(folder, &manifest.scenario_file(scenario))?;
     write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
     write_file(&folder.join("run.json"), format!("{summary:#}\n").as_bytes())?;

@@ -22,6 +22,8 @@ mod guided_search;
 #[doc(hidden)]
 pub mod hunt;
 #[doc(hidden)]
+pub mod play;
+#[doc(hidden)]
 pub mod points;
 mod released;
 #[doc(hidden)]

@@ -120,6 +120,9 @@ pub struct Branch {
     pub inspect_at: Option<u64>,
     /// Lists the changes in the state of coordinators and in metadata images.
     pub list_changes: bool,
+    /// Captures the traffic, so that a report can show messages.
+    #[serde(default)]
+    pub list_messages: bool,
     /// Bugs of the [catalogue](Bug::catalogue) to plant besides that of the options. Replay commands do not name them.
     #[serde(default)]
     pub plant: Vec<Bug>,
@@ -129,6 +132,11 @@ impl Branch {
     /// Only these forks.
     pub fn of(forks: Vec<Fork>) -> Branch {
         Branch { forks, ..Branch::default() }
+    }
+
+    /// Sets [`Branch::list_messages`].
+    pub fn with_messages(self, list_messages: bool) -> Branch {
+        Branch { list_messages, ..self }
     }
 }
 

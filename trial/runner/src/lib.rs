@@ -38,7 +38,7 @@ pub use fork::{Branch, Fork, StepFault};
 pub use released::root::*;
 pub use results::Finished;
 pub use results::branch::{BranchResults, Placements};
-pub use results::lesson::{is_green, shows_surprise};
+pub use results::lesson::{is_green, shows, shows_surprise, violated};
 pub use results::reason::Reason;
 pub use results::records::Records;
 pub use subject::SimulatedBroker;

@@ -1,18 +1,24 @@
 //! What `trial lesson` and `trial site` share: a lesson's scenario is run, with or without its change, and measured.
 
 mod browser;
+mod html;
 pub(crate) mod lesson;
+pub(crate) mod live;
+mod recorded;
 pub(crate) mod site;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use campaigns::play::Game;
 use evidence::What;
 use invariants::Outcome;
 use model::Event;
+use reports::internal::{plain_fault, stage_data};
 use reports::{FindingKind, Run};
-use runner::Runner;
-use scenarios::{Counted, Lesson, LineChange, Scenario};
+use runner::{Branch, Runner};
+use scenarios::internal::Unit;
+use scenarios::{Counted, LineChange, Spec};
 use trial::{Finished, Options, Records};
 
 /// One run of a lesson's scenario.
@@ -25,35 +31,21 @@ pub(crate) struct LessonRun {
     pub(crate) records: Records,
 }
 
-/// How many records were acknowledged in a part of the run, and how many of these the lesson counts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Slot {
-    pub(crate) acknowledged: usize,
-    pub(crate) counted: usize,
-}
-
 /// Something that happened, in the time of the workload.
 pub(crate) struct TimelineEvent {
     pub(crate) at: Duration,
-    /// When it was over, if it went on for a while.
-    pub(crate) until: Option<Duration>,
     pub(crate) what: String,
 }
 
 /// Runs a lesson's scenario as it is, or with a line changed. `source` is what the replay command names.
-pub(crate) fn play(lesson: &Lesson, change: Option<&LineChange>, seed: u64, source: &str) -> miette::Result<LessonRun> {
-    let (line, text, scenario) = match change {
-        None => {
-            let line = lesson.changes.first().map_or_else(String::new, |change| change.line.clone());
-            (line, lesson.scenario.clone(), Scenario::parse(source, &lesson.scenario)?)
-        }
-        Some(change) => {
-            let (text, scenario) = lesson.changed(change)?;
-            (change.becomes.clone(), text, scenario)
-        }
+pub(crate) fn play(lesson: &Unit, change: Option<&LineChange>, seed: u64, source: &str) -> miette::Result<LessonRun> {
+    let (line, text, plant) = match change {
+        None => (lesson.changes[0].line.clone(), lesson.scenario.clone(), Game::of_lesson(lesson)?.plant),
+        Some(change) => (change.becomes.clone(), lesson.changed(change), None),
     };
-    let finished = Runner::new(&scenario.clone().into())
-        .options(&Options { source: source.into(), to_the_end: true, ..Options::default() })
+    let finished = Runner::new(&Spec::parse(source, &text)?)
+        .options(&Options { source: source.into(), plant, to_the_end: true, ..Options::default() })
+        .branch(&Branch::default().with_messages(true))
         .run(seed);
     let records = finished.records();
     Ok(LessonRun { line, text, finished, records })
@@ -90,23 +82,11 @@ impl LessonRun {
         }
     }
 
-    /// The workload in so many parts of the same length.
-    pub(crate) fn slots(&self, counted: Counted, count: usize) -> Vec<Slot> {
-        let (zero, length) = (self.finished.zero(), self.run().scenario.length());
-        let mut slots = vec![Slot::default(); count];
-        for (number, time) in &self.records.acknowledged {
-            let place = time.since(zero).as_secs_f64() / length.as_secs_f64() * count as f64;
-            let Some(slot) = slots.get_mut(place as usize) else { continue };
-            slot.acknowledged += 1;
-            slot.counted += usize::from(self.which(counted).is_some_and(|records| records.contains(number)));
-        }
-        slots
-    }
-
     /// What is wrong with the run, in a sentence: a missed expectation, or what the lesson's invariant is about.
-    pub(crate) fn finding(&self, lesson: &Lesson) -> Option<String> {
+    pub(crate) fn finding(&self, lesson: &Unit) -> Option<String> {
         let run = self.run();
-        let counted = self.which(lesson.number.count).map_or(0, BTreeSet::len) as u64;
+        let counted =
+            lesson.number.as_ref().and_then(|number| self.which(number.count)).map_or(0, BTreeSet::len) as u64;
         let mut findings = reports::findings(run, &self.finished.history).into_iter();
         // One with another number beside ours would confuse: clients may have read what is gone now.
         let matching = findings.find(|finding| finding.kind != FindingKind::Unavailable && finding.amount == counted);
@@ -115,9 +95,13 @@ impl LessonRun {
                 && matches!(verdict.outcome, Outcome::Allowed | Outcome::Broken)
         });
         let detail = violated.map(|verdict| {
-            format!("Violated: {}. In this run: {}", reports::title(verdict.promise), first_sentence(&verdict.detail))
+            // The verdict's own detail has the numbers of records, and not their letters.
+            let data = stage_data(run, &self.finished.history, &self.finished.wire(), Some(lesson.shows));
+            let seen = data["stage"]["anomaly"]["text"].as_str().unwrap_or(first_sentence(&verdict.detail));
+            format!("Violated: {}. In this run, {seen}.", reports::title(verdict.promise))
         });
-        run.missed.first().cloned().or_else(|| matching.map(|finding| finding.to_string())).or(detail)
+        let told = run.missed.first().cloned().or_else(|| matching.map(|finding| finding.to_string()));
+        if lesson.plant.is_some() { detail.or(told) } else { told.or(detail) }
     }
 
     /// Faults and new leaders, in order.
@@ -125,39 +109,25 @@ impl LessonRun {
         let run = self.run();
         let (zero, length) = (self.finished.zero(), run.scenario.length());
         let mut timeline: Vec<TimelineEvent> = Vec::new();
-        let mut faults: BTreeMap<u32, usize> = BTreeMap::new();
         let mut leaders = BTreeMap::new();
         for (number, starts) in (1..).zip(run.scenario.consumers.iter().map(|consumer| consumer.starts)) {
             // The trace does not have a value that was generated from a range.
             if let Some(starts) = starts.filter(|starts| starts.from == starts.to) {
-                timeline.push(TimelineEvent {
-                    at: starts.from,
-                    until: None,
-                    what: format!("consumer {number} starts"),
-                });
+                timeline.push(TimelineEvent { at: starts.from, what: format!("consumer {number} starts") });
             }
         }
         for entry in run.entries.iter().take_while(|entry| entry.time.since(zero) <= length) {
             let is_workload = zero <= entry.time;
             let at = entry.time.since(zero);
             match &entry.what {
-                What::FaultBegan { id, text } => {
-                    faults.insert(*id, timeline.len());
-                    timeline.push(TimelineEvent { at, until: None, what: text.clone() });
-                }
-                What::FaultEnded { id } => {
-                    if let Some(moment) = faults.get(id).and_then(|place| timeline.get_mut(*place)) {
-                        moment.until = Some(at);
-                    }
+                What::FaultBegan { text, .. } => {
+                    timeline.push(TimelineEvent { at, what: plain_fault(&run.scenario, text) });
                 }
                 What::NodePaused if entry.node.0.starts_with("consumer") => {
-                    timeline.push(TimelineEvent { at, until: None, what: format!("{} sleeps", entry.node) });
+                    timeline.push(TimelineEvent { at, what: format!("{} sleeps", entry.node) });
                 }
-                What::NodeResumed => {
-                    let sleeps = format!("{} sleeps", entry.node);
-                    if let Some(moment) = timeline.iter_mut().rfind(|moment| moment.what == sleeps) {
-                        moment.until = Some(at);
-                    }
+                What::Witnessed(Event::QuorumLeader { .. }) if is_workload => {
+                    timeline.push(TimelineEvent { at, what: format!("{} becomes the active controller", entry.node) });
                 }
                 What::Witnessed(Event::PartitionChanged { partition, leader: Some(leader), leader_epoch, .. }) => {
                     let Some(topic) = run.topics.get(&partition.topic) else { continue };
@@ -168,7 +138,7 @@ impl LessonRun {
                     leaders.insert(*partition, (*leader_epoch, *leader));
                     if is_workload && known.is_some_and(|(_, before)| before != *leader) {
                         let what = format!("broker {leader} leads {topic}/{}", partition.index);
-                        timeline.push(TimelineEvent { at, until: None, what });
+                        timeline.push(TimelineEvent { at, what });
                     }
                 }
                 _ => {}

@@ -153,7 +153,8 @@ fn one(
     replay.options.record = arguments.twice || arguments.record.is_some();
     replay.options.to_the_end |= arguments.keep_going;
     let source = &input.replay.options.source;
-    let run = |seed| Runner::new(&replay.scenario).options(&replay.options).branch(&replay.branch(&[])).run(seed);
+    let branch = replay.branch(&[]).with_messages(report.is_some());
+    let run = |seed| Runner::new(&replay.scenario).options(&replay.options).branch(&branch).run(seed);
     let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !replay.forks.is_empty();
     let saved = input.saved.as_ref().filter(|saved| saved.manifest.seed == seed);
 

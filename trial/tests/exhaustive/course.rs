@@ -3,34 +3,114 @@
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use campaigns::play::{Game, Played};
 use runner::Runner;
-use scenarios::{Lesson, Scenario, course};
+use scenarios::internal::{puzzles, units};
+use scenarios::{Scenario, course};
+use serde_json::{Value, json};
 
-/// What is wrong with a lesson, by its first seed.
-fn verdict(lesson: &Lesson) -> Vec<String> {
-    let run = |scenario: &Scenario| Runner::new(&scenario.clone().into()).run(lesson.seeds[0]).run;
-    let mut wrong = Vec::new();
-    let before = run(&Scenario::parse(&lesson.name, &lesson.scenario).unwrap());
-    if !trial::shows_surprise(lesson, &before) {
-        wrong.push(format!("{} shows no surprise:\n{}", lesson.name, reports::verdicts(&before)));
-    }
-    for change in &lesson.changes {
-        let after = run(&lesson.changed(change).unwrap().1);
-        if !trial::is_green(&after) {
-            wrong.push(format!("{} with {}:\n{}", lesson.name, change.becomes, reports::verdicts(&after)));
-        }
-    }
-    wrong
+fn play(game: &Game, moves: &[&str]) -> Played {
+    game.after(&Vec::from_iter(moves.iter().map(|one| (*one).to_owned()))).unwrap().run().unwrap()
+}
+
+fn game(id: &str) -> Game {
+    Game::of_lesson(units().unwrap().iter().find(|lesson| lesson.id == id).unwrap()).unwrap()
+}
+
+fn steps(played: &Played) -> &[Value] {
+    played.run["stage"]["steps"].as_array().unwrap()
+}
+
+#[track_caller]
+fn assert_green(played: &Played, id: &str) {
+    assert!(played.violated.is_empty() && played.missed.is_empty(), "{id}: {:?} {:?}", played.violated, played.missed);
 }
 
 #[test]
 fn each_lesson_shows_its_surprise_and_passes_after_its_change() {
-    let lessons = course().unwrap();
-    let wrong: Vec<String> = std::thread::scope(|scope| {
-        let verdicts: Vec<_> = lessons.iter().map(|lesson| scope.spawn(|| verdict(lesson))).collect();
-        verdicts.into_iter().flat_map(|verdict| verdict.join().unwrap()).collect()
+    for lesson in units().unwrap() {
+        let (game, id) = (game(&lesson.id), &lesson.id);
+        let Played { run, violated, missed, .. } = play(&game, &[]);
+        match &lesson.invariant {
+            Some(key) => assert!(violated.iter().any(|title| title == reports::title(key)), "{id}: {violated:?}"),
+            None => assert!(violated.is_empty() && !missed.is_empty(), "{id}: {violated:?}"),
+        }
+        assert_eq!(run["stage"]["anomaly"]["kind"], json!(lesson.shows), "{id}");
+        (0..game.fixes.len()).for_each(|fix| assert_green(&play(&game, &[&format!("fix:{fix}")]), id));
+    }
+}
+
+#[test]
+fn each_puzzle_needs_its_whole_solution_which_fails_against_the_rule() {
+    for (id, puzzle) in puzzles().unwrap() {
+        let (game, solution) =
+            (Game::of_puzzle(&puzzle).unwrap(), Vec::from_iter(puzzle.solution.iter().map(|one| &**one)));
+        assert_eq!(play(&game, &solution).is_solved, Some(true), "{id}");
+        assert_eq!(play(&game, &solution[1..]).is_solved, Some(false), "{id}");
+        assert_green(&play(&game, &[&solution[..], &["fix:0"]].concat()), &id);
+        assert!(game.after(&[puzzle.solution, puzzle.others].concat()).is_err(), "{id} allows too many faults");
+    }
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the learner saves a file")]
+fn a_move_changes_nothing_before_it_and_its_file_replays_without_the_capture() {
+    let (game, home) = (game("1"), tempfile::tempdir().unwrap());
+    let plain = play(&game, &[]);
+    let due = plain.run["stage"]["workload"][0].as_u64().unwrap() + 2_010_000;
+    let before = |played| {
+        let earlier = steps(played).iter().take_while(|step| step["time"].as_u64() < Some(due));
+        Vec::from_iter(earlier.map(|step| (&step["time"], &step["text"])))
+    };
+    let faults = ["crash", "power_loss", "pause", "cut"].map(|kind| format!("{kind}:broker 1@2010ms+1s"));
+    let moves = faults.iter().map(String::as_str).chain(["drop:broker 1>broker 2@2010ms", "send:producer 1@2010ms"]);
+    let forks = Vec::from_iter(moves.map(|one| play(&game, &[one])));
+    for fork in &forks {
+        assert!(20 < before(fork).len() && fork.digest != plain.digest);
+        assert_eq!(before(fork), before(&plain), "{:?}", fork.moves);
+        std::fs::write(home.path().join("played.toml"), &fork.scenario).unwrap();
+        let replayed = trial(&["run", "played.toml", "--keep-going"], home.path());
+        assert!(text(&replayed.stdout).contains(&fork.digest), "{}", fork.scenario);
+    }
+}
+
+#[test]
+fn a_requested_record_is_sent_at_once() {
+    for id in ["A", "1"] {
+        let played = play(&game(id), &["calm", "send:producer 1@2500ms"]);
+        let due = played.run["stage"]["workload"][0].as_u64().unwrap() + 2_500_000;
+        let is_it = |step: &&Value| step["kind"] == "send" && step["time"].as_u64().unwrap().abs_diff(due) < 5_000;
+        assert_eq!(steps(&played).iter().filter(is_it).count(), 1, "{id}");
+    }
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "it is the browser")]
+fn the_server_takes_only_moves_and_only_from_its_own_page() {
+    use std::io::{BufRead, BufReader, Write};
+    let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
+    let mut server = command.args(["lesson", "1", "--live", "--port", "0"]).stdout(Stdio::piped()).spawn().unwrap();
+    let line = BufReader::new(server.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let own = line.split('/').nth(2).unwrap();
+    let foreign = format!("{own}\r\nOrigin: http://example.org");
+    let cases = [
+        ("POST /run", own, json!(["calm"]), "200"),
+        ("GET /", "example.org", json!([]), "403"),
+        ("POST /run", &foreign, json!([]), "403"),
+        ("GET /../Cargo.toml", own, json!([]), "404"),
+        ("POST /run", own, json!(["set:cluster.duration=99h"]), "400"),
+        ("POST /run", own, json!(["crash:broker 1 and broker 2@1s+1s"]), "400"),
+        ("POST /run", own, json!(["crash:broker 9@1s+1s"]), "400"),
+        ("POST /run", own, json!(vec!["calm"; 41]), "400"),
+    ];
+    let statuses = cases.each_ref().map(|(route, host, moves, _)| {
+        let (mut stream, length) = (std::net::TcpStream::connect(own).unwrap(), moves.to_string().len());
+        let request = format!("{route} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}\r\n\r\n{moves}");
+        stream.write_all(request.as_bytes()).unwrap();
+        BufReader::new(stream).lines().next().unwrap().unwrap().split(' ').nth(1).unwrap().to_owned()
     });
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    server.kill().and_then(|()| server.wait()).unwrap();
+    assert_eq!(statuses, cases.map(|(.., status)| status));
 }
 
 fn trial(arguments: &[&str], folder: &Path) -> Output {
@@ -78,9 +158,9 @@ fn lessons_and_scenarios_are_listed() {
 #[test]
 fn the_course_site_is_complete() {
     let home = tempfile::tempdir().unwrap();
-    let output = trial(&["site", "pages", "1", "6", "--seeds", "1"], home.path());
+    let output = trial(&["site", "pages", "1", "p1", "--seeds", "1"], home.path());
     assert!(output.status.success(), "{}", text(&output.stderr));
-    for page in ["index.html", "lesson-1.html", "lesson-6.html"] {
+    for page in ["index.html", "lesson-1.html", "lesson-P1.html"] {
         links_lead_somewhere(&home.path().join("pages").join(page));
     }
 }
@@ -89,7 +169,7 @@ fn the_course_site_is_complete() {
 fn links_lead_somewhere(page: &Path) {
     let html = std::fs::read_to_string(page).unwrap();
     let links = ["href=\"", "src=\""].into_iter().flat_map(|attribute| html.split(attribute).skip(1));
-    let links: Vec<&str> = links.filter_map(|rest| rest.split('"').next()).collect();
+    let links: Vec<&str> = links.filter_map(|rest| rest.split('"').next()).filter(|link| *link != "data:,").collect();
     assert!(!links.is_empty(), "{} links nothing", page.display());
     for link in links {
         assert!(page.parent().unwrap().join(link).exists(), "{} links {link}", page.display());

@@ -2,23 +2,28 @@
 /**
  * @typedef {{from: number, to: number, state: string, label: string, event: number}} Stretch
  * @typedef {{from: number, leader: number | null, epoch: number, in_sync: number[], event: number}} State
- * @typedef {{name: string, states: State[], log: number[], lost: [number, number, number][], read: number[][]}} Partition
+ * @typedef {{name: string, states: State[], log: number[], letters: Record<string, string>, lost: [number, number, number][], read: number[][]}} Partition
  * @typedef {{time: number, kind: string, label: string, event: number, partition: number | null}} Mark
  * @typedef {{step: number, acknowledged: number[], read: (number | null)[], median: (number | null)[], slowest: (number | null)[]}} Rates
  * @typedef {{index: number[], time: number[], node: number[], partition: number[], weight: string, cause: number[], what: string[]}} Events
  * @typedef {{name: string, changes: [number, number, number, string, number, string][]}} Queue
+ * @typedef {{time: number, kind: string, node: number, partition: number | null, text: string, records: [string, number][],
+ *   to?: [number, number | null], state?: string}} Step
+ * @typedef {{workload: number[], steps: Step[], is_cut: boolean, anomaly: Step | null, groups: Record<string, string>,
+ *   keys: Record<string, string>, faults: Record<string, string>}} Script
  * @typedef {{name: string, end: number, focus: number[], nodes: string[], faults: Stretch[], lives: Record<string, Stretch[]>,
- *   partitions: Partition[], marks: Mark[], rates: Rates | null, queues?: Queue[], events: Events, opens_at: number | null}} Run
+ *   partitions: Partition[], marks: Mark[], rates: Rates | null, queues?: Queue[], events: Events, stage: Script, opens_at: number | null}} Run
  */
 
 /** Room for names on the left of everything that has the time on its horizontal axis. */
-const LEFT = innerWidth < 640 ? 80 : 104;
+const LEFT = innerWidth < 640 ? 86 : 112;
 document.documentElement.style.setProperty("--left", `${LEFT}px`);
 const RIGHT = 14;
 
 /**
  * An element with its attributes and children.
- * @param {string} tag
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag
  * @param {Record<string, string | number | boolean>} attributes
  * @param {(Node | string)[]} children
  */
@@ -71,3 +76,19 @@ function lastUpTo(numbers, most) {
   }
   return low - 1;
 }
+
+/** @param {string} text */
+const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** @param {Node | string} label @param {() => void} act @param {Record<string, string | number | boolean>} attributes */
+function button(label, act, attributes = {}) {
+  const element = make("button", { type: "button", ...attributes }, label);
+  element.addEventListener("click", act);
+  return element;
+}
+
+/** @param {Run} run @param {number} node @param {number} time */
+const lifeAt = (run, node, time) => run.lives[node]?.findLast(({ from }) => from <= time) ?? { state: "up", label: "up" };
+
+/** A click on it chooses the target of a move. @param {Run} run @param {number} node */
+const nodeName = (run, node) => make("span", { class: "node" }, run.nodes[node] ?? "?");

@@ -1,51 +1,52 @@
 // The replicas' logs side by side at one moment: who wrote what, what is committed, where they part, and what is lost.
 
-/** Cells of a log; each stands for one offset, or for as many as it takes. */
-const CELLS = 40;
-const CELLS_NARROW = 16;
+/** The width of a cell, which stands for one offset, or for as many as it takes. */
+const CELL = 29;
 /** A replica that is further behind is named, not drawn to its end. */
 const BEHIND_MAX = 400;
 /** How far a consumer or the log's start may be behind to be drawn, while the replicas are close together. */
 const UNREAD_MAX = 4000;
 
+/** @typedef {{from: number, unit: number, cells: number}} Cells */
+
 class Logs {
-  /** @param {HTMLElement} home @param {Run} run @param {Moment} moment */
-  constructor(home, run, moment) {
+  /** @param {Run} run @param {number} place @param {Moment} moment */
+  constructor(run, place, moment) {
     this.run = run;
+    this.place = place;
     this.moment = moment;
-    this.home = home;
-    this.partition = run.partitions[0];
-    this.player = new Player(this.partition?.log ?? []);
-    moment.follow(() => this.draw());
-    new ResizeObserver(() => this.draw()).observe(home);
+    this.partition = run.partitions[place];
+    this.player = new Player(this.partition.log);
+    this.hasLetters = Object.keys(this.partition.letters).length > 0;
   }
 
-  /** @param {number} partition */
-  show(partition) {
-    this.partition = this.run.partitions[partition];
-    this.player = new Player(this.partition?.log ?? []);
-    this.draw();
-  }
-
-  draw() {
+  /** A table, and the same in words. Without a `step`, consumers have no lanes of their own. @param {number} width @param {Step | undefined} step */
+  draw(width, step) {
     const { time } = this.moment;
+    const { name, states } = this.partition;
     const replicas = this.player.at(time);
-    if (replicas.length === 0) {
-      this.home.replaceChildren(make("p", { class: "quiet" }, this.partition ? `${this.partition.name} has no replica yet.` : "No partition has a log."));
-      return;
-    }
-    const state = this.partition.states[lastUpTo(this.partition.states.map((one) => one.from), time)];
-    const leader = replicas.find((replica) => replica.node === state?.leader && this.life(replica.node) !== "down") ?? null;
-    const cells = this.home.clientWidth < 620 ? CELLS_NARROW : CELLS;
-    const consumers = this.consumers();
-    const { from, unit } = range(replicas, leader, consumers, cells);
-    const head = make("tr", {}, make("th", { scope: "col" }, "offset"), ...this.offsets(from, unit, cells), make("th", { scope: "col" }, "end"));
-    const body = replicas.map((replica) => this.replica(replica, leader, state, { from, unit, cells }));
-    if (consumers.length > 0) body.push(this.reading(consumers, { from, unit, cells }));
-    const table = make("table", { class: "logs" }, make("thead", {}, head), make("tbody", {}, ...body));
-    const note = unit > 1 ? ` Each cell is ${unit} records.` : "";
-    const words = make("p", { class: "telling", "aria-live": "polite" }, this.telling(replicas, leader, state, consumers) + note);
-    this.home.replaceChildren(words, table);
+    if (replicas.length === 0) return { table: "", words: `${name} has no replica yet.` };
+    const state = states.findLast(({ from }) => from <= time);
+    const leader = replicas.find((replica) => replica.node === state?.leader && lifeAt(this.run, replica.node, time).state !== "down") ?? null;
+    const [cells, consumers] = [Math.max(6, Math.floor((width - LEFT) / (step && this.run.stage.is_cut ? 1.5 * CELL : CELL))), this.consumers()];
+    const isLettered = step && (this.hasLetters || name === "metadata");
+    const shown = isLettered ? this.near(replicas, step, cells) : { ...range(replicas, leader, consumers, cells), cells };
+    const head = make("tr", {}, make("th", { scope: "col" }, "offset"), ...this.offsets(shown));
+    const body = replicas.map((replica) => this.replica(replica, leader, state, shown));
+    if (!step && consumers.length > 0) body.push(this.reading(consumers, shown));
+    const members = state?.in_sync.map((node) => this.run.nodes[node]).join(", ") || "none";
+    const caption = make("caption", {}, make("b", {}, name), ` · ${name === "metadata" ? "voters" : "in sync"}: ${members}`);
+    const table = make("table", { class: "logs", "data-partition": this.place }, caption, make("thead", {}, head), make("tbody", {}, ...body));
+    return { table, words: this.telling(replicas, leader, state, consumers) + (shown.unit > 1 ? ` Each cell is ${shown.unit} records.` : "") };
+  }
+
+  /** The end of the logs, unless the step is about earlier records. @param {Replica[]} replicas @param {Step} step @param {number} cells */
+  near(replicas, step, cells) {
+    const { anomaly } = this.run.stage;
+    const about = anomaly?.time === step.time ? anomaly : step;
+    const offsets = about.partition === this.place ? about.records.map(([, offset]) => offset).filter((offset) => offset >= 0) : [];
+    const end = Math.max(...replicas.map((replica) => replica.end));
+    return { from: Math.max(0, Math.min(end + 1 - cells, (offsets.at(about.kind === "skipped" ? -3 : 0) ?? end) - 1)), unit: 1, cells };
   }
 
   /** The next offset of each consumer. */
@@ -63,56 +64,52 @@ class Logs {
     return found.sort((one, other) => one - other);
   }
 
-  /** A row with the places of consumers. @param {number[]} consumers @param {{from: number, unit: number, cells: number}} window */
+  /** A row with the places of consumers. @param {number[]} consumers @param {Cells} shown */
   reading(consumers, { from, unit, cells }) {
     const row = make("tr", { class: "reading" }, make("th", { scope: "row" }, consumers.length === 1 ? "consumer" : "consumers"));
     for (let cell = 0; cell < cells; cell++) {
       const here = consumers.filter((next) => from + cell * unit <= next && next < from + (cell + 1) * unit);
       row.append(make("td", here.length > 0 ? { title: `next offset: ${here.join(", ")}` } : {}, here.length > 0 ? "▴" : ""));
     }
-    row.append(make("td", { class: "end" }, String(consumers[0])));
     return row;
   }
 
-  /** @param {number} from @param {number} unit @param {number} cells */
-  offsets(from, unit, cells) {
-    const heads = [];
-    for (let cell = 0; cell < cells; cell += 4) {
-      heads.push(make("th", { colspan: Math.min(4, cells - cell), class: "offset", scope: "colgroup" }, String(from + cell * unit)));
-    }
-    return heads;
+  /** @param {Cells} shown */
+  offsets({ from, unit, cells }) {
+    const span = from + cells * unit < 1000 ? 1 : 4;
+    const head = (/** @type {number} */ cell) => make("th", { colspan: Math.min(span, cells - cell), class: "offset", scope: "col" }, String(from + cell * unit));
+    return Array.from({ length: Math.ceil(cells / span) }, (_, place) => head(place * span));
   }
 
-  /** @param {Replica} replica @param {Replica | null} leader @param {State | undefined} state @param {{from: number, unit: number, cells: number}} window */
+  /** @param {Replica} replica @param {Replica | null} leader @param {State | undefined} state @param {Cells} shown */
   replica(replica, leader, state, { from, unit, cells }) {
-    const name = this.run.nodes[replica.node] ?? "?";
-    const life = this.life(replica.node);
-    const role = life !== "up" ? life : replica === leader ? `leads, epoch ${state?.epoch}` : state?.in_sync.includes(replica.node) ? "in sync" : "out of sync";
-    const row = make("tr", { class: life }, make("th", { scope: "row" }, name, make("small", {}, role)));
-    const committed = leader?.high ?? replica.high;
-    for (let cell = 0; cell < cells; cell++) {
-      const offset = from + cell * unit;
-      row.append(this.cell(replica, leader, offset, unit, committed));
-    }
-    const { cut } = replica;
-    const note = cut && this.moment.time - cut.time < 2e6 ? make("small", { class: "cut" }, `truncated ${cut.to - cut.from}`) : "";
-    row.append(make("td", { class: "end" }, String(replica.end), note));
+    const life = lifeAt(this.run, replica.node, this.moment.time);
+    const outside = this.partition.name === "metadata" ? "observer" : "out of sync";
+    const hasRestarted = this.run.lives[replica.node]?.some(({ state, from }) => state === "down" && replica.since < from && from <= this.moment.time);
+    const leading = hasRestarted ? "restarted" : replica === leader ? "leader" : "stale leader";
+    const standing = replica.role === "leads" ? leading : replica === leader ? "not leading yet" : state?.in_sync.includes(replica.node) ? "follower" : outside;
+    const role = make("small", {}, life.state === "up" ? standing : life.label);
+    const own = make("small", { title: "its own leader epoch and high watermark" }, `epoch ${replica.epoch < 0 ? "?" : replica.epoch}, hw ${replica.high}`);
+    const row = make("tr", { class: life.state, "data-node": replica.node }, make("th", { scope: "row" }, nodeName(this.run, replica.node), role, own));
+    for (let cell = 0; cell < cells; cell++) row.append(this.cell(replica, leader, from + cell * unit, unit));
     return row;
   }
 
-  /** @param {Replica} replica @param {Replica | null} leader @param {number} offset @param {number} unit @param {number} committed */
-  cell(replica, leader, offset, unit, committed) {
-    const batch = batchAt(replica, offset);
-    const border = offset <= committed && committed < offset + unit ? " high" : "";
-    if (!batch && offset < replica.start) return make("td", { class: "deleted", title: "deleted" });
+  /** @param {Replica} replica @param {Replica | null} leader @param {number} offset @param {number} unit */
+  cell(replica, leader, offset, unit) {
+    const [batch, committed] = [batchAt(replica, offset), replica.high];
+    const border = offset - unit < committed && committed <= offset ? " high" : "";
+    if (offset < replica.start || (unit === 1 && batch && replica.compacted.has(offset))) {
+      return make("td", { class: `deleted${border}`, title: batch ? "compacted" : "deleted" });
+    }
     if (!batch) return make("td", { class: `none${border}` });
     const writer = this.partition.states.find((state) => state.epoch === batch.epoch && state.leader !== null)?.leader;
-    const theirs = leader && leader !== replica ? batchAt(leader, offset) : batch;
+    const theirs = leader && leader !== replica && leader.start <= offset ? batchAt(leader, offset) : batch;
     const differs = !theirs || theirs.epoch !== batch.epoch || theirs.variant !== batch.variant;
     const isLost = this.partition.lost.some(
-      ([from, to, epoch]) => from < offset + unit && offset < to && (batchAt(replica, Math.max(from, offset))?.epoch ?? epoch) < epoch,
+      ([from, to, epoch]) => epoch <= (leader?.epoch ?? -1) && from < offset + unit && offset < to && (batchAt(replica, Math.max(from, offset))?.epoch ?? epoch) < epoch,
     );
-    const parts = [colour(this.run.nodes[writer ?? -1]), offset < committed && !differs ? "committed" : "written"];
+    const parts = [colour(this.run.nodes[writer ?? -1]), offset < committed ? "committed" : "written"];
     if (differs) parts.push("differs");
     if (replica.synced <= offset) parts.push("unsynced");
     const transaction = transactionOf(replica, batch);
@@ -120,21 +117,18 @@ class Logs {
     const told = batch.ends === undefined ? transaction && `in a transaction that is ${transaction}` : `${batch.ends ? "commit" : "abort"} marker`;
     const fate = isLost ? ", acknowledged and lost" : differs ? ", not in the leader's log" : "";
     const title = `offset ${offset}, written in epoch ${batch.epoch}${told ? `, ${told}` : ""}${fate}`;
-    return make("td", { class: parts.join(" ") + border, title }, isLost ? "✕" : batch.ends === undefined ? "" : batch.ends ? "✓" : "–");
-  }
-
-  /** @param {number} node */
-  life(node) {
-    const life = this.run.lives[node] ?? [];
-    return life[lastUpTo(life.map((stretch) => stretch.from), this.moment.time)]?.state ?? "up";
+    const letter = (unit === 1 && this.partition.letters[`${offset} ${batch.epoch} ${batch.variant}`]) || "";
+    const sign = isLost ? "✕" : differs ? "≠" : batch.ends === undefined ? "" : batch.ends ? "✓" : "–";
+    const key = this.run.stage.keys[letter]?.replace("key-", "k");
+    return make("td", { class: parts.join(" ") + border, title, "data-record": letter }, letter + sign, make("small", {}, key ?? `e${batch.epoch}`));
   }
 
   /** The same in some sentences. @param {Replica[]} replicas @param {Replica | null} leader @param {State | undefined} state @param {number[]} consumers */
   telling(replicas, leader, state, consumers) {
     const name = (/** @type {Replica} */ replica) => capital(this.run.nodes[replica.node] ?? "?");
-    if (!leader) return `At ${seconds(this.moment.time)} ${this.partition.name} has no leader and accepts no writes.`;
+    if (!leader) return `${this.partition.name} has no live leader and accepts no writes.`;
     const sentences = [
-      `At ${seconds(this.moment.time)} ${this.run.nodes[leader.node]} leads ${this.partition.name} in epoch ${state?.epoch}. Its high watermark is ${leader.high}.`,
+      `${name(leader)} leads ${this.partition.name} in epoch ${state?.epoch}. Its high watermark is ${leader.high}.`,
     ];
     if (leader.start > 0) sentences.push(`Records below ${leader.start} are deleted.`);
     const open = openSince(leader);
@@ -150,14 +144,12 @@ class Logs {
   }
 }
 
-/** @param {string} text */
-const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
-
 /** How far the last consumer is behind. @param {number[]} consumers @param {Replica} leader */
 function behind(consumers, leader) {
   const [next] = consumers;
   const who = consumers.length === 1 ? "The consumer" : `Of ${consumers.length} consumers the last`;
   if (next < leader.start) return `${who} is at offset ${next}, which has been deleted.`;
+  if (leader.end < next) return `${who} is at offset ${next}, beyond the end of that log.`;
   return next < leader.end ? `${who} has ${counted(leader.end - next, "record")} still to read.` : `${who} has read everything.`;
 }
 

@@ -14,17 +14,21 @@ class Moment {
     this.listeners.push(listener);
   }
 
+  notify() {
+    for (const listener of this.listeners) listener();
+  }
+
   /** @param {number} time */
   goTo(time) {
     this.time = time;
     this.event = null;
-    for (const listener of this.listeners) listener();
+    this.notify();
   }
 
   /** @param {Trace} trace @param {number} place */
   choose(trace, place) {
     this.time = trace.time[place];
     this.event = { trace, place };
-    for (const listener of this.listeners) listener();
+    this.notify();
   }
 }

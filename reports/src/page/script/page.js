@@ -4,22 +4,14 @@
 function show(home, run, moment, scale, link) {
   const trace = new Trace(run);
   const part = (/** @type {string} */ name) => /** @type {HTMLElement} */ (home.querySelector(`.${name}`));
-  const choice = /** @type {HTMLSelectElement} */ (make("select", { "aria-label": "Partition" }));
-  choice.append(...run.partitions.map(({ name, lost }, place) => make("option", { value: place }, lost.length > 0 ? `${name} (${lost.reduce((sum, [from, to]) => sum + to - from, 0)} lost)` : name)));
-  const back = make("button", { type: "button", "aria-label": "Previous event" }, "‹");
-  const on = make("button", { type: "button", "aria-label": "Next event" }, "›");
-  part("controls").append(choice, back, on);
   const timeline = new Timeline(part("timeline"), run, trace, moment, link);
-  const logs = new Logs(part("replicas"), run, moment);
+  const stage = new Stage(part("stage"), run, moment, true);
   if (run.queues) part("charts").before(showQueues(run.queues, moment));
   if (run.rates) new Charts(part("charts"), run, run.rates, moment, scale);
   new EventList(part("events"), run, trace, moment, link);
-  choice.addEventListener("change", () => {
-    timeline.show(Number(choice.value));
-    logs.show(Number(choice.value));
-  });
-  back.addEventListener("click", () => timeline.step(-1));
-  on.addEventListener("click", () => timeline.step(1));
+  stage.choice.addEventListener("change", () => timeline.show(stage.shown[0]));
+  timeline.show(stage.shown[0] ?? 0);
+  stage.open();
   return trace;
 }
 
@@ -44,5 +36,9 @@ function follow(link, traces, moment) {
   );
   addEventListener("hashchange", () => follow(location.hash, traces, moment));
   const opensAt = document.getElementById("data")?.dataset.opensAt ?? "";
-  if (!follow(location.hash, traces, moment) && !follow(opensAt, traces, moment)) moment.goTo(runs[0].end);
+  // The stage knows anomalies that are no events of the trace, such as a record that is read twice.
+  const { anomaly, steps } = runs[0].stage;
+  const isEvent = !anomaly || anomaly.kind !== "written_twice";
+  const first = anomaly ?? steps.find(({ kind }) => kind === "elect") ?? steps.find(({ kind }) => kind === "read");
+  if (!follow(location.hash, traces, moment) && !(isEvent && follow(opensAt, traces, moment))) moment.goTo(first?.time ?? runs[0].end);
 }

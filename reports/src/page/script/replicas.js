@@ -4,11 +4,11 @@
  * `producer` is that of a batch's transaction, and `ends` says of a marker whether it commits.
  * @typedef {{base: number, end: number, epoch: number, variant: number, producer?: number, ends?: boolean}} Batch
  * @typedef {{node: number, role: string, epoch: number, start: number, end: number, high: number, synced: number, batches: Batch[],
- *   cut: {from: number, to: number, time: number} | null}} Replica
+ *   compacted: Set<number>, since: number}} Replica
  */
 
 /** How many numbers follow time, code and node. */
-const ARGUMENTS = [4, 1, 1, 1, 3, 3, 2, 1, 1, 0, 2, 3];
+const ARGUMENTS = [4, 1, 1, 1, 3, 3, 2, 1, 1, 0, 2, 3, 1, 2];
 
 class Player {
   /** @param {number[]} log */
@@ -44,7 +44,7 @@ class Player {
   replica(node) {
     let replica = this.replicas.get(node);
     if (!replica) {
-      replica = { node, role: "", epoch: -1, start: 0, end: 0, high: 0, synced: 0, batches: [], cut: null };
+      replica = { node, role: "", epoch: -1, start: 0, end: 0, high: 0, synced: 0, batches: [], compacted: new Set(), since: 0 };
       this.replicas.set(node, replica);
     }
     return replica;
@@ -59,7 +59,6 @@ class Player {
         replica.end = b;
         break;
       case 1:
-        replica.cut = { from: a, to: replica.end, time: this.time };
         cut(replica, a);
         break;
       case 2:
@@ -70,8 +69,9 @@ class Player {
         break;
       case 4:
         replica.role = "leads";
+        replica.since = this.time;
         replica.epoch = a;
-        replica.high = Math.max(replica.high, c);
+        replica.high = c;
         break;
       case 5:
         replica.role = "follows";
@@ -93,6 +93,14 @@ class Player {
       case 9:
         this.replicas.delete(replica.node);
         break;
+      case 12:
+        replica.compacted.add(a);
+        break;
+      case 13:
+        replica.since = this.time;
+        replica.epoch = a;
+        replica.role = b === 1 ? "leads" : "follows";
+        break;
       case 10:
       case 11: {
         const batch = replica.batches[replica.batches.length - 1];
@@ -111,6 +119,7 @@ function cut(replica, to) {
   const last = batches[batches.length - 1];
   if (last && last.end > to) batches[batches.length - 1] = { ...last, end: to };
   replica.end = Math.min(replica.end, to);
+  replica.high = Math.min(replica.high, to);
   replica.synced = Math.min(replica.synced, to);
 }
 

@@ -5,6 +5,7 @@
 //! hunt ────────── BranchJob ──▶ trial worker ── RunResult ────▶
 //! explore, why ── BranchJob ──▶ trial worker ── BranchResult ─▶
 //! sweep ───────── a scenario ─▶ trial worker ── SeedResult ───▶
+//! play ────────── moves ──────▶ trial worker ── Played ───────▶
 //! ```
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
 //! [`Response::Died`].
@@ -36,6 +37,7 @@ pub(crate) use self::shrinker::seen;
 pub use self::shrinker::{Shrinker, shrink_run};
 use crate::exit::Exit;
 use crate::files::write_report;
+use crate::play::{Played, Position, RUN_CPU_MAX};
 use crate::replay::BranchResult;
 
 /// SIGINT and SIGTERM, which reach the workers and the campaign alike.
@@ -65,6 +67,7 @@ enum Request {
     Probe(BranchJob),
     Branch(BranchJob),
     Measure { scenario: String, seed: u64 },
+    Play(Position),
 }
 
 /// A branch of a run, without a trace.
@@ -192,15 +195,33 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
                 serde_json::to_string(&RunResult { cpu: cpu_time().saturating_sub(before), ..result })
             }
             Request::Measure { scenario, seed } => {
-                let Finished { run, history, .. } = Runner::new(&Spec::parse("the scenario", &scenario)?).run(seed);
+                // A run that ended at a violation would have figures that are too good.
+                let options = Options { to_the_end: true, ..Options::default() };
+                let Finished { run, history, .. } =
+                    Runner::new(&Spec::parse("the scenario", &scenario)?).options(&options).run(seed);
                 let (disappointments, service) = (run.disappointments(), Service::of(&run, &history));
                 serde_json::to_string(&SeedResult { seed, disappointments, service, replay: run.replay })
+            }
+            Request::Play(position) => {
+                limit_cpu_time(RUN_CPU_MAX).into_diagnostic()?;
+                serde_json::to_string(&position.run()?)
             }
             Request::Branch(job) => serde_json::to_string(&BranchResult::of(run_branch(&job)?)),
         };
         print(&format!("{}\n", result.into_diagnostic()?));
     }
     Ok(())
+}
+
+/// The kernel ends this process once it has used that much more.
+fn limit_cpu_time(more: Duration) -> rustix::io::Result<()> {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    [(Resource::Core, 0), (Resource::Cpu, (cpu_time() + more).as_secs())].into_iter().try_for_each(
+        |(resource, limit)| {
+            let maximum = getrlimit(resource).maximum;
+            setrlimit(resource, Rlimit { current: Some(limit.min(maximum.unwrap_or(limit))), maximum })
+        },
+    )
 }
 
 fn work(job: &Job) -> miette::Result<RunResult> {
@@ -216,7 +237,7 @@ fn work(job: &Job) -> miette::Result<RunResult> {
         without_trace: job.report.is_none(),
         ..Options::default()
     };
-    let branch = Branch::of(job.forks.clone());
+    let branch = Branch::of(job.forks.clone()).with_messages(job.report.is_some());
     let mut finished = Runner::new(&scenario).options(&options).branch(&branch).run(job.seed);
     if options.without_trace && !finished.is_as_expected() {
         // A failure is reported with its faults, which only the trace has.
@@ -259,6 +280,10 @@ impl Worker {
     /// Runs the text of a scenario for the figures of its topics and groups.
     pub(crate) fn measure(&mut self, scenario: &str, seed: u64) -> miette::Result<Response<SeedResult>> {
         self.request(&Request::Measure { scenario: scenario.into(), seed })
+    }
+
+    pub(crate) fn play(&mut self, position: Position) -> miette::Result<Response<Played>> {
+        self.request(&Request::Play(position))
     }
 
     /// Runs a scenario with these bugs. Unlike a job it is not run again for its trace if it fails, so the result lacks

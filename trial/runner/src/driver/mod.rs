@@ -42,6 +42,7 @@ use crate::fork::Branch;
 use crate::real::{self, RealCluster};
 pub use crate::released::driver::*;
 use crate::results::branch::BranchResults;
+use crate::results::messages::Capture;
 use crate::results::reach::Reached;
 use crate::results::{Finished, bounds, final_read};
 use crate::view::ClusterView;
@@ -291,7 +292,8 @@ impl Simulation {
         let unmet_conditions = std::mem::take(&mut self.progress.branch.unmet_conditions);
         let unmet = unmet_conditions.iter().map(|condition| format!("a fault never began; it waited for: {condition}"));
         self.progress.missed.extend(unmet);
-        self.progress.branch = BranchResults { unmet_conditions, ..self.forks.finish() };
+        self.progress.branch =
+            BranchResults { unmet_conditions, capture: Capture::take(&world), ..self.forks.finish() };
         self.progress.heaps = world.heaps();
         (self.progress, self.monitor.finish())
     }

@@ -530,6 +530,12 @@ impl Faults {
                 let members = context.nodes.begin_scaling(self.next_id, role, scale.to, &self.recorder);
                 Injected { targets: context.names(&members), undo: Undo::Scale }
             }
+            FaultAction::Send(producers) => {
+                let mut members = context.choose(producers);
+                members.retain(|&member| context.nodes.is_running(member));
+                members.iter().for_each(|&member| context.nodes.request_record(member));
+                Injected { targets: context.names(&members), undo: Undo::Nothing }
+            }
             other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;
@@ -539,6 +545,7 @@ impl Faults {
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
         match &kind {
             FaultAction::Scale(_) => effects::announce(id, Effect::Process, &targets, nodes),
+            FaultAction::Send(_) => effects::announce(id, Effect::Process, &[], nodes),
             FaultAction::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
             // It excuses no server: writes and local reads must go on.
             FaultAction::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),

@@ -3,10 +3,17 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 /// What a client reports about itself.
-#[derive(Clone, Default)]
-pub struct ClientStatus(pub(super) Arc<Mutex<Status>>);
+#[derive(Clone)]
+pub struct ClientStatus(pub(super) Arc<Mutex<Status>>, Arc<Semaphore>);
+
+impl Default for ClientStatus {
+    fn default() -> ClientStatus {
+        ClientStatus(Arc::default(), Arc::new(Semaphore::new(0)))
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Status {
@@ -38,6 +45,15 @@ impl ClientStatus {
     pub(crate) fn reach(&self, life: Life) {
         let mut status = self.0.lock();
         status.life = status.life.max(life);
+    }
+
+    pub(super) fn request_record(&self) {
+        self.1.add_permits(1);
+    }
+
+    /// Waits for the request of a `send`, and takes it.
+    pub(crate) async fn record_requested(&self) {
+        self.1.acquire().await.into_iter().for_each(|permit| permit.forget());
     }
 
     pub(super) fn restart(&self) {

@@ -394,6 +394,10 @@ impl Nodes {
         self.members[member].node.power_loss_with(survivors);
     }
 
+    pub(crate) fn request_record(&self, producer: usize) {
+        self.members[producer].status.request_record();
+    }
+
     /// Requests a controlled shutdown. A client that has none crashes.
     pub(crate) fn stop(&self, member: usize, recorder: &Recorder) {
         if !self.roles[member].is_client() {

@@ -67,7 +67,8 @@ pub(crate) fn impossible_fault(fault: &FaultSpec) -> Option<String> {
         }
         FaultAction::Base(FaultKind::Node(_) | FaultKind::Network(_))
         | FaultAction::LateRequests(_)
-        | FaultAction::Scale(_) => {}
+        | FaultAction::Scale(_)
+        | FaultAction::Send(_) => {}
         FaultAction::Base(FaultKind::Operator(OperatorFault::Roll(Roll {
             with,
             voters: None,

@@ -37,6 +37,7 @@ pub struct BranchResults {
     pub excuses: Vec<Excused>,
     /// What faults have waited for in vain. Each is also a failed expectation.
     pub unmet_conditions: Vec<Condition>,
+    pub(crate) capture: super::messages::Capture,
 }
 
 /// Where one more fault can be placed in a run.

@@ -6,7 +6,12 @@ use scenarios::Lesson;
 
 /// True if the run shows what the lesson is about: its invariant is violated, or its expectation missed.
 pub fn shows_surprise(lesson: &Lesson, run: &Run) -> bool {
-    match &lesson.invariant {
+    shows(lesson.invariant.as_deref(), run)
+}
+
+/// The same by the lesson's invariant, if it has one.
+pub fn shows(invariant: Option<&str>, run: &Run) -> bool {
+    match invariant {
         Some(invariant) => violated(run).any(|name| name == invariant),
         None => violated(run).next().is_none() && !run.missed.is_empty(),
     }
@@ -17,7 +22,8 @@ pub fn is_green(run: &Run) -> bool {
     violated(run).next().is_none() && run.disappointments().is_empty()
 }
 
-fn violated(run: &Run) -> impl Iterator<Item = &str> {
+/// The keys of the violated invariants, allowed or not.
+pub fn violated(run: &Run) -> impl Iterator<Item = &str> {
     let violated = run.verdicts.iter().filter(|verdict| matches!(verdict.outcome, Outcome::Allowed | Outcome::Broken));
     violated.map(|verdict| verdict.promise)
 }

@@ -4,6 +4,7 @@ pub(crate) mod bounds;
 pub(crate) mod branch;
 pub(crate) mod final_read;
 pub(crate) mod lesson;
+pub(crate) mod messages;
 pub(crate) mod reach;
 pub(crate) mod reason;
 pub(crate) mod records;

@@ -170,18 +170,24 @@ impl ProducerTask {
             let due = *self.next_due.lock();
             let is_sending = due.max(host.world_time()) < self.to && self.status.life() != Life::Stopping;
             let wake = (due + phase).min(host.world_time() + STOP_POLL);
+            let mut is_requested = false;
             tokio::select! {
                 biased;
                 Some(identity) = in_flight.next() => idle.push(identity),
                 () = sleep_until(&host, wake), if is_sending => {}
+                () = self.status.record_requested(), if is_sending => is_requested = true,
                 else => return,
             }
             // Only a crash or a pause makes it that late.
             if is_sending && due + phase + STOP_POLL < host.world_time() {
                 self.leave_out(&host, host.world_time());
             }
-            while is_sending && *self.next_due.lock() < self.to && *self.next_due.lock() + phase <= host.world_time() {
-                self.next_due.lock().0 += self.interval_ns();
+            let (to, now) = (self.to, host.world_time());
+            let is_due = |due: Time| is_sending && due < to && due + phase <= now;
+            while is_requested || is_due(*self.next_due.lock()) {
+                if !std::mem::take(&mut is_requested) {
+                    self.next_due.lock().0 += self.interval_ns();
+                }
                 let new = || Identity::new(&self.context.recorder, ClientStatus::default());
                 let (mut identity, record, host) = (idle.pop().unwrap_or_else(new), self.choose(&host), &host);
                 identity.invoke(host, Action::Send(vec![MicroOperation::send(&record.key, record.value)]));
@@ -210,13 +216,20 @@ impl ProducerTask {
         let mut due = self.from.max(host.world_time());
         self.leave_out(&host, due.min(self.to));
         while due < self.to && self.status.life() != Life::Stopping {
-            sleep_until(&host, due).await;
+            let is_requested = tokio::select! {
+                biased;
+                () = sleep_until(&host, due) => false,
+                () = self.status.record_requested() => true,
+            };
             let sent = host.world_time();
-            let count = if self.stream.below(BURST_ODDS) == 0 { self.stream.between(2..BURST_MAX + 1) } else { 1 };
+            let is_burst = !is_requested && self.stream.below(BURST_ODDS) == 0;
+            let count = if is_burst { self.stream.between(2..BURST_MAX + 1) } else { 1 };
             let records: Vec<Chosen> = (0..count).map(|_| self.choose(&host)).collect();
             let asked = records.iter().map(|record| MicroOperation::send(&record.key, record.value)).collect();
             identity.invoke(&host, Action::Send(asked));
-            self.note_delay(&identity, sent, count);
+            if !is_requested {
+                self.note_delay(&identity, sent, count);
+            }
             let mut answers = Vec::new();
             for record in &records {
                 answers.push(self.send(producer, &topic, record));

@@ -4,80 +4,84 @@ use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
+use campaigns::play::{Game, Player};
 use clap::Args;
 use miette::miette;
-use scenarios::{Counted, Lesson, LineChange, course};
+use scenarios::LineChange;
+use scenarios::internal::{Unit, puzzles, units};
 
-use super::{LessonRun, browser, clock, comparison, letters, play};
+use super::html::{self, Links};
+use super::recorded::Recorded;
+use super::{LessonRun, browser, clock, comparison, letters, live, play};
 use crate::commands::{Exit, print, program, write_file, write_report};
 
 /// Lines of running text are no longer than this.
 const WIDTH: usize = 92;
 
-/// Parts of a run in a line of text.
-const SLOTS: usize = 60;
-
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The lesson's number; without it, the lessons are listed
-    #[arg(value_name = "NUMBER")]
+    /// The lesson's letter or number, or a puzzle such as P1; without it, the lessons are listed
+    #[arg(value_name = "LESSON")]
     number: Option<String>,
     /// The seed [default: the lesson's first]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Do not open the reports in a browser
-    #[arg(long)]
-    no_open: bool,
+    /// Serve the lesson to a browser, where you can add faults and change settings
+    #[arg(long, requires = "number")]
+    live: bool,
+    #[command(flatten)]
+    serving: live::Serving,
     /// The folder for the scenario and the reports
     #[arg(long, value_name = "DIR", default_value = "runs")]
     out: PathBuf,
 }
 
 pub(crate) fn lesson(arguments: &Arguments) -> miette::Result<Exit> {
-    let lessons = course()?;
-    let Some(number) = &arguments.number else { return list(&lessons) };
-    let place = number.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
-    let Some((place, lesson)) = place.and_then(|place| Some((place, lessons.get(place)?))) else {
-        return Err(miette!(
-            help = titles(&lessons),
-            "there is no lesson {number}: the lessons are numbered 1 to {}",
-            lessons.len()
-        ));
-    };
-    let next = lessons.get(place + 1).map(|next| (place + 2, next));
-    teach(lesson, place + 1, lessons.len(), next, arguments)
+    let Some(id) = arguments.number.as_deref().map(id) else { return lessons() };
+    let seeded = |game: Game| Game { seed: arguments.seed.unwrap_or(game.seed), ..game };
+    if let Some(puzzle) = puzzles()?.get(&id) {
+        let game = seeded(Game::of_puzzle(puzzle)?);
+        return arguments
+            .serving
+            .serve(html::puzzle(&id, puzzle, html::stage(&game, &[], None), &Links::default()), game);
+    }
+    let mut rest = units()?.into_iter().skip_while(|lesson| lesson.id != id);
+    let Some(lesson) = rest.next() else { return Err(unknown(&id)) };
+    let game = seeded(Game::of_lesson(&lesson)?);
+    if arguments.live {
+        let page = html::lesson(&lesson, html::stage(&game, &lesson.seeds, None), &[], &Links::default());
+        return arguments.serving.serve(page, game);
+    }
+    teach(&lesson, &game, rest.next().as_ref(), arguments)
+}
+
+/// As a user may write it.
+pub(super) fn id(text: &str) -> String {
+    text.parse::<usize>().map_or_else(|_| text.to_uppercase(), |number| number.to_string())
+}
+
+pub(super) fn unknown(id: &str) -> miette::Report {
+    titles().map_or_else(|error| error, |titles| miette!(help = titles, "there is no lesson {id}"))
 }
 
 /// `trial lessons`.
 pub(crate) fn lessons() -> miette::Result<Exit> {
-    list(&course()?)
-}
-
-fn list(lessons: &[Lesson]) -> miette::Result<Exit> {
     let program = program();
-    print(&format!(
-        "{}\n\nstart      {program} lesson 1\nscenarios  {program} scenarios [WORDS] lists the catalogue, by theme\n",
-        titles(lessons)
-    ));
+    print(&format!("{}\n\nstart      {program} lesson A --live, or {program} lesson 1 if you know Kafka\n", titles()?));
+    print(&format!("scenarios  {program} scenarios [WORDS] lists the catalogue, by theme\n"));
     Ok(Exit::AsExpected)
 }
 
-fn titles(lessons: &[Lesson]) -> String {
-    let lines = (1..).zip(lessons).map(|(number, lesson)| format!("{number:>4}  {}", lesson.title));
-    format!("Lessons\n{}", lines.collect::<Vec<_>>().join("\n"))
+fn titles() -> miette::Result<String> {
+    let parts = html::contents()?.map(|(heading, pages)| {
+        pages.iter().fold(heading.to_owned(), |text, (id, title)| format!("{text}\n{id:>4}  {title}"))
+    });
+    Ok(parts.join("\n"))
 }
 
-fn teach(
-    lesson: &Lesson,
-    number: usize,
-    count: usize,
-    next: Option<(usize, &Lesson)>,
-    arguments: &Arguments,
-) -> miette::Result<Exit> {
-    let seed = arguments.seed.or(lesson.seeds.first().copied()).unwrap_or(crate::commands::run::SEED_DEFAULT);
-    let folder = arguments.out.join(format!("lesson-{number}"));
-    print(&format!("Lesson {number} of {count}: {}\n\n{}\n", lesson.title, wrapped(&lesson.question, "")));
-    print("\n");
+fn teach(lesson: &Unit, game: &Game, next: Option<&Unit>, arguments: &Arguments) -> miette::Result<Exit> {
+    let (seed, folder) = (game.seed, arguments.out.join(format!("lesson-{}", lesson.id)));
+    print(&format!("Lesson {}: {}\n\n{}\n\n", lesson.id, lesson.title, wrapped(&lesson.question, "")));
     for (letter, choice) in letters().zip(&lesson.choices) {
         print(&format!("  {letter}  {}\n", choice.text));
     }
@@ -100,31 +104,33 @@ fn teach(
     print(&format!("\n{}\n", answer(lesson, chosen)));
     print(&format!("\n{}\n", wrapped(&lesson.explanation, "")));
     print(&format!("\nreport    {}\n", report.display()));
-    if !arguments.no_open && browser::open(&report) {
+    let (page, recorded) = (folder.join("lesson.html"), Recorded::new(&mut Player::default(), game, &[], 0)?);
+    write_file(
+        &page,
+        html::lesson(lesson, html::stage(game, &[], Some(&recorded)), &[], &Links::default()).as_bytes(),
+    )?;
+    print(&format!("stage     {}\n", page.display()));
+    if !arguments.serving.no_open && browser::open(&page) {
         print("          opened in your browser\n");
     }
 
-    let mut exit = if trial::shows_surprise(lesson, before.run()) { Exit::AsExpected } else { Exit::NotAsExpected };
+    let mut exit =
+        if runner::shows(lesson.invariant.as_deref(), before.run()) { Exit::AsExpected } else { Exit::NotAsExpected };
     if exit != Exit::AsExpected {
         print(&format!("\nThis seed does not show the effect. Try --seed {}.\n", lesson.seeds[0]));
     }
     for change in &lesson.changes {
-        exit = exit.max(change_and_compare(lesson, change, &before, &folder, arguments)?);
+        exit = exit.max(change_and_compare(lesson, change, &before, &folder)?);
     }
     print(&closing(lesson, &own, next));
     Ok(exit)
 }
 
 /// Shows the line to change, runs it, and shows both runs.
-fn change_and_compare(
-    lesson: &Lesson,
-    change: &LineChange,
-    before: &LessonRun,
-    folder: &Path,
-    arguments: &Arguments,
-) -> miette::Result<Exit> {
+fn change_and_compare(lesson: &Unit, change: &LineChange, before: &LessonRun, folder: &Path) -> miette::Result<Exit> {
     let LineChange { line, becomes, why, seen } = change;
-    print(&format!("\nNow change one line\n\n  - {line}\n  + {becomes}\n\n{}\n", wrapped(why, "")));
+    let task = if lesson.plant.is_some() { "restore the rule" } else { "change one line" };
+    print(&format!("\nNow {task}\n\n  - {line}\n  + {becomes}\n\n{}\n", wrapped(why, "")));
     if is_interactive() {
         print("\nPress Enter to run it. ");
         read_line();
@@ -139,9 +145,6 @@ fn change_and_compare(
     let page = folder.join(format!("{name}.html"));
     write_file(&page, comparison(before, &after).as_bytes())?;
     print(&format!("\ncompare   {}\n", page.display()));
-    if !arguments.no_open {
-        browser::open(&page);
-    }
     Ok(if after.is_green() { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
@@ -174,7 +177,7 @@ fn prediction(count: usize) -> Option<usize> {
 }
 
 /// What to say of the prediction, and which answer is right.
-fn answer(lesson: &Lesson, chosen: Option<usize>) -> String {
+fn answer(lesson: &Unit, chosen: Option<usize>) -> String {
     let right = lesson.choices.iter().position(|choice| choice.is_right).unwrap_or(0);
     let choice_at = |place: usize| {
         let letter = letters().nth(place).unwrap_or('?');
@@ -192,71 +195,46 @@ fn answer(lesson: &Lesson, chosen: Option<usize>) -> String {
 }
 
 /// The faults of a run, its measurement and its violations.
-fn describe(played: &LessonRun, lesson: &Lesson) -> String {
+fn describe(played: &LessonRun, lesson: &Unit) -> String {
     let mut text = String::new();
     for moment in played.timeline() {
         let _ = writeln!(text, "{:>8}  {}", clock(moment.at), moment.what);
     }
-    let _ = writeln!(
-        text,
-        "{}{:>8}  {}",
-        if text.is_empty() { "" } else { "\n" },
-        number(played, lesson),
-        lesson.number.what
-    );
-    let _ = writeln!(text, "{:>8}  acknowledged in total\n", played.run().stats.acknowledged);
+    text.extend((!text.is_empty()).then_some('\n'));
+    text.extend(lesson.number.iter().map(|number| format!("{:>8}  {}\n", played.number(number.count), number.what)));
+    let _ = writeln!(text, "{:>8}  records acknowledged\n", played.run().stats.acknowledged);
     if let Some(finding) = played.finding(lesson) {
         let _ = writeln!(text, "{}", wrapped(&finding, "  ! "));
     }
     text
 }
 
-fn number(played: &LessonRun, lesson: &Lesson) -> String {
-    played.number(lesson.number.count)
-}
-
-/// A table of two columns, and a strip of each run.
-fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Lesson) -> String {
+/// A table of two columns.
+fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Unit) -> String {
     let (watched, kept, violated) = match &lesson.invariant {
         Some(invariant) => (reports::title(invariant), "kept", "violated"),
         None => ("the run", "as expected", "not as expected"),
     };
     let verdict = |played: &LessonRun| if played.is_green() { kept } else { violated }.to_owned();
     let acknowledged = |played: &LessonRun| played.run().stats.acknowledged.to_string();
-    let rows = [
+    let mut rows = vec![
         ("", "before".into(), "after".into()),
-        (&*lesson.number.what, number(before, lesson), number(after, lesson)),
-        ("acknowledged in total", acknowledged(before), acknowledged(after)),
+        ("records acknowledged", acknowledged(before), acknowledged(after)),
         (watched, verdict(before), verdict(after)),
     ];
+    if let Some(number) = &lesson.number {
+        rows.insert(1, (&number.what, before.number(number.count), after.number(number.count)));
+    }
     let width = rows.iter().map(|(name, ..)| name.chars().count()).max().unwrap_or(0);
     let mut text = format!("  before  {}\n  after   {}\n\n", before.line, after.line);
     for (name, one, other) in &rows {
         let _ = writeln!(text, "  {name:<width$}   {one:<15}  {other}");
     }
-    let slot = before.run().scenario.length() / SLOTS as u32;
-    let _ = writeln!(text, "\n  before  {}\n  after   {}", strip(before, lesson), strip(after, lesson));
-    let counted = match lesson.number.count {
-        Counted::Silence | Counted::Redelivered => String::new(),
-        _ => format!(", x {}", lesson.number.what),
-    };
-    let _ = writeln!(text, "  each character is {} ms: = acknowledged{counted}, . no writes", slot.as_millis());
     text
 }
 
-/// A run as a line of signs, one for each part of its time.
-fn strip(played: &LessonRun, lesson: &Lesson) -> String {
-    let slots = played.slots(lesson.number.count, SLOTS);
-    let sign = |slot: super::Slot| match (slot.acknowledged, slot.counted) {
-        (0, _) => '.',
-        (_, 0) => '=',
-        _ => 'x',
-    };
-    slots.into_iter().map(sign).collect()
-}
-
 /// What to keep in mind, and where to go on.
-fn closing(lesson: &Lesson, file: &Path, next: Option<(usize, &Lesson)>) -> String {
+fn closing(lesson: &Unit, file: &Path, next: Option<&Unit>) -> String {
     let mut text = format!("\nRemember\n\n{}\n", wrapped(&lesson.guarantee, "  "));
     for advice in &lesson.settings {
         let _ = writeln!(text, "{}", wrapped(&format!("{}: {}", advice.name, advice.text), "  - "));
@@ -266,10 +244,11 @@ fn closing(lesson: &Lesson, file: &Path, next: Option<(usize, &Lesson)>) -> Stri
     }
     let program = program();
     let report = file.with_extension("");
-    let _ = writeln!(text, "\nyour turn edit {}, then run", file.display());
-    let _ = writeln!(text, "          {program} run {} --report {}", file.display(), report.display());
-    if let Some((number, next)) = next {
-        let _ = writeln!(text, "next      {program} lesson {number}    {}", next.title);
+    let plant = lesson.plant.as_ref().map(|bug| format!(" --plant {bug} --keep-going")).unwrap_or_default();
+    let _ = writeln!(text, "\nyour turn {program} lesson {} --live, or edit {} and run", lesson.id, file.display());
+    let _ = writeln!(text, "          {program} run {}{plant} --report {}", file.display(), report.display());
+    if let Some(next) = next {
+        let _ = writeln!(text, "next      {program} lesson {}    {}", next.id, next.title);
     }
     text
 }

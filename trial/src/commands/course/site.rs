@@ -1,100 +1,107 @@
 //! `trial site`: the course as static pages, with every run made beforehand. Nothing is fetched from elsewhere.
 //!
 //! ```text
-//! DIR/index.html   lesson-1.html …   style.css   script.js
-//! DIR/runs/lesson-1/seed-1.html      the report of a run; seed-1-change-1.html shows it beside the changed run
+//! DIR/index.html   lesson-A.html …   lesson-1.html …   lesson-P1.html …
+//! DIR/runs/lesson-1/seed-1.html      the report of a lesson's first run
 //! ```
-//! Without script the pages show everything; with it a reader chooses an answer first, then changes the line.
 
-mod html;
-mod strip;
+use std::path::PathBuf;
 
-use std::path::{Path, PathBuf};
-
+use campaigns::play::{Game, Player};
 use clap::Args;
-use miette::miette;
-use scenarios::{Lesson, course};
+use parking_lot::Mutex;
+use scenarios::Spec;
+use scenarios::internal::{Unit, puzzles, units};
 
-use super::{LessonRun, comparison, play};
+use super::html::{self, Links};
+use super::recorded::Recorded;
+use super::{lesson, play};
 use crate::commands::{Exit, print, print_stderr, write_file};
 
-const STYLE: &str = include_str!("site/style.css");
-const SCRIPT: &str = include_str!("site/script.js");
+/// Of the moves on offer in a lesson: after its first records, and before its own faults.
+const MOMENT: &str = "1500ms";
 
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The folder for the site
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Only these lessons, by number [default: all]
+    /// Only these lessons and puzzles, such as A 1 P1 [default: all]
     #[arg(value_name = "LESSON")]
-    lessons: Vec<usize>,
+    lessons: Vec<String>,
     /// The maximum number of seeds per lesson
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
 }
 
-/// One seed of a lesson: the run as it is, and one for each change.
-struct Shown {
-    seed: u64,
-    before: Page,
-    after: Vec<Page>,
-}
-
-/// A run, and the page about it, seen from that of its lesson: of a changed run it shows the one before, too.
-struct Page {
-    played: LessonRun,
-    link: String,
-}
-
 pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
-    let Arguments { folder, lessons: wanted, seeds } = arguments;
-    let lessons = course()?;
-    if let Some(number) = wanted.iter().find(|number| !(1..=lessons.len()).contains(*number)) {
-        return Err(miette!("there is no lesson {number}: the lessons are numbered 1 to {}", lessons.len()));
+    let (mut contents, wanted) = (html::contents()?, Vec::from_iter(arguments.lessons.iter().map(|id| lesson::id(id))));
+    contents.iter_mut().for_each(|(_, pages)| pages.retain(|(id, _)| wanted.is_empty() || wanted.contains(id)));
+    let pages = Vec::from_iter(contents.iter().flat_map(|(_, pages)| pages));
+    if let Some(id) = wanted.iter().find(|id| pages.iter().all(|(known, _)| known != *id)) {
+        return Err(lesson::unknown(id));
     }
-    let lessons: Vec<(usize, &Lesson)> =
-        (1..).zip(&lessons).filter(|(number, _)| wanted.is_empty() || wanted.contains(number)).collect();
-    let seeds_max = seeds.map_or(usize::MAX, |seeds| usize::try_from(seeds).unwrap_or(usize::MAX));
-    write_file(&folder.join("style.css"), [page::BASE_STYLE, STYLE].concat().as_bytes())?;
-    write_file(&folder.join("script.js"), SCRIPT.as_bytes())?;
-    let mut exit = Exit::AsExpected;
-    for &(number, lesson) in &lessons {
-        print_stderr(&format!("lesson {number}: {}", lesson.title));
-        let seeds = lesson.seeds.iter().take(seeds_max);
-        let shown = seeds.map(|seed| show(folder, number, lesson, *seed)).collect::<miette::Result<Vec<_>>>()?;
-        let is_taught = |shown: &Shown| {
-            trial::shows_surprise(lesson, shown.before.played.run())
-                && shown.after.iter().all(|page| page.played.is_green())
+    let index = arguments.folder.join("index.html");
+    write_file(&index, html::index(&contents).as_bytes())?;
+    let (places, results) = (Mutex::new(0..pages.len()), Mutex::new(Vec::new()));
+    let work = || {
+        let mut player = Player::default();
+        for place in std::iter::from_fn(|| places.lock().next()) {
+            let ((id, title), next) = (pages[place], pages.get(place + 1).copied().cloned());
+            print_stderr(&format!("lesson {id}: {title}"));
+            let result = arguments.write_page(&mut player, id, Links { has_index: true, next, report: None });
+            results.lock().push(result);
+        }
+    };
+    std::thread::scope(|scope| (0..campaigns::workers::cores()).for_each(|_| _ = scope.spawn(work)));
+    let exits: Vec<Exit> = results.into_inner().into_iter().collect::<miette::Result<_>>()?;
+    print(&format!("{} lessons: open {}, or publish the folder as it is\n", pages.len(), index.display()));
+    Ok(exits.into_iter().max().unwrap_or(Exit::AsExpected))
+}
+
+impl Arguments {
+    fn write_page(&self, player: &mut Player, id: &str, links: Links) -> miette::Result<Exit> {
+        let (page, exit) = match units()?.iter().find(|lesson| lesson.id == id) {
+            Some(lesson) => self.lesson(player, lesson, links)?,
+            None => {
+                let puzzle = &puzzles()?[id];
+                let (game, mut offers) = (Game::of_puzzle(puzzle)?, [&puzzle.solution[..], &puzzle.others].concat());
+                offers.sort();
+                let recorded = Recorded::new(player, &game, &offers, puzzle.goal.faults)?;
+                (html::puzzle(id, puzzle, html::stage(&game, &[], Some(&recorded)), &links), Exit::AsExpected)
+            }
         };
-        if let Some(wrong) = shown.iter().find(|shown| !is_taught(shown)) {
-            print_stderr(&format!("lesson {number} does not show its effect with seed {}", wrong.seed));
+        write_file(&self.folder.join(html::file(id)), page.as_bytes()).map(|()| exit)
+    }
+
+    fn lesson(&self, player: &mut Player, lesson: &Unit, links: Links) -> miette::Result<(String, Exit)> {
+        let (game, id) = (Game::of_lesson(lesson)?, &lesson.id);
+        let changes = std::iter::once(None).chain(lesson.changes.iter().map(Some));
+        let runs = changes.map(|change| play(lesson, change, game.seed, &format!("lesson-{id}.toml")));
+        let runs: Vec<_> = runs.collect::<miette::Result<_>>()?;
+        let (first, report) = (&runs[0].finished, format!("runs/lesson-{id}/seed-{}.html", game.seed));
+        let page = reports::internal::run_page_with(&first.scenario, (&first.run, &first.history), &first.wire(), &[]);
+        write_file(&self.folder.join(&report), page.as_bytes())?;
+        let mut exit = Exit::AsExpected;
+        if !runner::shows(lesson.invariant.as_deref(), &first.run) || runs[1..].iter().any(|run| !run.is_green()) {
+            print_stderr(&format!("lesson {id} does not show its effect with seed {}", game.seed));
             exit = Exit::NotAsExpected;
         }
-        let page = html::lesson(number, lesson, &shown, &lessons);
-        write_file(&folder.join(format!("lesson-{number}.html")), page.as_bytes())?;
+        let seeds = lesson.seeds.iter().take(self.seeds.map_or(usize::MAX, |seeds| seeds as usize)).skip(1);
+        let offers = Vec::from_iter(offers(&first.scenario).chain(seeds.map(|seed| format!("seed:{seed}"))));
+        let stage = html::stage(&game, &[], Some(&Recorded::new(player, &game, &offers, 1)?));
+        Ok((html::lesson(lesson, stage, &runs, &Links { report: Some(report), ..links }), exit))
     }
-    let index = folder.join("index.html");
-    write_file(&index, html::index(&lessons).as_bytes())?;
-    print(&format!("{} lessons: open {}, or publish the folder as it is\n", lessons.len(), index.display()));
-    Ok(exit)
 }
 
-/// Runs a lesson with one seed, as it is and with each change, and writes the pages about the runs.
-fn show(folder: &Path, number: usize, lesson: &Lesson, seed: u64) -> miette::Result<Shown> {
-    let source = format!("lesson-{number}.toml");
-    let write = |name: &str, html: String| {
-        let link = format!("runs/lesson-{number}/seed-{seed}{name}.html");
-        write_file(&folder.join(&link), html.as_bytes()).map(|()| link)
-    };
-    let played = play(lesson, None, seed, &source)?;
-    let link = write("", reports::run_page(&played.finished.scenario, played.run(), &played.finished.history))?;
-    let before = Page { played, link };
-    let after = (1..).zip(&lesson.changes).map(|(place, change)| {
-        let played = play(lesson, Some(change), seed, &source)?;
-        let link = write(&format!("-change-{place}"), comparison(&before.played, &played))?;
-        Ok(Page { played, link })
-    });
-    let after = after.collect::<miette::Result<Vec<_>>>()?;
-    Ok(Shown { seed, before, after })
+fn offers(scenario: &Spec) -> impl Iterator<Item = String> {
+    let brokers = scenario.cluster.brokers;
+    let others = [
+        (1 < brokers, format!("cut:broker 1@{MOMENT}+3s")),
+        (!scenario.consumers.is_empty(), format!("pause:consumer 1@{MOMENT}+3s")),
+        (true, format!("send:producer 1@{MOMENT}")),
+        (!scenario.faults.is_empty(), "calm".into()),
+    ];
+    let crashes = (1..=brokers).map(|id| format!("crash:broker {id}@{MOMENT}+3s"));
+    crashes.chain(others.into_iter().filter_map(|(applies, offer)| applies.then_some(offer)))
 }

@@ -19,14 +19,18 @@ pub(crate) fn first() -> miette::Result<Exit> {
     let NamedScenario { scenario, .. } = read_scenario(entry.path)?;
     let seed = scenario.seed.unwrap_or(SEED_DEFAULT);
     let name = entry.name();
-    let mut finished =
-        Runner::new(&scenario).options(&Options { source: name.to_owned(), ..Options::default() }).run(seed);
+    let mut finished = Runner::new(&scenario)
+        .options(&Options { source: name.to_owned(), ..Options::default() })
+        .branch(&runner::Branch::default().with_messages(true))
+        .run(seed);
     let page = write_report(&report_folder(Path::new(REPORTS), name, seed), &finished)?;
     let program = program();
     // After `cargo run` there may be no `trial` on the path.
     finished.run.replay = finished.run.replay.replacen("trial", &program, 1);
     let findings = reports::findings(&finished.run, &finished.history);
-    print(&overview(&finished, &findings));
+    // The figures of each topic and consumer leave no room for the suggestions. The report has them.
+    let is_kept = |line: &&str| !line.starts_with("topic ") && !line.starts_with("consumer ");
+    print(&overview(&finished, &findings).split_inclusive('\n').filter(is_kept).collect::<String>());
     print(&format!("report    {}\n", page.display()));
     print(&reports::conclusion(&finished.run, &findings));
     if !finished.is_as_expected() {

@@ -63,7 +63,10 @@ impl Forks {
 
     /// Call it before the servers start.
     pub(super) fn watch_states(&self, world: &World) {
-        let Branch { inspect_at, list_changes, .. } = self.0.state.lock().branch;
+        let Branch { inspect_at, list_changes, list_messages, .. } = self.0.state.lock().branch;
+        if list_messages {
+            world.network().capture();
+        }
         if inspect_at.is_some() || list_changes {
             let (forks, clock) = (self.clone(), world.clone());
             world.watch_states(move |node, partition, fields| {

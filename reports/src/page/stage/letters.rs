@@ -1,0 +1,85 @@
+//! Names the records A, B, … Z, A1, B1, … in the order in which they were sent. A pipeline's result for A is A′.
+
+use std::collections::BTreeMap;
+
+use evidence::{Action, History, MicroOperation, Value};
+
+use super::Wire;
+use super::clients::operations;
+
+/// Any other record, such as a probe at the end of a run.
+pub(super) const UNNAMED: &str = "·";
+
+const LISTED_MAX: usize = 4;
+
+pub(crate) struct Letters<'a> {
+    by_value: BTreeMap<&'a Value, String>,
+    wire: &'a Wire,
+}
+
+impl<'a> Letters<'a> {
+    pub(crate) fn new(history: &'a History, wire: &'a Wire) -> Letters<'a> {
+        let (mut by_value, mut read, mut names) = (BTreeMap::new(), BTreeMap::new(), (0..).map(name));
+        for (_, _, operation) in operations(history) {
+            let (Action::Send(parts) | Action::Poll(parts) | Action::Txn(parts)) = &operation.action else { continue };
+            for part in parts {
+                match part {
+                    MicroOperation::Send { value, .. } if !by_value.contains_key(value) => {
+                        let own = match input_of(value).and_then(|place| read.get(&place)) {
+                            Some(input) => by_value.get(input).map(|input| format!("{input}′")),
+                            None => names.next(),
+                        };
+                        by_value.extend(own.map(|own| (value, own)));
+                    }
+                    MicroOperation::Send { key, value, offset: Some(offset) } => {
+                        read.insert((key.to_string(), *offset), value);
+                    }
+                    MicroOperation::Polled(lists) => {
+                        for (key, list) in lists {
+                            read.extend(list.iter().map(|(offset, value)| ((key.to_string(), *offset), value)));
+                        }
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Letters { by_value, wire }
+    }
+
+    pub(super) fn of(&self, value: &Value) -> String {
+        self.by_value.get(value).map_or(UNNAMED, String::as_str).into()
+    }
+
+    pub(super) fn of_records(&self, records: &[(i64, Value)]) -> Vec<(String, i64)> {
+        records.iter().map(|(offset, value)| (self.of(value), *offset)).collect()
+    }
+
+    /// Empty if no captured message had the batch.
+    pub(crate) fn of_batch(&self, base: i64, crc: u32) -> Vec<(String, i64)> {
+        self.wire.batches.get(&crc).into_iter().flatten().map(|(delta, value)| (self.of(value), base + delta)).collect()
+    }
+}
+
+fn name(number: usize) -> String {
+    let letter = char::from(b'A' + (number % 26) as u8);
+    if number < 26 { letter.into() } else { format!("{letter}{}", number / 26) }
+}
+
+/// The partition and offset of which a pipeline has made this result.
+fn input_of(value: &Value) -> Option<(String, i64)> {
+    let Value::Json(text) = value else { return None };
+    let result: serde_json::Value = serde_json::from_str(text).ok()?;
+    Some((result["of"][0].as_str()?.into(), result["of"][1].as_i64()?))
+}
+
+/// For a sentence.
+pub(super) fn listed(records: &[(String, i64)]) -> String {
+    let named: Vec<&str> = records.iter().map(|(name, _)| name.as_str()).filter(|name| *name != UNNAMED).collect();
+    match &named[..] {
+        [] if records.is_empty() => "a batch".into(),
+        [] => "a probe of the simulator".into(),
+        [only] => (*only).into(),
+        [first @ .., last] if named.len() <= LISTED_MAX => format!("{} and {last}", first.join(", ")),
+        _ => format!("{} and {} more", named[..LISTED_MAX - 1].join(", "), named.len() + 1 - LISTED_MAX),
+    }
+}

@@ -1,0 +1,27 @@
+// Records docs/stage.gif, for `run PATH/TO/trial animation`.
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { folder, learner, open, serve } from "./browser.js";
+
+test("the animation of the README", async (context) => {
+  const { page, done } = await open(await serve(context, "P1"), { viewport: { width: 860, height: 1000 }, reducedMotion: "reduce" });
+  const { ready, press, stepTo } = learner(page);
+  const frames = [];
+  const frame = async (hundredths = 55) => {
+    const [path, { y }] = [`${folder}/frame-${frames.length}.png`, await page.locator("#game").boundingBox()];
+    await page.screenshot({ path, clip: { x: 0, y: y - 10, width: 860, height: 620 } });
+    frames.push("-delay", String(hundredths), path);
+  };
+  await ready();
+  await stepTo(/sends C/);
+  await stepTo(/reads C/, frame);
+  await stepTo(/acknowledgement of D/);
+  await page.getByRole("button", { name: "Cut off" }).focus();
+  await frame(200);
+  await press("Cut off");
+  await frame(200);
+  await press("Show it");
+  await frame(500);
+  execFileSync("convert", [...frames, "-colors", "64", "+dither", "-layers", "Optimize", "../docs/stage.gif"]);
+  await done();
+});

@@ -1,0 +1,75 @@
+// The course in a real browser. `run` makes the static site.
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
+import { test } from "node:test";
+import { folder, learner, open, serve, widths } from "./browser.js";
+
+test("a record is followed from send to read, lost by a click, and saved by one setting", async (context) => {
+  const { page, done } = await open(await serve(context, "1"));
+  const { ready, caption, press, stepTo, outcome } = learner(page);
+  await page.getByText("Not always").click();
+  await ready();
+  await press("Leave out the scenario's faults", "checkbox");
+  assert.match(await outcome(), /Every invariant is kept/);
+  await press("Rewind");
+  await stepTo(/sends B/);
+  const [, leader] = await stepTo(/→ (broker \d): “Produce B”/);
+  assert.ok(await page.locator(".flight").getByText("Produce B").isVisible());
+  for (const step of [/appends B at offset 1/, /acknowledgement of B/, /Fetch from 2/, /high watermark to 2/, /reads B/]) await stepTo(step);
+  assert.equal(await page.locator('.logs [data-record="B"]').count(), 3);
+
+  await press("B, read at offset 1");
+  await stepTo(/acknowledgement of B/);
+  await page.locator(".scene .node", { hasText: leader }).click();
+  await press("Cut off");
+  assert.match(await outcome(), /Violated/);
+  assert.match(await page.locator(".alarm").innerText(), /leads without B\b.*lost/);
+  await press("Show it");
+  assert.match(await page.locator('.logs .marked[data-record="B"]').innerText(), /✕/);
+
+  const [shown, again] = [await caption(), await open(page.url())];
+  await learner(again.page).ready();
+  assert.equal(await learner(again.page).caption(), shown);
+  await again.done();
+  const [download] = await Promise.all([page.waitForEvent("download"), press("Save", "link")]);
+  assert.match(readFileSync(await download.path(), "utf8"), new RegExp(`split = "${leader}"`));
+
+  await press("Rewind");
+  await press('acks = "all"', "checkbox");
+  assert.match(await outcome(), /Every invariant is kept/);
+  await stepTo(/is cut off/);
+  await stepTo(/reads B/);
+  await press("Undo");
+  assert.match(await outcome(), /Violated/);
+  await done();
+});
+
+test("a dropped acknowledgement solves a puzzle, and fails against the rule", async (context) => {
+  const { page, done } = await open(await serve(context, "P3"));
+  const { ready, press, stepTo, outcome } = learner(page);
+  await ready();
+  await stepTo(/Written at offset 1/);
+  await press("Drop this message");
+  assert.match(await outcome(), /^Solved/);
+  await press("Restore the rule", "checkbox");
+  assert.match(await outcome(), /Every invariant is kept/);
+  await done();
+});
+
+for (const width of widths) {
+  test(`each lesson's first picture marks its anomaly, and its fix removes it, ${width} pixels wide`, async () => {
+    const lessons = readdirSync(`${folder}/site`).filter((name) => /^lesson-[^P]/.test(name));
+    assert.equal(lessons.length, 23);
+    for (const name of lessons) {
+      const { page, done } = await open(`site/${name}#all`, { viewport: { width, height: 900 }, reducedMotion: "reduce" });
+      const { ready, press, outcome } = learner(page);
+      await ready();
+      assert.ok(await page.locator(".scene :is(.marked, .blamed)").first().isVisible(), name);
+      assert.deepEqual(await page.evaluate(() => [document.body.scrollWidth, document.getAnimations().length]), [width, 0], name);
+      await press(/^(Change the line|Restore the rule)/, "checkbox");
+      assert.match(await outcome(), /Every invariant is kept/, name);
+      assert.equal(await page.locator(".marked, .blamed").count(), 0, name);
+      await done();
+    }
+  });
+}

@@ -1,0 +1,199 @@
+//! A scenario that a learner changes, move by move.
+//!
+//! Each move is written into the scenario, which then runs from its start. A fault does not change a run before it is
+//! due, so that is a fork, and the text is all that a replay needs.
+
+mod moves;
+
+use std::time::Duration;
+
+use miette::{IntoDiagnostic, bail, miette};
+use model::Bug;
+use runner::{Branch, Options, Runner, violated};
+use scenarios::internal::{AnomalyKind, Puzzle, Unit};
+use scenarios::{Setting, Spec};
+use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
+
+pub use self::moves::{Move, SETTINGS};
+use crate::workers::{Response, Worker};
+
+const MOVES_MAX: usize = 40;
+pub(crate) const RUN_CPU_MAX: Duration = Duration::from_secs(30);
+
+/// The name of a saved result.
+const FILE: &str = "played.toml";
+
+/// Where the moves start from.
+#[derive(Clone, Default)]
+pub struct Game {
+    /// The text of a scenario file.
+    pub scenario: String,
+    pub seed: u64,
+    pub plant: Option<Bug>,
+    /// Each one's label and scenario. It also removes the planted bug.
+    pub fixes: Vec<(String, String)>,
+    pub shows: Option<AnomalyKind>,
+    /// The invariant that it is about.
+    pub invariant: Option<String>,
+    /// The limit of a puzzle.
+    pub faults_max: Option<usize>,
+}
+
+/// A game after some moves.
+#[derive(Serialize, Deserialize)]
+pub struct Position {
+    scenario: String,
+    seed: u64,
+    plant: Option<Bug>,
+    shows: Option<AnomalyKind>,
+    invariant: Option<String>,
+    is_puzzle: bool,
+    moves: Vec<String>,
+}
+
+/// The run of a position, for `game.js`.
+#[derive(Serialize, Deserialize)]
+pub struct Played {
+    pub run: serde_json::Value,
+    /// The titles of the violated invariants, the game's own first.
+    pub violated: Vec<String>,
+    pub missed: Vec<String>,
+    /// None unless it is a puzzle.
+    pub is_solved: Option<bool>,
+    /// In words.
+    pub moves: Vec<String>,
+    /// A file that replays it.
+    pub scenario: String,
+    pub digest: String,
+}
+
+fn bug(name: Option<&String>) -> miette::Result<Option<Bug>> {
+    name.map(|name| Bug::named(name).ok_or_else(|| miette!("no bug is called {name}"))).transpose()
+}
+
+fn with_settings<'a>(scenario: &str, settings: impl IntoIterator<Item = &'a String>) -> miette::Result<String> {
+    settings.into_iter().try_fold(scenario.to_owned(), |text, setting| {
+        Ok(setting.parse::<Setting>().map_err(|error| miette!("{}", error.message))?.apply(FILE, &text)?)
+    })
+}
+
+impl Game {
+    pub fn of_lesson(lesson: &Unit) -> miette::Result<Game> {
+        let verb = if lesson.plant.is_some() { "Restore the rule" } else { "Change the line" };
+        let fixes = lesson.changes.iter().map(|change| (format!("{verb}: {}", change.becomes), lesson.changed(change)));
+        Ok(Game {
+            scenario: lesson.scenario.clone(),
+            seed: lesson.seeds[0],
+            plant: bug(lesson.plant.as_ref())?,
+            fixes: fixes.collect(),
+            shows: Some(lesson.shows),
+            invariant: lesson.invariant.clone(),
+            faults_max: None,
+        })
+    }
+
+    pub fn of_puzzle(puzzle: &Puzzle) -> miette::Result<Game> {
+        let whole = with_settings(Puzzle::SCENARIO, &puzzle.set)?;
+        Ok(Game {
+            scenario: with_settings(&whole, &puzzle.weaken)?,
+            seed: 1,
+            plant: bug(puzzle.plant.as_ref())?,
+            fixes: vec![(format!("Restore the rule: {}", puzzle.rule), whole)],
+            shows: Some(puzzle.shows),
+            invariant: Some(puzzle.goal.invariant.clone()),
+            faults_max: Some(puzzle.goal.faults),
+        })
+    }
+
+    /// # Errors
+    /// If a move is not valid, or not allowed.
+    pub fn after(&self, moves: &[String]) -> miette::Result<Position> {
+        if MOVES_MAX < moves.len() {
+            bail!(help = "undo one, or save the scenario and edit it", "a run has at most {MOVES_MAX} moves");
+        }
+        let moves: Vec<Move> =
+            moves.iter().map(|text| text.parse()).collect::<Result<_, String>>().map_err(miette::Report::msg)?;
+        let (mut text, mut seed, mut plant, mut settings) = (&self.scenario, self.seed, self.plant, Vec::new());
+        for one in &moves {
+            match one {
+                Move::Fix(place) if let Some((_, fixed)) = self.fixes.get(*place) => (text, plant) = (fixed, None),
+                Move::Fix(_) => bail!("this scenario has no such fix"),
+                Move::Set(_) if self.faults_max.is_some() => bail!("a puzzle keeps its settings"),
+                Move::Set(setting) => settings.push(setting),
+                Move::Seed(other) => seed = *other,
+                _ => {}
+            }
+        }
+        if self.faults_max.is_some_and(|most| most < moves.iter().filter(|one| one.is_fault()).count()) {
+            bail!(help = "undo one first", "this puzzle allows no more faults");
+        }
+        let scenario = with_faults(&with_settings(text, settings)?, &moves, seed)?;
+        // The learner has not seen this file, so a place in it would not help.
+        Spec::parse(FILE, &scenario)
+            .map_err(|error| miette!(help = error.remedy().unwrap_or_default(), "{}", error.message()))?;
+        let (invariant, is_puzzle) = (self.invariant.clone(), self.faults_max.is_some());
+        let moves = moves.iter().map(Move::to_string).collect();
+        Ok(Position { scenario, seed, plant, shows: self.shows, invariant, is_puzzle, moves })
+    }
+}
+
+fn with_faults(scenario: &str, moves: &[Move], seed: u64) -> miette::Result<String> {
+    let mut file: Table = scenario.parse().into_diagnostic()?;
+    let mut faults = if let Some(Value::Array(own)) = file.remove("faults") { own } else { Vec::new() };
+    if moves.contains(&Move::Calm) {
+        // A permanent latency describes the network.
+        faults.retain(|fault| fault.get("slow").is_some() && fault.get("for").is_none());
+    }
+    faults.extend(moves.iter().flat_map(Move::tables).map(Value::from));
+    file.extend((!faults.is_empty()).then(|| ("faults".into(), faults.into())));
+    file.extend(i64::try_from(seed).map(|seed| ("seed".into(), seed.into())));
+    // Goals say what the original faults must cause.
+    if let Some(Value::Table(expect)) = file.get_mut("expect").filter(|_| !moves.is_empty()) {
+        expect.remove("reach");
+    }
+    Ok(file.to_string())
+}
+
+impl Position {
+    /// Runs it in this process.
+    pub fn run(self) -> miette::Result<Played> {
+        let Position { scenario, seed, plant, shows, invariant, is_puzzle, moves } = self;
+        let options = Options { source: FILE.into(), plant, to_the_end: true, ..Options::default() };
+        let branch = Branch::default().with_messages(true);
+        let finished = Runner::new(&Spec::parse(FILE, &scenario)?).options(&options).branch(&branch).run(seed);
+        let run = &finished.run;
+        let (own, others): (Vec<_>, Vec<_>) = violated(run).partition(|key| invariant.as_deref() == Some(key));
+        let mut data = reports::internal::stage_data(run, &finished.history, &finished.wire(), shows);
+        // The bug of a puzzle may violate another invariant before any move.
+        if is_puzzle && own.is_empty() {
+            data["stage"]["anomaly"].take();
+        }
+        Ok(Played {
+            run: data,
+            violated: own.iter().chain(&others).map(|key| reports::title(key).into()).collect(),
+            missed: run.missed.clone(),
+            is_solved: is_puzzle.then_some(!own.is_empty()),
+            moves,
+            scenario: format!("# To replay it: {}\n{scenario}", run.replay),
+            digest: run.digest.clone(),
+        })
+    }
+}
+
+/// Runs positions in another process, which a planted bug or the limit on CPU time may end.
+#[derive(Default)]
+pub struct Player(Worker);
+
+impl Player {
+    pub fn play(&mut self, game: &Game, moves: &[String]) -> miette::Result<Played> {
+        match self.0.play(game.after(moves)?)? {
+            Response::Completed(played) => Ok(*played),
+            Response::Died { how, .. } => {
+                let help =
+                    format!("a run may use {} s of CPU time; lower its rates or its duration", RUN_CPU_MAX.as_secs());
+                Err(miette!(help = help, "{how}"))
+            }
+        }
+    }
+}
