@@ -75,6 +75,22 @@ fn a_move_changes_nothing_before_it_and_its_file_replays_without_the_capture() {
 }
 
 #[test]
+fn a_dropped_message_never_arrives() {
+    let (game, is_it) = (game("D"), |step: &&Value| step["text"] == "Written at offset 1");
+    let plain = play(&game, &[]);
+    let sent = steps(&plain).iter().find(is_it).unwrap()["time"].as_u64().unwrap();
+    let at = sent + 1 - plain.run["stage"]["workload"][0].as_u64().unwrap();
+    let dropped = play(&game, &[&format!("drop:broker 1>producer 1@{at}us")]);
+    assert_eq!([plain, dropped].map(|run| steps(&run).iter().find(is_it).unwrap()["to"][1].is_null()), [false, true]);
+}
+
+#[test]
+fn records_that_a_stale_leader_acknowledges_are_marked_as_lost() {
+    let played = play(&Game::of_puzzle(&puzzles().unwrap()["P1"]).unwrap(), &["cut:broker 1@2700ms+3s"]);
+    assert_eq!(played.run["stage"]["anomaly"]["records"], json!([["D", 3], ["E", 4], ["F", 5]]));
+}
+
+#[test]
 fn a_requested_record_is_sent_at_once() {
     for id in ["A", "1"] {
         let played = play(&game(id), &["calm", "send:producer 1@2500ms"]);

@@ -2,7 +2,7 @@
 /**
  * @typedef {{offers: string[][], depth: number, runs: Record<string, string>}} Recorded
  * @typedef {{fixes: string[], faults: number | null, seeds: number[], settings: [string, string, string[]][], recorded: Recorded | null}} Rules
- * @typedef {{run: Run, violated: string[], missed: string[], is_solved: boolean | null, moves: string[], scenario: string}} Played
+ * @typedef {{run: Run, violated: string[], missed: string[], is_allowed: boolean, is_solved: boolean | null, moves: string[], scenario: string}} Played
  */
 
 /** @param {Rules} rules @param {string[]} moves @returns {Promise<Played>} */
@@ -19,9 +19,9 @@ async function runOf({ recorded }, moves) {
 }
 
 /** @param {Played} played @param {boolean} isFixed */
-function outcome({ violated, missed, is_solved }, isFixed) {
+function outcome({ violated, missed, is_allowed, is_solved }, isFixed) {
   const puzzle = is_solved === null || isFixed ? "" : is_solved ? "Solved! Now restore the rule, to run the same moves against it. " : "Not solved yet. ";
-  const [first, ...rest] = [...violated.map((title) => `Violated: ${title}.`), ...missed.map((sentence) => `Not as expected: ${sentence}.`)];
+  const [first, ...rest] = [...violated.map((title, place) => `Violated: ${title}.${is_allowed && place === 0 ? " The settings allow that." : ""}`), ...missed.map((sentence) => `Not as expected: ${sentence}.`)];
   if (is_solved === false && !isFixed && first) return [puzzle, make("details", {}, make("summary", {}, "Other findings"), [first, ...rest].join(" "))];
   const more = rest.length > 0 ? make("details", {}, make("summary", {}, `and ${rest.length} more`), rest.join(" ")) : "";
   return [puzzle + (first ? `✕ ${first}` : "✓ Every invariant is kept."), more];
@@ -43,7 +43,7 @@ class Game {
     this.requests = 0;
     this.outcome = make("div", { class: "outcome", role: "status" }, "Running…");
     this.error = make("p", { role: "alert" });
-    this.list = make("ol");
+    this.list = make("ul");
     this.save = make("a", { download: "played.toml" }, "Save as a scenario file");
     this.undo = button("Undo", () => this.show(this.earlier.pop() ?? this.moves.slice(0, -1)));
     home.append(this.outcome, this.error);

@@ -106,7 +106,10 @@ class Logs {
     const writer = this.partition.states.find((state) => state.epoch === batch.epoch && state.leader !== null)?.leader;
     const theirs = leader && leader !== replica && leader.start <= offset ? batchAt(leader, offset) : batch;
     const differs = !theirs || theirs.epoch !== batch.epoch || theirs.variant !== batch.variant;
-    const isLost = this.partition.lost.some(
+    const letter = (unit === 1 && this.partition.letters[`${offset} ${batch.epoch} ${batch.variant}`]) || "";
+    const { anomaly } = this.run.stage;
+    const isNamedLost = differs && anomaly?.kind === "lost" && anomaly.records.some(([name]) => name === letter);
+    const isLost = isNamedLost || this.partition.lost.some(
       ([from, to, epoch]) => epoch <= (leader?.epoch ?? -1) && from < offset + unit && offset < to && (batchAt(replica, Math.max(from, offset))?.epoch ?? epoch) < epoch,
     );
     const parts = [colour(this.run.nodes[writer ?? -1]), offset < committed ? "committed" : "written"];
@@ -117,7 +120,6 @@ class Logs {
     const told = batch.ends === undefined ? transaction && `in a transaction that is ${transaction}` : `${batch.ends ? "commit" : "abort"} marker`;
     const fate = isLost ? ", acknowledged and lost" : differs ? ", not in the leader's log" : "";
     const title = `offset ${offset}, written in epoch ${batch.epoch}${told ? `, ${told}` : ""}${fate}`;
-    const letter = (unit === 1 && this.partition.letters[`${offset} ${batch.epoch} ${batch.variant}`]) || "";
     const sign = isLost ? "✕" : differs ? "≠" : batch.ends === undefined ? "" : batch.ends ? "✓" : "–";
     const key = this.run.stage.keys[letter]?.replace("key-", "k");
     return make("td", { class: parts.join(" ") + border, title, "data-record": letter }, letter + sign, make("small", {}, key ?? `e${batch.epoch}`));

@@ -63,7 +63,9 @@ function setting(game, label, prefix, values) {
 function moveControls(game, stage) {
   const { recorded, fixes, faults, settings, seeds } = game.rules;
   const names = fixes.map((_, place) => `fix:${place}`);
-  const switches = make("div", {}, ...fixes.map((label, place) => make("b", {}, checkbox(game, names[place], label, names))));
+  const overriding = (/** @type {string} */ fix) =>
+    settings.flatMap(([, key, values]) => (fix.includes(key.split(".").at(-1) ?? key) ? values.map((value) => `set:${key}=${value}`) : []));
+  const switches = make("div", {}, ...fixes.map((label, place) => make("b", {}, checkbox(game, names[place], label, [...names, ...overriding(label)]))));
   if (recorded) {
     const rivals = recorded.depth === 1 ? recorded.offers.map(([move]) => move) : [];
     return [switches, make("div", {}, ...recorded.offers.map(([move, label]) => checkbox(game, move, label, rivals)))];

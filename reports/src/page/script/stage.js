@@ -17,7 +17,7 @@ const RULES = {
   truncate: "A follower should remove only what its leader does not have.",
   delete: "Old segments are deleted whether or not they have been read.",
   compact: "Compaction keeps the latest record of each key. Offsets do not change.",
-  elect: "Each new leader has a higher epoch, and stamps it on the records that it appends.",
+  elect: "Each new leader should have a higher epoch, which it stamps on the records that it appends.",
   in_sync: "A commit should wait for all in-sync replicas, so that any of them can be the next leader.",
 };
 

@@ -83,8 +83,10 @@ impl Sources<'_> {
 
     fn lost<'a>(&self, steps: &'a [Step]) -> Found<'a> {
         let losses: BTreeSet<_> = losses(&self.run.entries).iter().map(|loss| (loss.partition, loss.epoch.0)).collect();
-        self.elections(steps).filter(|(_, epoch, _)| losses.contains(epoch)).find_map(|(step, _, end)| {
-            let lost = beyond(steps, Kind::Acknowledged, step, end)?;
+        self.elections(steps).find_map(|(step, epoch, end)| {
+            let earlier = losses.contains(&epoch).then(|| beyond(steps, Kind::Acknowledged, step, end)).flatten();
+            let lost = Some([earlier.unwrap_or_default(), of_stale_leader(steps, step)].concat())
+                .filter(|all| !all.is_empty())?;
             Some((step, format!("{} leads without {}: acknowledged, and lost", self.node(step), listed(&lost)), lost))
         })
     }
@@ -155,6 +157,19 @@ fn beyond(steps: &[Step], kind: Kind, election: &Step, end: i64) -> Option<Vec<(
     let earlier = records(steps, kind).take_while(|(step, _)| step.exact <= election.exact);
     let beyond = earlier.filter(|(step, (_, offset))| step.partition == election.partition && end <= *offset);
     Some(Vec::from_iter(beyond.map(|(_, record)| record.clone()))).filter(|all| !all.is_empty())
+}
+
+/// The records that a former leader appends and acknowledges after an election, and that the new one never appends.
+fn of_stale_leader(steps: &[Step], election: &Step) -> Vec<(String, i64)> {
+    let later = &steps[steps.partition_point(|step| step.exact <= election.exact)..];
+    let is_next = |step: &Step| step.kind == Kind::Elect && step.partition == election.partition;
+    let term = later.split(is_next).next().unwrap_or_default();
+    let own = |kind| records(term, kind).filter(|(step, _)| step.partition == election.partition);
+    let sent: BTreeSet<_> = own(Kind::Send).map(|(_, (name, _))| name).collect();
+    let (kept, others): (Vec<_>, Vec<_>) = own(Kind::Append).partition(|(step, _)| step.node == election.node);
+    let [kept, others] = [kept, others].map(|all| BTreeSet::from_iter(all.into_iter().map(|(_, (name, _))| name)));
+    let is_lost = |(name, _): &&(String, i64)| sent.contains(name) && others.contains(name) && !kept.contains(name);
+    own(Kind::Acknowledged).map(|(_, record)| record).filter(is_lost).cloned().collect()
 }
 
 fn written_twice(steps: &[Step]) -> Found<'_> {

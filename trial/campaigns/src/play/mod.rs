@@ -58,6 +58,8 @@ pub struct Played {
     pub run: serde_json::Value,
     /// The titles of the violated invariants, the game's own first.
     pub violated: Vec<String>,
+    /// The settings allow all of those.
+    pub is_allowed: bool,
     pub missed: Vec<String>,
     /// None unless it is a puzzle.
     pub is_solved: Option<bool>,
@@ -94,7 +96,7 @@ impl Game {
     }
 
     pub fn of_puzzle(puzzle: &Puzzle) -> miette::Result<Game> {
-        let whole = with_settings(Puzzle::SCENARIO, &puzzle.set)?;
+        let whole = with_settings(Puzzle::SCENARIO, puzzle.set.iter().chain([&format!("title={}", puzzle.title)]))?;
         Ok(Game {
             scenario: with_settings(&whole, &puzzle.weaken)?,
             seed: 1,
@@ -148,9 +150,9 @@ fn with_faults(scenario: &str, moves: &[Move], seed: u64) -> miette::Result<Stri
     faults.extend(moves.iter().flat_map(Move::tables).map(Value::from));
     file.extend((!faults.is_empty()).then(|| ("faults".into(), faults.into())));
     file.extend(i64::try_from(seed).map(|seed| ("seed".into(), seed.into())));
-    // Goals say what the original faults must cause.
+    // These say what the original faults must cause.
     if let Some(Value::Table(expect)) = file.get_mut("expect").filter(|_| !moves.is_empty()) {
-        expect.remove("reach");
+        expect.retain(|key, _| !["reach", "broken"].contains(&key));
     }
     Ok(file.to_string())
 }
@@ -172,7 +174,8 @@ impl Position {
         Ok(Played {
             run: data,
             violated: own.iter().chain(&others).map(|key| reports::title(key).into()).collect(),
-            missed: run.missed.clone(),
+            is_allowed: run.verdicts.iter().all(|verdict| verdict.outcome != invariants::Outcome::Broken),
+            missed: run.disappointments().into_iter().filter(|one| !one.starts_with("violated: ")).collect(),
             is_solved: is_puzzle.then_some(!own.is_empty()),
             moves,
             scenario: format!("# To replay it: {}\n{scenario}", run.replay),

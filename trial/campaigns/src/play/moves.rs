@@ -128,8 +128,12 @@ impl fmt::Display for Move {
         match self {
             Move::Fault { kind: (_, verb), node, at, lasts } => write!(f, "{verb} {node} {} for {lasts}", time(at)),
             Move::Drop { from, to, at } => write!(f, "Drop the messages between {from} and {to} {}", time(at)),
-            Move::Send { at, .. } => write!(f, "Send a record {}", time(at)),
-            Move::Set(setting) => write!(f, "Set {setting}"),
+            Move::Send { node, at } => write!(f, "Send a record from {node} {}", time(at)),
+            Move::Set(setting) => write!(
+                f,
+                "Set {}",
+                SETTINGS.iter().fold(setting.clone(), |text, (label, key, _)| text.replace(key, label))
+            ),
             Move::Fix(_) => f.write_str("Apply the fix"),
             Move::Calm => f.write_str("Leave out the scenario's faults"),
             Move::Seed(seed) => write!(f, "Use seed {seed}"),

@@ -89,9 +89,10 @@ pub(crate) async fn create_topics(
 ) -> BTreeMap<String, TopicInfo> {
     let admin = Admin::new(host.clone(), client_config(bootstrap, host.name()));
     let topics = &scenario.topics;
-    // Replicas are spread only over the brokers that are up, and real ones start seconds apart.
+    // Replicas and leaders are spread only over the brokers that are up, and real ones start seconds apart.
     let expected = scenario.cluster.brokers as usize - scenario.late_brokers().len();
-    while scenario.cluster.is_like_kafka()
+    let has_assignment = (0..topics.len()).any(|place| !scenario.assignment(place).is_empty());
+    while (scenario.cluster.is_like_kafka() || has_assignment)
         && !admin.describe_cluster().await.is_ok_and(|cluster| expected <= cluster.brokers.len())
     {
         host.sleep(PAUSE).await;
