@@ -87,7 +87,7 @@ fn a_dropped_message_never_arrives() {
 #[test]
 fn records_that_a_stale_leader_acknowledges_are_marked_as_lost() {
     let played = play(&Game::of_puzzle(&puzzles().unwrap()["P1"]).unwrap(), &["cut:broker 1@2700ms+3s"]);
-    assert_eq!(played.run["stage"]["anomaly"]["records"], json!([["D", 3], ["E", 4], ["F", 5]]));
+    assert_eq!(played.run["stage"]["anomaly"]["records"], json!([["D", 3], ["E", 4], ["F", 5], ["G", 6]]));
 }
 
 #[test]
