@@ -32,6 +32,8 @@ struct Consumer {
     served: BTreeMap<u32, Time>,
     /// The keys that it has read from.
     read: BTreeSet<u32>,
+    /// Those that it has not read from since they were assigned.
+    new: BTreeSet<u32>,
 }
 
 /// `reconnection` and `fetch` are the waits that the clients' own settings add after a fault, and to each record.
@@ -53,7 +55,9 @@ pub(crate) fn judge(
         if let (Kind::Assign | Kind::Assigned, Some(Detail::Keys(keys) | Detail::Membership { keys, .. })) =
             (row.kind, table.detail(row))
         {
-            consumers.entry(row.process).or_default().served.extend(keys.iter().map(|&key| (key, now)));
+            let consumer = consumers.entry(row.process).or_default();
+            consumer.new.extend(keys);
+            consumer.served.extend(keys.iter().map(|&key| (key, now)));
         }
         if row.kind != Kind::Poll {
             continue;
@@ -64,6 +68,8 @@ pub(crate) fn judge(
             // A poll that passes aborted records of an imported log returns nothing, but makes progress.
             let is_first = consumer.read.insert(key);
             let passed = calm.imported.get(table.keys.get(key)).filter(|_| is_first).copied().unwrap_or(0);
+            // A consumer has one fetch in flight to each broker, and a new partition is only in the next one.
+            let fetch = if consumer.new.remove(&key) { 2 * fetch } else { fetch };
             let Some(since) = committed[first.record as usize].map(|time| time.max(served)) else { continue };
             let overlapping = periods[periods.partition_point(|(_, to)| *to <= since)..].iter();
             for &(from, to) in overlapping.take_while(|(from, _)| *from < now) {
