@@ -180,3 +180,10 @@ fn a_sweep_lets_a_fault_last_as_long_as_it_says() {
     let sweep = json(home.path(), "sweep t.toml --seeds 1 --vary faults.0.for=70s", 0);
     assert!(70_000 < sweep["cells"][0]["figures"]["without_writes_ms"]["worst"].as_u64().unwrap());
 }
+
+#[test]
+fn a_group_that_commits_each_record_over_a_long_distance_catches_up_after_the_workload() {
+    let each = "consumers.0.config={ 'max.poll.records' = 1, 'enable.auto.commit' = false }";
+    let settings = [each, "consumers.0.count=1", "producers.0.rate=40/s", "cluster.rack_latency=100ms"];
+    assert_figure(&service(&[], &settings), Consumed, 1_800..=1_801);
+}

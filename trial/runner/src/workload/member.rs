@@ -76,6 +76,10 @@ impl ConsumerTask {
             {
                 break;
             }
+            // A commit after every few records of a backlog would keep the cluster from coming to rest.
+            if self.properties.is_some() && self.workload_ends <= host.world_time() {
+                member.consumer.imitate_java(usize::MAX);
+            }
             match member.poll().await {
                 Ok(records) => {
                     if member.traced.is_some() {
