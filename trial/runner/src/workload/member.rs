@@ -69,6 +69,7 @@ impl ConsumerTask {
         let wants = self.context.all_of(&self.plan.topics);
         let mut member = Member::new(host.clone(), identity, name, &wants, join());
         member.start_tracing(&config, &self.context);
+        let mut is_limited = self.properties.is_some();
         while !self.must_close(&host) {
             let ends = self.ends.borrow().clone();
             if let Some(ends) = ends
@@ -77,7 +78,8 @@ impl ConsumerTask {
                 break;
             }
             // A commit after every few records of a backlog would keep the cluster from coming to rest.
-            if self.properties.is_some() && self.workload_ends <= host.world_time() {
+            if is_limited && self.workload_ends <= host.world_time() {
+                is_limited = false;
                 member.consumer.imitate_java(usize::MAX);
             }
             match member.poll().await {
@@ -112,6 +114,7 @@ impl ConsumerTask {
                     // As a process that is started again.
                     host.sleep(POLL_WAIT).await;
                     member.rejoin(join());
+                    is_limited = self.properties.is_some();
                 }
             }
             self.processes.lock().insert(member.identity.process());
