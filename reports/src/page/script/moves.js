@@ -27,7 +27,8 @@ function liveMoves(game, stage) {
   const update = () => {
     const isOver = stage.run.stage.workload[1] <= stage.moment.time + 1000;
     offer(node, stage.run.nodes.filter((name) => /^(broker|controller|producer|consumer|pipeline|worker|job) [\d.]+$/.test(name)).map((name) => [name]));
-    for (const one of faults) one.disabled = isOver || !isUp(node.value);
+    const isAlone = !stage.run.nodes.some((name) => name !== node.value && /^(broker|controller) /.test(name));
+    for (const one of faults) one.disabled = isOver || !isUp(node.value) || (isAlone && one.textContent === FAULTS.cut);
     send.disabled = isOver || !producer();
     drop.disabled = isOver || !stage.steps[stage.place]?.to;
   };

@@ -113,6 +113,10 @@ impl Sources<'_> {
                 records = self.letters.of_batch(base.0, crc);
                 (partition, Kind::Append, format!("appends {} at offset {base}", listed(&records)))
             }
+            Event::TransactionMarked { partition, is_commit, offset, .. } => {
+                let end = if is_commit { "committed" } else { "aborted, so consumers skip its records" };
+                (partition, Kind::Other, format!("has a marker at offset {offset}: the transaction is {end}"))
+            }
             Event::Synced { partition, end } => (partition, Kind::Sync, format!("has synced the offsets below {end}")),
             Event::HighWatermarkAdvanced { partition, to, .. } => {
                 (partition, Kind::Watermark, format!("raises its high watermark to {to}"))
