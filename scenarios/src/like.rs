@@ -99,9 +99,9 @@ pub(crate) fn check_flush(cluster: &Cluster, name: &str, value: &ConfigValue) ->
 /// What to know about such a setting.
 pub(crate) fn unpredictable_flush(name: &str, value: &str) -> Option<&'static str> {
     match name {
-        "flush.ms" | "log.flush.interval.ms" if value != i64::MAX.to_string() => Some(
-            "Kafka applies it only with log.flush.scheduler.interval.ms, and a power loss still takes the last interval",
-        ),
+        "flush.ms" | "log.flush.interval.ms" if value != i64::MAX.to_string() => {
+            Some("Kafka applies it only with log.flush.scheduler.interval.ms, and a power loss takes the last interval")
+        }
         "flush.messages" if value == "1" => {
             Some("responses wait for syncs only with log.flush.interval.messages = 1 for the whole cluster")
         }

@@ -3,7 +3,8 @@
 use scenarios::{Acks, Commits, FlushPolicy, ReadFrom, Setting, Spec};
 
 const TEXT: &str = "title = 'T'\nteaches = 'T'\ncluster = { racks = ['a', 'b'] }\ntopics = [{ name = 't' }]\n\
-    producers = [{ topic = 't' }]\nconsumers = [{ topics = ['t'], group = 'g', count = 2 }]\ngroups = [{ name = 'g' }]\n";
+    producers = [{ topic = 't' }]\nconsumers = [{ topics = ['t'], group = 'g', count = 2 }]\n\
+    groups = [{ name = 'g' }]\n";
 
 fn text(settings: &str) -> String {
     settings.split("; ").fold(TEXT.into(), |text, one| one.parse::<Setting>().unwrap().apply("t", &text).unwrap())

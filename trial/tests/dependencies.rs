@@ -25,7 +25,7 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "checks/parsers",
         "model protocol roles host storage client security tls config conform evidence scenarios invariants \
-         reports trial",
+         reports campaigns trial",
     ),
     ("evidence", "model"),
     ("examples/mistakes", "campaigns"),

@@ -22,6 +22,6 @@ test("the animation of the README", async (context) => {
   await frame(200);
   await press("Show it");
   await frame(500);
-  execFileSync("convert", [...frames, "-colors", "64", "+dither", "-layers", "Optimize", "../docs/stage.gif"]);
+  execFileSync("convert", [...frames, "+dither", "+remap", "-layers", "Optimize", "../docs/stage.gif"]);
   await done();
 });

@@ -144,8 +144,8 @@ impl<'a> Writer<'a> {
             }
             return;
         };
-        if matches!(topic.settings.get(IN_SYNC_MIN).or(config.get(IN_SYNC_MIN)), Some(ConfigValue::Number(least)) if (factor as i64) < *least)
-        {
+        let least = topic.settings.get(IN_SYNC_MIN).or(config.get(IN_SYNC_MIN));
+        if matches!(least, Some(ConfigValue::Number(least)) if (factor as i64) < *least) {
             self.comment("It has fewer replicas than min.insync.replicas. Kafka 4 then waits for all of them.");
         }
         let number = |broker: &u32| topology.brokers.iter().position(|known| known == broker).map(|place| place + 1);

@@ -88,7 +88,12 @@ function button(label, act, attributes = {}) {
 }
 
 /** @param {Run} run @param {number} node @param {number} time */
-const lifeAt = (run, node, time) => run.lives[node]?.findLast(({ from }) => from <= time) ?? { state: "up", label: "up" };
+function lifeAt(run, node, time) {
+  const { state, label, from } = run.lives[node]?.findLast(({ from }) => from <= time) ?? { state: "up", label: "up", from: 0 };
+  // The simulator ends clients by a crash.
+  const isOver = label === "crashed" && run.stage.workload[1] <= from && !/^(broker|controller)/.test(run.nodes[node]);
+  return { state, label: isOver ? "stopped" : label.split(":")[0] };
+}
 
 /** A click on it chooses the target of a move. @param {Run} run @param {number} node */
 const nodeName = (run, node) => make("span", { class: "node" }, run.nodes[node] ?? "?");

@@ -6,8 +6,8 @@ const RECORD = 31;
 /** @typedef {{name: string, offset: number, kind: string, partition: number | null}} Entry */
 /** @typedef {{sent: Map<string, Entry>, read: Entry[], owns: string, next: Map<number, number>}} Client */
 
-/** What the clients have done in these steps. @param {Run} run @param {Step[]} steps */
-function clientsAfter(run, steps) {
+/** What the clients have done in these steps. @param {Run} run @param {Step[]} steps @param {number} now */
+function clientsAfter(run, steps, now) {
   /** @type {Map<number, Client>} */
   const clients = new Map();
   /** By group and partition. @type {Map<string, string>} */
@@ -15,19 +15,21 @@ function clientsAfter(run, steps) {
   run.nodes.forEach((name, node) => {
     if (/^(producer|consumer|pipeline|worker|job|application) /.test(name)) clients.set(node, { sent: new Map(), read: [], owns: "", next: new Map() });
   });
-  for (const { kind, node, partition, records, state } of steps) {
+  for (const { kind, node, partition, records, state, time } of steps) {
     const client = clients.get(node);
     if (!client) continue;
-    if (kind === "assignment") {
+    // Partitions, positions and unanswered sends end with the process.
+    const hasEnded = run.lives[node]?.some((life) => life.state === "down" && time < life.from && life.from <= now);
+    if (kind === "assignment" && !hasEnded) {
       client.owns = state ?? "";
       client.next.clear();
     }
     if (kind === "offset") committed.set(`${run.stage.groups[node] ?? node} ${partition}`, state ?? "");
     for (const [name, offset] of records) {
-      if (kind !== "read") client.sent.set(name, { name, offset, kind, partition });
+      if (kind !== "read") client.sent.set(name, { name, offset, kind: hasEnded && kind === "send" ? "failed" : kind, partition });
       else {
         client.read.push({ name, offset, kind, partition });
-        client.next.set(partition ?? -1, offset + 1);
+        if (!hasEnded) client.next.set(partition ?? -1, offset + 1);
       }
     }
   }
@@ -51,9 +53,10 @@ function recordButton({ name, offset, kind }, stage) {
 /** The lanes of those who write, and of those who read. @param {Stage} stage @param {number} width */
 function clientLanes(stage, width) {
   const { run, steps, place, moment, shown } = stage;
-  const { clients, committed } = clientsAfter(run, steps.slice(0, place + 1));
+  const { clients, committed } = clientsAfter(run, steps.slice(0, place + 1), moment.time);
   const marked = new Set(run.stage.anomaly?.time === moment.time ? run.stage.anomaly.records.map(([name]) => name) : []);
-  const room = Math.max(3, Math.floor((width - LEFT) / (run.stage.is_cut ? 1.4 * RECORD : RECORD)));
+  const highest = steps.reduce((most, { records }) => Math.max(most, records.at(-1)?.[1] ?? 0), 0);
+  const room = Math.max(3, Math.floor((width - LEFT) / Math.max(RECORD, 18 + 9 * String(highest).length)));
   const latest = (/** @type {Entry[]} */ all) => {
     const last = all.findLastIndex(({ name }) => marked.has(name));
     return all.slice(0, last < 0 ? all.length : Math.max(room, last + 2)).slice(-room).map((entry) => recordButton(entry, stage));
@@ -69,7 +72,7 @@ function clientLanes(stage, width) {
     const positions = shown.flatMap((partition) => {
       const [key, offset] = [run.partitions[partition].name, committed.get(`${group ?? node} ${partition}`)];
       const parts = [next.has(partition) && `next ${next.get(partition)}`, offset && `committed ${offset}`].filter(Boolean);
-      return next.has(partition) || owns.split(", ").includes(key) ? [`${key} ${parts.join(", ")}`] : [];
+      return next.has(partition) || (offset && !owns) || owns.split(", ").includes(key) ? [`${key} ${parts.join(", ")}`] : [];
     });
     if (!name.startsWith("worker")) readers.push(make("p", { class: "position" }, [group && `group ${group}`, ...positions].filter(Boolean).join(" · ") || "\u00a0"));
   }

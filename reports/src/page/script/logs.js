@@ -130,7 +130,7 @@ class Logs {
     const name = (/** @type {Replica} */ replica) => capital(this.run.nodes[replica.node] ?? "?");
     if (!leader) return `${this.partition.name} has no live leader and accepts no writes.`;
     const sentences = [
-      `${name(leader)} leads ${this.partition.name} in epoch ${state?.epoch}. Its high watermark is ${leader.high}.`,
+      `${name(leader)} leads ${this.partition.name} in epoch ${Math.max(leader.epoch, state?.epoch ?? 0)}. Its high watermark is ${leader.high}.`,
     ];
     if (leader.start > 0) sentences.push(`Records below ${leader.start} are deleted.`);
     const open = openSince(leader);
@@ -152,7 +152,8 @@ function behind(consumers, leader) {
   const who = consumers.length === 1 ? "The consumer" : `Of ${consumers.length} consumers the last`;
   if (next < leader.start) return `${who} is at offset ${next}, which has been deleted.`;
   if (leader.end < next) return `${who} is at offset ${next}, beyond the end of that log.`;
-  return next < leader.end ? `${who} has ${counted(leader.end - next, "record")} still to read.` : `${who} has read everything.`;
+  const unread = leader.end - next - leader.batches.filter(({ base, ends }) => next <= base && ends !== undefined).length;
+  return unread > 0 ? `${who} has ${counted(unread, "record")} still to read.` : `${who} has read everything.`;
 }
 
 /** From where on a log has what its leader's has not. @param {Replica} replica @param {Replica} leader */

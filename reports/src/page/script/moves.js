@@ -18,7 +18,7 @@ function liveMoves(game, stage) {
   const add = (/** @type {string} */ move, suffix = "", time = stage.moment.time) => game.change([...game.moves, `${move}@${time + 1 - stage.run.stage.workload[0]}us${suffix}`]);
   const faults = Object.entries(FAULTS).map(([kind, label]) => button(label, () => add(`${kind}:${node.value}`, `+${lasts.value}`)));
   const isUp = (/** @type {string} */ name) => lifeAt(stage.run, stage.run.nodes.indexOf(name), stage.moment.time).state === "up";
-  const producer = () => [node.value, ...stage.run.nodes].find((name) => name.startsWith("producer ") && isUp(name));
+  const producer = () => (node.value.startsWith("producer ") ? [node.value] : stage.run.nodes).find((name) => name.startsWith("producer ") && isUp(name));
   const send = button("Send a record", () => add(`send:${producer()}`));
   const drop = button("Drop this message", () => {
     const { node, to, time } = stage.steps[stage.place];
@@ -28,7 +28,8 @@ function liveMoves(game, stage) {
     const isOver = stage.run.stage.workload[1] <= stage.moment.time + 1000;
     offer(node, stage.run.nodes.filter((name) => /^(broker|controller|producer|consumer|pipeline|worker|job) [\d.]+$/.test(name)).map((name) => [name]));
     const isAlone = !stage.run.nodes.some((name) => name !== node.value && /^(broker|controller) /.test(name));
-    for (const one of faults) one.disabled = isOver || !isUp(node.value) || (isAlone && one.textContent === FAULTS.cut);
+    const impossible = [isAlone && FAULTS.cut, !/^(broker|controller) /.test(node.value) && FAULTS.power_loss];
+    for (const one of faults) one.disabled = isOver || !isUp(node.value) || impossible.includes(one.textContent ?? "");
     send.disabled = isOver || !producer();
     drop.disabled = isOver || !stage.steps[stage.place]?.to;
   };

@@ -119,7 +119,7 @@ class Stage {
       this.choice.dispatchEvent(new Event("change"));
     }
     this.play(false);
-    this.place = this.steps.findIndex(({ time, node, to }) => time === anomaly.time && node === anomaly.node && !to);
+    this.place = this.steps.findIndex(({ time, node, kind }) => time === anomaly.time && node === anomaly.node && ["elect", "read"].includes(kind));
     this.moment.goTo(anomaly.time);
   }
 

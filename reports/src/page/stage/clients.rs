@@ -39,7 +39,7 @@ impl Sources<'_> {
                         Action::Lost(_) => "is no longer a member, and has lost",
                         _ => {
                             own.extend(keys.clone());
-                            "is assigned"
+                            "learns that it was assigned"
                         }
                     };
                     let state = Some(Vec::from_iter(own.clone()).join(", "));

@@ -311,7 +311,9 @@ impl Faults {
                         Some((_, Undo::DamagedFile(undo))) => undo.finish_now(nodes),
                         Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
                         // Scaling back would only add a rebalance, unless nobody is left to read the rest.
-                        Some((index, undo @ Undo::Scale)) if matches!(&self.faults[*index].fault.kind, FaultAction::Scale(scale) if 0 < scale.to) =>
+                        Some((index, undo @ Undo::Scale))
+                            if let FaultAction::Scale(scale) = &self.faults[*index].fault.kind
+                                && 0 < scale.to =>
                         {
                             *undo = Undo::Nothing;
                         }

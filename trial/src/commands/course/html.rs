@@ -34,7 +34,7 @@ pub(super) fn file(id: &str) -> String {
 
 pub(super) fn index(contents: &Contents) -> String {
     let body = html! {
-        p.lead { "Watch the records of a system like Apache Kafka, break it, and find the rule that prevents the damage." }
+        p.lead { "Watch the records of a system like Apache Kafka, break it, and find the rule that protects it." }
         @for (heading, pages) in contents.iter().filter(|(_, pages)| !pages.is_empty()) {
             h2 { (heading) }
             ol.lessons { @for (id, title) in pages { li { a data-number=(id) href=(file(id)) { (title) } } } }
@@ -71,7 +71,9 @@ pub(super) fn lesson(lesson: &Unit, stage: Markup, runs: &[LessonRun], links: &L
             section { h2 { "What happened" } (stage) }
             section { h2 { "Why" } (paragraphs(&lesson.explanation, None)) }
             div.pair { @for one in runs { (run(lesson, one)) } }
-            @for change in &lesson.changes { p { b { "With the change: " } (inline(&change.why)) " " (inline(&change.seen)) } }
+            @for change in &lesson.changes {
+                p { b { "With the change: " } (inline(&change.why)) " " (inline(&change.seen)) }
+            }
             @if let Some(report) = &links.report { p.small { a href=(report) { "The full report of the first run" } } }
             section { h2 { "Remember" } (practice(lesson)) }
             details.scenario { summary { "The scenario" } pre { code { (marked(lesson)) } } }
@@ -142,7 +144,9 @@ fn run(lesson: &Unit, played: &LessonRun) -> Markup {
 fn practice(lesson: &Unit) -> Markup {
     html! {
         p.guarantee { (inline(&lesson.guarantee)) }
-        @if let Some(name) = &lesson.invariant { p { "Every run checks this with the invariant " i { (reports::title(name)) } "." } }
+        @if let Some(name) = &lesson.invariant {
+            p { "Every run checks this with the invariant " i { (reports::title(name)) } "." }
+        }
         @if !lesson.settings.is_empty() {
             h3 { "In your own cluster" }
             dl { @for advice in &lesson.settings { dt { code { (advice.name) } } dd { (inline(&advice.text)) } } }
