@@ -39,6 +39,8 @@ pub fn json(run: &Run, history: &History, findings: &[Finding]) -> serde_json::V
 /// The file of a run in its report's folder.
 pub const RUN_FILE: &str = "run.jsonl";
 
+const MESSAGES_FILE: &str = "messages.json";
+
 pub(crate) const SCENARIO_FILE: &str = "scenario.toml";
 
 /// A random scenario as it was generated. A folder with this file holds a failure.
@@ -47,7 +49,7 @@ pub(crate) const GENERATED_FILE: &str = "drawn.toml";
 /// Writes everything about a run into `folder`, and says where its page is.
 pub fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBuf> {
     let Finished { scenario, run, history, .. } = finished;
-    write_files(folder, scenario, (run, history), &finished.wire(), &Manifest::of(run, Build::current()))
+    write_saved(folder, scenario, (run, history), &finished.wire(), &Manifest::of(run, Build::current()))
 }
 
 /// Whether the folder has a `scenario.toml` without the other files of a saved run or an exploration.
@@ -78,20 +80,18 @@ pub(crate) fn write_scenario(folder: &Path, text: &str) -> miette::Result<()> {
 
 /// Like [`write_report`], from the parts that a saved run has.
 pub fn write_run(folder: &Path, scenario: &Spec, run: &Run, history: &History) -> miette::Result<PathBuf> {
-    write_saved(folder, scenario, (run, history), &Manifest::of(run, Build::current()))
+    write_saved(folder, scenario, (run, history), &Wire::default(), &Manifest::of(run, Build::current()))
 }
 
-/// The same for a run that any build has made.
+/// The messages that were saved with this run. A page can do without them, so a missing or damaged file has none.
+pub fn read_messages(folder: &Path, run: &Run) -> Wire {
+    let bytes = runner::files::read_file(&folder.join(MESSAGES_FILE)).unwrap_or_default();
+    let saved = serde_json::from_slice::<(String, Wire)>(&bytes).ok();
+    saved.filter(|(digest, _)| *digest == run.digest).unwrap_or_default().1
+}
+
+/// Like [`write_run`], for a run that any build has made.
 pub fn write_saved(
-    folder: &Path,
-    scenario: &Spec,
-    run: (&Run, &History),
-    manifest: &Manifest,
-) -> miette::Result<PathBuf> {
-    write_files(folder, scenario, run, &Wire::default(), manifest)
-}
-
-fn write_files(
     folder: &Path,
     scenario: &Spec,
     (run, history): (&Run, &History),
@@ -114,6 +114,9 @@ fn write_files(
     write_file(&folder.join(RUN_FILE), &whole)?;
     history.write(&mut operations).into_diagnostic()?;
     write_file(&folder.join("history.jsonl"), &operations)?;
+    if !wire.messages.is_empty() {
+        write_file(&folder.join(MESSAGES_FILE), &serde_json::to_vec(&(&run.digest, wire)).into_diagnostic()?)?;
+    }
     Ok(page)
 }
 

@@ -13,7 +13,7 @@ pub(super) const UNNAMED: &str = "·";
 const LISTED_MAX: usize = 4;
 
 pub(crate) struct Letters<'a> {
-    by_value: BTreeMap<&'a Value, String>,
+    by_value: BTreeMap<String, String>,
     wire: &'a Wire,
 }
 
@@ -43,20 +43,26 @@ impl<'a> Letters<'a> {
                 }
             }
         }
-        Letters { by_value, wire }
+        Letters { by_value: by_value.into_iter().map(|(value, name)| (value.to_string(), name)).collect(), wire }
     }
 
-    pub(super) fn of(&self, value: &Value) -> String {
-        self.by_value.get(value).map_or(UNNAMED, String::as_str).into()
+    pub(super) fn of(&self, value: &impl ToString) -> String {
+        self.by_value.get(&value.to_string()).map_or(UNNAMED, String::as_str).into()
     }
 
-    pub(super) fn of_records(&self, records: &[(i64, Value)]) -> Vec<(String, i64)> {
+    pub(super) fn of_records(&self, records: &[(i64, impl ToString)]) -> Vec<(String, i64)> {
         records.iter().map(|(offset, value)| (self.of(value), *offset)).collect()
     }
 
     /// Empty if no captured message had the batch.
     pub(crate) fn of_batch(&self, base: i64, crc: u32) -> Vec<(String, i64)> {
-        self.wire.batches.get(&crc).into_iter().flatten().map(|(delta, value)| (self.of(value), base + delta)).collect()
+        self.wire
+            .batches
+            .get(&crc)
+            .into_iter()
+            .flatten()
+            .map(|(delta, value)| (self.of(value), base.saturating_add(*delta)))
+            .collect()
     }
 }
 

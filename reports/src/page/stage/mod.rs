@@ -11,13 +11,12 @@ mod letters;
 mod servers;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use evidence::internal::Note;
-use evidence::{History, Value, What};
+use evidence::{History, What};
 use model::{PartitionId, Time};
 use scenarios::internal::AnomalyKind;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use self::anomaly::Anomaly;
 pub(super) use self::letters::Letters;
@@ -34,27 +33,28 @@ pub const METADATA: &str = "metadata";
 /// A longer run keeps those around its anomaly, or else around its first election.
 const STEPS_MAX: usize = 5_000;
 
-/// The decoded traffic of a run.
-#[derive(Default)]
+/// The decoded traffic of a run. A record is identified by the text of its value.
+#[derive(Default, Serialize, Deserialize)]
 pub struct Wire {
     pub messages: Vec<Message>,
     /// By checksum: the values, with offsets from the start of the batch.
-    pub batches: BTreeMap<u32, Vec<(i64, Value)>>,
-    pub keys: BTreeMap<Value, String>,
+    pub batches: BTreeMap<u32, Vec<(i64, String)>>,
+    pub keys: BTreeMap<String, String>,
 }
 
 /// What a request or a response says about one partition.
+#[derive(Serialize, Deserialize)]
 pub struct Message {
     pub sent: Time,
     pub received: Option<Time>,
     /// The sender and the receiver.
-    pub nodes: [Arc<str>; 2],
+    pub nodes: [String; 2],
     pub is_request: bool,
     /// To a member of a share group, whose reads have no times in the history.
     pub is_delivery: bool,
     pub partition: Option<String>,
     pub text: String,
-    pub records: Vec<(i64, Value)>,
+    pub records: Vec<(i64, String)>,
 }
 
 /// `stage.js` explains each.

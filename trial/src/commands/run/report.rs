@@ -35,8 +35,9 @@ pub(crate) struct Arguments {
 pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
     let changes = Changes { may_try_further_seeds: arguments.seed.is_none(), ..Changes::default() };
     let LoadedRun { scenario, run, history, manifest, folder } = read_or_run(&arguments.run, arguments.seed, changes)?;
+    let wire = campaigns::files::read_messages(&folder, &run);
     let folder = arguments.out.clone().unwrap_or(folder);
-    let page = write_saved(&folder, &scenario, (&run, &history), &manifest)?;
+    let page = write_saved(&folder, &scenario, (&run, &history), &wire, &manifest)?;
     let trace = folder.join("perfetto.json");
     write_file(&trace, format!("{}\n", reports::perfetto(&run)).as_bytes())?;
     let view = if arguments.everything { View::Everything } else { View::Transitions };

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use evidence::Value;
 use model::{PartitionId, TopicId};
 use protocol::messages::*;
 use protocol::records::batch_records;
@@ -17,7 +16,7 @@ use crate::workload::value_of;
 pub(super) struct Part {
     pub(super) partition: Option<String>,
     pub(super) text: String,
-    pub(super) records: Vec<(i64, Value)>,
+    pub(super) records: Vec<(i64, String)>,
     /// An idle node repeats it, so it is shown only when it changes.
     pub(super) is_routine: bool,
     pub(super) is_delivery: bool,
@@ -167,7 +166,7 @@ impl Decoder<'_> {
         })
     }
 
-    fn records(&mut self, bytes: Option<&Bytes>) -> Vec<(i64, Value)> {
+    fn records(&mut self, bytes: Option<&Bytes>) -> Vec<(i64, String)> {
         let (mut all, Some(bytes)) = (Vec::new(), bytes) else { return Vec::new() };
         for (header, batch) in model::batches(bytes).map_while(Result::ok) {
             let mut records = Vec::new();
@@ -175,10 +174,13 @@ impl Decoder<'_> {
                 continue;
             }
             self.wire.batches.entry(header.crc).or_insert_with(|| {
-                records.iter().map(|one| (one.offset.0 - header.base_offset.0, value_of(&one.record))).collect()
+                records
+                    .iter()
+                    .map(|one| (one.offset.0 - header.base_offset.0, value_of(&one.record).to_string()))
+                    .collect()
             });
             for one in &records {
-                let (value, key) = (value_of(&one.record), one.record.key.as_ref());
+                let (value, key) = (value_of(&one.record).to_string(), one.record.key.as_ref());
                 self.wire.keys.extend(key.map(|key| (value.clone(), format!("{:.20}", String::from_utf8_lossy(key)))));
                 all.push((one.offset.0, value));
             }

@@ -4,7 +4,6 @@ mod meaning;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
-use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use protocol::wire::{Request, decode_request};
@@ -20,7 +19,7 @@ const FRAME_BYTES_MAX: usize = 100 << 20;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capture {
     segments: Vec<Segment>,
-    names: BTreeMap<NodeIndex, Arc<str>>,
+    names: BTreeMap<NodeIndex, String>,
 }
 
 impl Capture {
