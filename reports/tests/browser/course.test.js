@@ -5,11 +5,9 @@ import { test } from "node:test";
 import { folder, learner, open, serve, widths } from "./browser.js";
 
 test("a record is followed from send to read, lost by a click, and saved by one setting", async (context) => {
-  const { page, done } = await open(await serve(context, "1"));
+  const { page, done } = await open(await serve(context, "P1"));
   const { ready, caption, press, stepTo, outcome } = learner(page);
-  await page.getByText("Not always").click();
   await ready();
-  await press("Leave out the scenario's faults", "checkbox");
   assert.match(await outcome(), /Every invariant is kept/);
   await press("Rewind");
   await stepTo(/sends B/);
@@ -35,12 +33,25 @@ test("a record is followed from send to read, lost by a click, and saved by one 
   assert.match(readFileSync(await download.path(), "utf8"), new RegExp(`split = "${leader}"`));
 
   await press("Rewind");
-  await press('acks = "all"', "checkbox");
+  await press("acks=all", "checkbox");
   assert.match(await outcome(), /Every invariant is kept/);
   await stepTo(/is cut off/);
   await stepTo(/reads B/);
   await press("Undo");
   assert.match(await outcome(), /Violated/);
+  await done();
+});
+
+test("a live lesson asks first, and takes a setting", async (context) => {
+  const { page, done } = await open(await serve(context, "1"));
+  const { ready, outcome } = learner(page);
+  assert.ok(await page.locator("#game").isHidden());
+  await page.getByText("Not always").click();
+  await ready();
+  assert.match(await outcome(), /Violated: acknowledged records survive/);
+  await page.getByText("Settings, for the whole run").click();
+  await page.getByRole("combobox", { name: "acks" }).selectOption({ label: "all" }).then(ready);
+  assert.match(await outcome(), /Every invariant is kept/);
   await done();
 });
 
