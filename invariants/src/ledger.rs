@@ -181,12 +181,12 @@ impl<'a> Ledger<'a> {
         let (all, offset, period) = (&self.log_of(sent.record).discarded, sent.offset()?, period(row));
         let since = all[all.partition_point(|(at, ..)| *at < period.start)..].iter();
         let during = since.take_while(|(at, ..)| *at <= period.end);
-        // While the record was retried, an earlier leader may have given its offset to another.
+        // While the record was retried or queued, an earlier leader may have given its offset to another.
         let is_of_another = |one: &Discarded| {
             one.excuse == Some(Excuse::NotReplicated)
                 && one.at < period.end
                 && self.client(row).terms.acks_all
-                && !self.retries(sent.record).is_empty()
+                && (self.client(row).is_pipelined || !self.retries(sent.record).is_empty())
         };
         during
             .filter(|(_, offsets, one)| offsets.contains(&offset) && !is_of_another(one))
