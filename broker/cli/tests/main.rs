@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
 
 mod admin_requests;
+mod bench;
 mod cluster;
 mod configuration;
 mod deploy;

@@ -10,17 +10,22 @@ use crate::measurements::Measurements;
 use crate::noise::median;
 use crate::numbers::number;
 use crate::panels::{Case, Comparison, Panel, Panels, Verdict, methods, warnings};
+use crate::{Curve, plots};
 
 const STYLE: &str = include_str!("style.css");
 
 /// Systems that have a colour of their own; the others share them.
-const COLOURS: usize = 4;
+pub(crate) const COLOURS: usize = 4;
 
 /// The most that values of one plot may lie apart before its scale is logarithmic.
 const LINEAR_RATIO_MAX: f64 = 100.0;
 
 /// The whole page.
 pub fn html(measurements: &Measurements) -> String {
+    with_curves(measurements, &[])
+}
+
+pub(crate) fn with_curves(measurements: &Measurements, curves: &[Curve]) -> String {
     let panels = Panels::of(measurements);
     let body = html! {
         header {
@@ -34,6 +39,7 @@ pub fn html(measurements: &Measurements) -> String {
                 div.panels { @for panel in &section.panels { (figure(panel, &panels.names)) } }
             }
         }
+        (plots::sections(curves, &panels.names))
         section.method { h2 { "How this was measured" } (method(measurements, &panels)) }
     };
     page::standalone(&measurements.title, STYLE, html! { main { (body) } })
@@ -105,10 +111,10 @@ fn method(measurements: &Measurements, panels: &Panels) -> Markup {
 }
 
 /// Where the values of a plot stand, from its left to its right end.
-struct Scale {
+pub(crate) struct Scale {
     low: f64,
     high: f64,
-    is_logarithmic: bool,
+    pub(crate) is_logarithmic: bool,
 }
 
 impl Scale {
@@ -116,7 +122,10 @@ impl Scale {
         let values = || {
             panel.cases.iter().flat_map(|case| case.rounds.iter().flatten()).flat_map(|rounds| rounds.iter().copied())
         };
-        let (least, most) = range(&values().collect::<Vec<_>>());
+        Scale::spanning(range(&values().collect::<Vec<_>>()))
+    }
+
+    pub(crate) fn spanning((least, most): (f64, f64)) -> Scale {
         if 0.0 < least && LINEAR_RATIO_MAX <= most / least {
             let (low, high) = (10_f64.powf(least.log10().floor()), 10_f64.powf(most.log10().ceil()));
             return Scale { low, high, is_logarithmic: true };
@@ -128,7 +137,7 @@ impl Scale {
     }
 
     /// Percent of the width.
-    fn at(&self, value: f64) -> f64 {
+    pub(crate) fn at(&self, value: f64) -> f64 {
         let share = if self.is_logarithmic {
             (value.ln() - self.low.ln()) / (self.high.ln() - self.low.ln())
         } else {
@@ -161,16 +170,21 @@ impl Scale {
         svg
     }
 
-    fn axis(&self) -> String {
+    /// Both ends, and a round value between them.
+    pub(crate) fn marks(&self) -> [f64; 3] {
         let middle = match (self.is_logarithmic, self.low < 0.0) {
             // A whole power of ten, if there is one in between.
             (true, _) => 10_f64.powf(f64::midpoint(self.low.log10(), self.high.log10()).floor()),
             (false, true) => 0.0,
             (false, false) => self.high / 2.0,
         };
+        [self.low, middle, self.high]
+    }
+
+    fn axis(&self) -> String {
         let mut svg =
             String::from("<svg class=\"scale\" aria-hidden=\"true\"><line x1=\"0\" x2=\"100%\" y1=\"1\" y2=\"1\"/>");
-        let mut marks = vec![(self.low, "start"), (middle, "middle"), (self.high, "end")];
+        let mut marks = Vec::from_iter(self.marks().into_iter().zip(["start", "middle", "end"]));
         marks.dedup_by(|one, other| one.0 == other.0);
         for (value, anchor) in marks {
             let (place, said) = (self.at(value), short(value));
@@ -192,7 +206,7 @@ fn round_up(value: f64) -> f64 {
 }
 
 /// A mark of a scale, which is a round number.
-fn short(value: f64) -> String {
+pub(crate) fn short(value: f64) -> String {
     let text = number(value);
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }

@@ -19,6 +19,8 @@ mod measurements;
 mod noise;
 mod numbers;
 mod panels;
+mod plots;
+mod report;
 mod text;
 
 pub use criterion::criterion;
@@ -27,4 +29,5 @@ pub use machine::{date, machine};
 pub use markdown::markdown;
 pub use measurements::{Better, Figure, FiguresError, Measurements, ROUNDS_MAX, System};
 pub use noise::{Difference, difference, median};
+pub use report::{Curve, Over, Report};
 pub use text::text;

@@ -11,7 +11,7 @@ use crate::panels::{Panels, methods, warnings};
 pub fn markdown(measurements: &Measurements) -> String {
     let panels = Panels::of(measurements);
     let mut text = format!("# {}\n\n", escape(&measurements.title));
-    for sentence in panels.summary().iter().map(String::as_str).chain(warnings(measurements)) {
+    for sentence in panels.summary().iter().chain(&warnings(measurements)) {
         let _ = writeln!(text, "{}\n", escape(sentence));
     }
     for section in &panels.sections {

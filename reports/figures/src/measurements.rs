@@ -6,17 +6,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::Report;
+
 /// Rounds of one figure: the exact test for differences takes time with the cube of them.
 pub const ROUNDS_MAX: usize = 50;
 
-/// A report's files, in its folder.
-const DATA: &str = "bench.json";
-const HTML: &str = "bench.html";
-const MARKDOWN: &str = "bench.md";
-
 /// What one report shows. The first system is compared with each of the others.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct Measurements {
     pub title: String,
     pub systems: Vec<System>,
@@ -91,13 +87,14 @@ pub enum FiguresError {
 impl Measurements {
     /// Reads the `bench.json` of a report.
     pub fn read(path: &Path) -> Result<Measurements, FiguresError> {
-        let text = std::fs::read_to_string(path).map_err(|error| FiguresError::Unread { path: path.into(), error })?;
-        let measurements: Measurements =
-            serde_json::from_str(&text).map_err(|error| FiguresError::Malformed { path: path.into(), error })?;
-        if measurements.systems.is_empty() {
+        Ok(Report::read(path)?.measurements)
+    }
+
+    pub(crate) fn check(&self, path: &Path) -> Result<(), FiguresError> {
+        if self.systems.is_empty() {
             return Err(FiguresError::Empty { path: path.into() });
         }
-        for system in &measurements.systems {
+        for system in &self.systems {
             let mut seen = BTreeSet::new();
             for figure in &system.figures {
                 let name = figure.title();
@@ -110,27 +107,17 @@ impl Measurements {
                 }
             }
         }
-        Ok(measurements)
+        Ok(())
     }
 
     /// Writes `bench.html`, `bench.md` and `bench.json` into `folder`, and says where the page is.
     pub fn write(&self, folder: &Path) -> Result<PathBuf, FiguresError> {
-        let page = folder.join(HTML);
-        let data = format!("{}\n", self.to_json());
-        for (path, text) in [
-            (folder.join(DATA), data),
-            (folder.join(MARKDOWN), crate::markdown(self)),
-            (page.clone(), crate::html(self)),
-        ] {
-            write(&path, &text).map_err(|error| FiguresError::Unwritten { path, error })?;
-        }
-        Ok(page)
+        Report::from(self.clone()).write(folder)
     }
 
     /// What `bench.json` has.
     pub fn to_json(&self) -> String {
-        // Names and numbers only: nothing of it can fail to become text.
-        serde_json::to_string_pretty(self).unwrap_or_default()
+        Report::from(self.clone()).to_json()
     }
 
     /// Adds the systems of an earlier run, for comparison.
@@ -138,12 +125,6 @@ impl Measurements {
         self.systems.extend(earlier.systems);
         self
     }
-}
-
-#[allow(clippy::disallowed_methods, reason = "a report is for the user, outside every simulated world")]
-fn write(path: &Path, text: &str) -> std::io::Result<()> {
-    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-    std::fs::write(path, text)
 }
 
 impl Figure {

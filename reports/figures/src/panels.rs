@@ -153,6 +153,8 @@ impl Comparison {
         let verdict = match (difference, better) {
             (Difference::Noise, _) => Verdict::Noise,
             (Difference::TooFewRounds, _) => Verdict::TooFewRounds,
+            // At a fixed rate, throughputs differ in the fifth digit, and may do so in every round.
+            _ if (median(one) - median(other)).abs() < 0.0005 * median(other).abs() => Verdict::Noise,
             (Difference::Less | Difference::More, None) => Verdict::Differs,
             (Difference::Less, Some(Better::Less)) | (Difference::More, Some(Better::More)) => Verdict::Better,
             (Difference::Less, Some(Better::More)) | (Difference::More, Some(Better::Less)) => Verdict::Worse,
@@ -185,17 +187,33 @@ fn names(measurements: &Measurements) -> Vec<String> {
     names
 }
 
-/// What the reader must know before he compares: other machines, other times.
-pub(crate) fn warnings(measurements: &Measurements) -> Vec<&'static str> {
+pub(crate) fn workload_warnings(measurements: &Measurements) -> Vec<String> {
+    let ([one, others @ ..], names) = (measurements.systems.as_slice(), names(measurements)) else { return Vec::new() };
+    let only = |name: &str, own: &System, other: &System| {
+        let own: Vec<&str> =
+            own.method.iter().filter(|line| !other.method.contains(line)).map(String::as_str).collect();
+        if own.is_empty() { String::new() } else { format!(" Only {name}: {}", own.join(" ")) }
+    };
+    let different = others.iter().zip(&names[1..]).filter(|(other, _)| other.method != one.method);
+    let warning = |(other, name): (&System, &String)| {
+        let (first, second) = (only(&names[0], one, other), only(name, other, one));
+        format!("The workloads differ, so the figures may not be comparable.{first}{second}")
+    };
+    different.map(warning).collect()
+}
+
+/// What differs between the runs apart from the systems: workloads, machines, times.
+pub(crate) fn warnings(measurements: &Measurements) -> Vec<String> {
     let [one, others @ ..] = measurements.systems.as_slice() else { return Vec::new() };
-    let mut warnings = Vec::new();
+    let mut warnings = workload_warnings(measurements);
     if others.iter().any(|other| other.machine != one.machine) {
-        warnings.push("The systems were measured on different machines.");
+        warnings.push("The systems were measured on different machines.".into());
     }
     if others.iter().any(|other| other.date != one.date) {
         warnings.push(
             "The systems were measured at different times, so other load on the machine can look like a difference. \
-             Alternate the rounds to rule that out.",
+             Alternate the rounds to rule that out."
+                .into(),
         );
     }
     warnings
@@ -229,7 +247,7 @@ impl Method<'_> {
 }
 
 /// The element that is meant, made at the end if there is none.
-fn found_or<T>(all: &mut Vec<T>, is_it: impl Fn(&T) -> bool, make: impl FnOnce() -> T) -> &mut T {
+pub(crate) fn found_or<T>(all: &mut Vec<T>, is_it: impl Fn(&T) -> bool, make: impl FnOnce() -> T) -> &mut T {
     let place = all.iter().position(is_it).unwrap_or_else(|| {
         all.push(make());
         all.len() - 1

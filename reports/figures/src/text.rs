@@ -30,7 +30,7 @@ pub fn text(measurements: &Measurements) -> String {
             }
         }
     }
-    for sentence in panels.summary().iter().map(String::as_str).chain(warnings(measurements)) {
+    for sentence in panels.summary().iter().chain(&warnings(measurements)) {
         let _ = writeln!(text, "{sentence}");
     }
     text

@@ -3,9 +3,12 @@
 mod batches;
 mod consume;
 mod counted;
+mod end_to_end;
+mod latencies;
 mod produce;
 mod report;
 mod rounds;
+mod summary;
 
 use clap::{Args, Subcommand};
 

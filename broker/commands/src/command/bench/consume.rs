@@ -29,7 +29,7 @@ pub(super) struct Consume {
 struct Reading {
     /// The topic to read.
     topic: String,
-    /// Exit after this many records.
+    /// Exit after the fetch that reaches this many records. All its records count.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     records: Option<u64>,
 }
@@ -49,19 +49,21 @@ impl Load for Reading {
         "Reading a topic as fast as possible".into()
     }
 
-    fn method(&self) -> String {
+    fn method(&self) -> Vec<String> {
         let records = self.records.map_or("all records".into(), |records| format!("{records} records"));
-        format!(
+        vec![format!(
             "One consumer reads {records} of the topic from the beginning. After the first round they may be in the \
              brokers' page cache."
-        )
+        )]
     }
 
-    fn is_steady(&self) -> bool {
-        false
-    }
-
-    async fn round(&self, host: &RealHost, config: &ClientConfig, topic: &TopicInfo) -> Result<Counted, Failure> {
+    async fn round(
+        &self,
+        _: Option<u32>,
+        host: &RealHost,
+        config: &ClientConfig,
+        topic: &TopicInfo,
+    ) -> Result<Counted, Failure> {
         let partitions: Vec<_> =
             (0..topic.partitions.len() as i32).map(|index| TopicPartition::new(&self.topic, index)).collect();
         let config = ConsumerConfig::new(config.clone());
@@ -70,11 +72,11 @@ impl Load for Reading {
         consumer.assign(partitions.into_iter().map(|partition| (partition, Position::Earliest)));
         let most = self.records.unwrap_or(u64::MAX);
         let began = host.now();
-        let (mut heard, mut read, mut bytes) = (began, 0, 0);
+        let (mut heard, mut counted) = (began, Counted::default());
         let is_at_end = |consumer: &Consumer<RealHost>| {
             ends.iter().all(|(partition, end)| consumer.position(partition).is_some_and(|position| *end <= position))
         };
-        while read < most && !is_at_end(&consumer) {
+        while counted.records < most && !is_at_end(&consumer) {
             let polled = consumer.poll(POLL).await.map_err(failed)?;
             let now = host.now();
             if !polled.is_empty() {
@@ -82,12 +84,15 @@ impl Load for Reading {
             } else if PATIENCE < now.since(heard) {
                 return Err(no_answer());
             }
-            for stored in polled.iter().flat_map(|batch| &batch.records) {
-                let parts = [&stored.record.key, &stored.record.value];
-                bytes += parts.into_iter().flatten().map(|part| part.len() as u64).sum::<u64>();
-                read += 1;
+            for batch in &polled {
+                let parts = batch.records.iter().flat_map(|stored| [&stored.record.key, &stored.record.value]);
+                counted.add(
+                    now.since(began),
+                    batch.records.len() as u64,
+                    parts.flatten().map(|part| part.len() as u64).sum(),
+                );
             }
         }
-        Ok(Counted { records: read, bytes, time: heard.since(began), ..Counted::default() })
+        Ok(counted)
     }
 }

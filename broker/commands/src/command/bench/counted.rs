@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use figures::{Better, Figure};
 use serde_json::json;
 
+use super::latencies::{Latencies, PERCENTILES};
 use crate::command::print;
 use crate::failure::Failure;
 
@@ -15,80 +15,83 @@ pub(super) struct Counted {
     pub(super) records: u64,
     /// Records that came first and are in no figure.
     pub(super) warmup: u64,
-    pub(super) bytes: u64,
-    pub(super) time: Duration,
-    /// Of each record, sorted.
-    pub(super) latencies: Vec<Duration>,
+    pub(super) acknowledged: Latencies,
+    pub(super) end_to_end: Latencies,
+    /// Until the last record.
+    time: Duration,
+    bytes_by_second: Vec<u64>,
 }
 
 impl Counted {
+    /// `at` is the time since the end of the warm-up.
+    pub(super) fn add(&mut self, at: Duration, records: u64, bytes: u64) {
+        self.records += records;
+        self.last_at_least(at);
+        self.bytes_by_second[at.as_secs() as usize] += bytes;
+    }
+
+    pub(super) fn last_at_least(&mut self, time: Duration) {
+        self.time = self.time.max(time);
+        self.bytes_by_second.resize(self.time.as_secs() as usize + 1, 0);
+    }
+
     fn seconds(&self) -> f64 {
         self.time.as_secs_f64().max(f64::MIN_POSITIVE)
     }
 
-    fn byte_rate(&self) -> f64 {
-        self.bytes as f64 / self.seconds()
+    fn bytes(&self) -> u64 {
+        self.bytes_by_second.iter().sum()
     }
 
-    /// Milliseconds within which these shares of the records were acknowledged; nothing if none was.
-    fn latencies_ms(&self) -> Vec<(&'static str, f64)> {
-        let at = |share: f64| {
-            let place = (self.latencies.len() as f64 * share).ceil() as usize;
-            self.latencies.get(place.saturating_sub(1)).map(|latency| latency.as_secs_f64() * 1e3)
-        };
-        let shares = [("p50", at(0.5)), ("p99", at(0.99)), ("p99.9", at(0.999)), ("max", at(1.0))];
-        shares.into_iter().filter_map(|(name, latency)| Some((name, latency?))).collect()
+    pub(super) fn records_per_second(&self) -> f64 {
+        self.records as f64 / self.seconds()
     }
 
-    /// One round's figures. Latencies count only at a steady rate: at full speed, records wait in the producer.
-    pub(super) fn figures(&self, is_steady: bool) -> Vec<Figure> {
-        let mut figures =
-            vec![Figure::new("throughput", "MB/s", Some(Better::More), vec![self.byte_rate() / MEGABYTE])];
-        if is_steady {
-            figures.extend(self.latencies_ms().into_iter().map(|(share, latency)| Figure {
-                case: share.into(),
-                ..Figure::new("time until a record is acknowledged", "ms", Some(Better::Less), vec![latency])
-            }));
-        }
-        figures
+    pub(super) fn megabytes_per_second(&self) -> f64 {
+        self.bytes() as f64 / MEGABYTE / self.seconds()
+    }
+
+    /// MB/s in each whole second.
+    pub(super) fn throughput_over_time(&self) -> Vec<(f64, f64)> {
+        let seconds = (1..=self.time.as_secs()).zip(&self.bytes_by_second);
+        seconds.map(|(second, bytes)| (second as f64, *bytes as f64 / MEGABYTE)).collect()
     }
 
     /// The round in a line, for those who wait for the last.
     pub(super) fn line(&self) -> String {
-        let latencies = self.latencies_ms();
-        let p99 = latencies.iter().find(|(name, _)| *name == "p99");
-        let p99 = p99.map_or(String::new(), |(_, latency)| format!(", p99 {latency:.2} ms"));
-        format!("{:.1} MB/s{p99}", self.byte_rate() / MEGABYTE)
+        let p99 = (!self.acknowledged.is_empty()).then(|| format!(", p99 {:.2} ms", self.acknowledged.millis(99.0)));
+        format!(
+            "{:.0} records/s, {:.1} MB/s{}",
+            self.records_per_second(),
+            self.megabytes_per_second(),
+            p99.unwrap_or_default()
+        )
     }
 
     pub(super) fn print(&self, as_json: bool) -> Result<(), Failure> {
-        let (records, seconds) = (self.records, self.seconds());
-        let record_rate = records as f64 / seconds;
-        let latencies = self.latencies_ms();
-        if as_json {
-            let mut figures = json!({
-                "records": records,
-                "warmup_records": self.warmup,
-                "bytes": self.bytes,
-                "seconds": seconds,
-                "records_per_second": record_rate,
-                "bytes_per_second": self.byte_rate(),
-            });
-            if !latencies.is_empty() {
-                let latencies: serde_json::Map<_, _> =
-                    latencies.into_iter().map(|(name, latency)| (name.to_owned(), json!(latency))).collect();
-                figures["latency_ms"] = latencies.into();
-            }
-            return print(&format!("{figures}\n"));
-        }
+        let (records, seconds, record_rate) = (self.records, self.seconds(), self.records_per_second());
+        let mut figures = json!({
+            "records": records,
+            "warmup_records": self.warmup,
+            "bytes": self.bytes(),
+            "seconds": seconds,
+            "records_per_second": record_rate,
+            "bytes_per_second": self.bytes() as f64 / seconds,
+        });
         let mut text = format!(
             "{records} records in {seconds:.2} s: {record_rate:.0} records/s, {:.1} MB/s\n",
-            self.byte_rate() / MEGABYTE
+            self.megabytes_per_second()
         );
-        if !latencies.is_empty() {
-            let latencies: Vec<_> = latencies.iter().map(|(name, latency)| format!("{name} {latency:.2} ms")).collect();
-            text += &format!("ack latency: {}\n", latencies.join(", "));
+        for (key, title, latencies) in
+            [("latency_ms", "ack", &self.acknowledged), ("end_to_end_latency_ms", "end-to-end", &self.end_to_end)]
+        {
+            if !latencies.is_empty() {
+                let all = PERCENTILES.map(|(name, percentile)| (name, latencies.millis(percentile)));
+                figures[key] = all.into_iter().collect();
+                text +=
+                    &format!("{title} latency: {}\n", all.map(|(name, ms)| format!("{name} {ms:.2} ms")).join(", "));
+            }
         }
-        print(&text)
+        print(&if as_json { format!("{figures}\n") } else { text })
     }
 }

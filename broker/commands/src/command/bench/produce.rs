@@ -1,20 +1,21 @@
 //! `broker bench produce`: records of random bytes, and when each is acknowledged.
 
-use std::collections::VecDeque;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
-use client::{ClientConfig, Message, Producer, ProducerConfig, SendError, Sent, TopicInfo};
-use futures_util::FutureExt;
+use client::{ClientConfig, Message, Producer, ProducerConfig, SendError, Sent, TopicInfo, TopicPartition};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use host::Host;
 use host::real::RealHost;
 use model::Time;
+use tokio::task::coop::unconstrained;
 
 use super::batches::Batches;
 use super::counted::Counted;
+use super::end_to_end::{self, MARK_BYTES};
 use super::rounds::{Load, Rounds};
 use crate::command::cluster_access::ClusterAccess;
 use crate::command::produce::AcksWord;
@@ -71,9 +72,13 @@ struct Writing {
         value_parser = clap::value_parser!(u32).range(0..=1_000_000)
     )]
     size: u32,
-    /// Records per second. Default: as many as possible.
-    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
-    rate: Option<u32>,
+    /// Records per second. Several, separated by commas, show latency against offered load. Default: as many as
+    /// possible.
+    #[arg(long, value_name = "NUMBER", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Vec<u32>,
+    /// Also consume the records, and measure the time until each has arrived.
+    #[arg(long, requires = "rate")]
+    end_to_end: bool,
     /// When a record counts as written: once all in-sync replicas have it (all), once the leader has it (1), or as soon
     /// as it is sent (0).
     #[arg(long, value_enum, default_value_t = AcksWord::All)]
@@ -94,10 +99,30 @@ struct Writing {
     linger_ms: u32,
 }
 
-type Answer = Pin<Box<dyn Future<Output = Result<Sent, SendError>> + Send>>;
+/// When the records of a round are to be sent.
+#[derive(Clone, Copy)]
+pub(super) struct Schedule {
+    began: Time,
+    rate: Option<u32>,
+    pub(super) warmup: u64,
+    pub(super) records: u64,
+}
+
+impl Schedule {
+    pub(super) fn due(&self, number: u64) -> Time {
+        self.began + self.rate.map_or(Duration::ZERO, |rate| Duration::from_secs(number) / rate)
+    }
+}
 
 impl Produce {
-    pub(super) fn run(self) -> Result<(), Failure> {
+    pub(super) fn run(mut self) -> Result<(), Failure> {
+        if self.writing.end_to_end && (self.writing.size as usize) < MARK_BYTES {
+            return Err(Failure::bad_input(format!(
+                "--end-to-end numbers the records: use --size {MARK_BYTES} or more"
+            )));
+        }
+        self.writing.rate.sort_unstable();
+        self.writing.rate.dedup();
         self.rounds.run(self.writing, self.json, self.cluster)
     }
 }
@@ -108,38 +133,53 @@ impl Load for Writing {
     }
 
     fn title(&self) -> String {
-        let rate = self.rate.map_or("as fast as possible".into(), |rate| format!("{rate} a second"));
-        format!("Writing records of {} bytes, {rate}", self.size)
+        format!("Writing records of {} bytes, {}", self.size, self.pace("a second"))
     }
 
-    fn method(&self) -> String {
+    fn method(&self) -> Vec<String> {
         let Writing { records, warmup, size, batch_bytes, linger_ms, .. } = self;
         let acks = self.acks.to_possible_value().map_or(String::new(), |acks| acks.get_name().to_owned());
-        let (rate, since) = match self.rate {
-            Some(rate) => (format!("{rate} records/s"), " Latency is measured from each record's scheduled send time."),
-            None => ("as fast as possible".into(), ""),
-        };
+        let rate = self.pace("records/s");
         let amount = match self.seconds {
             Some(seconds) => format!("for {seconds} s after a warm-up of {seconds} s"),
             None => format!("{records} records after a warm-up of {warmup} records"),
         };
-        format!(
+        let mut method = vec![format!(
             "One producer writes records of {size} random bytes, {rate}, {amount}; acks={acks}, \
-             batch.size={batch_bytes}, linger.ms={linger_ms}.{since}"
-        )
+             batch.size={batch_bytes}, linger.ms={linger_ms}."
+        )];
+        method.extend(self.partition.map(|partition| format!("It writes only to partition {partition}.")));
+        if !self.rate.is_empty() {
+            method.push("Latency runs from a record's scheduled send time until its own response arrives.".into());
+        }
+        if self.end_to_end {
+            method.push("One consumer reads the records meanwhile.".into());
+        }
+        method
     }
 
-    fn is_steady(&self) -> bool {
-        self.rate.is_some()
+    fn rates(&self) -> Vec<Option<u32>> {
+        if self.rate.is_empty() { vec![None] } else { self.rate.iter().copied().map(Some).collect() }
     }
 
-    async fn round(&self, host: &RealHost, config: &ClientConfig, topic: &TopicInfo) -> Result<Counted, Failure> {
+    fn seconds(&self, rate: Option<u32>) -> Option<f64> {
+        let by_count = rate.map(|rate| (self.warmup as f64 + self.records as f64) / f64::from(rate));
+        self.seconds.map(|seconds| 2.0 * f64::from(seconds)).or(by_count)
+    }
+
+    async fn round(
+        &self,
+        rate: Option<u32>,
+        host: &RealHost,
+        config: &ClientConfig,
+        topic: &TopicInfo,
+    ) -> Result<Counted, Failure> {
         let count = topic.partitions.len();
         if let Some(partition) = self.partition.filter(|partition| count <= *partition as usize) {
             let (topic, none) = (&self.topic, format!("there is no partition {partition}"));
             return Err(Failure::bad_input(format!("{topic} has {count} partition(s): {none}")));
         }
-        let config = ProducerConfig {
+        let settings = ProducerConfig {
             acks: self.acks.into(),
             batch_bytes: self.batch_bytes as usize,
             linger: Duration::from_millis(u64::from(self.linger_ms)),
@@ -147,82 +187,85 @@ impl Load for Writing {
             in_flight_per_partition_max: model::PRODUCER_BATCHES_KEPT,
             ..ProducerConfig::new(config.clone())
         };
-        let producer = Producer::new(host.clone(), config);
+        // Its batches grow while they cannot be sent. Otherwise the round trip time would limit the rate.
+        let producer = Producer::like_java(host.clone(), settings, u32::MAX);
         let topic: Arc<str> = self.topic.as_str().into();
         let value = random_bytes(host, self.size as usize);
-        let send = || Box::pin(producer.send(&topic, self.partition, Message::new(value.clone()))) as Answer;
-        match (self.seconds, self.rate) {
+        let partitions = self.partition.map_or(0..count as i32, |only| only..only + 1);
+        let (warmup, records) = match (self.seconds, rate) {
             (Some(seconds), None) => {
-                let partitions = self.partition.map_or(0..count as i32, |only| only..only + 1);
-                let batches = Batches::new(topic.clone(), partitions, value.clone(), self.batch_bytes as usize);
-                self.measure_for(seconds, host, &producer, batches).await
+                let batches = Batches::new(topic, partitions, value, self.batch_bytes as usize);
+                return unconstrained(self.measure_for(seconds, host, &producer, batches)).await;
             }
-            // So many are due in that time.
-            (Some(seconds), Some(rate)) => {
-                let records = u64::from(seconds) * u64::from(rate);
-                self.measure(records, records, host, send).await
-            }
-            (None, _) => self.measure(self.warmup, self.records, host, send).await,
-        }
+            (Some(seconds), Some(rate)) => [u64::from(seconds) * u64::from(rate); 2].into(),
+            (None, _) => (self.warmup, self.records),
+        };
+        let partitions: Vec<_> = partitions.map(|index| TopicPartition::new(&self.topic, index)).collect();
+        let consumer = if self.end_to_end { Some(end_to_end::connect(host, config, &partitions).await?) } else { None };
+        let (round, schedule) = (host.entropy(), Schedule { began: host.now(), rate, warmup, records });
+        let send = |number| {
+            let value = if self.end_to_end { end_to_end::marked(&value, round, number) } else { value.clone() };
+            producer.send(&topic, self.partition, Message::new(value))
+        };
+        // Otherwise tokio would hide responses that have arrived, once a task has taken 128 of them.
+        let writing = unconstrained(self.measure(schedule, host, send));
+        let Some(consumer) = consumer else { return writing.await };
+        let (mut counted, end_to_end) =
+            futures_util::future::try_join(writing, end_to_end::read(host, consumer, round, schedule)).await?;
+        counted.end_to_end = end_to_end;
+        Ok(counted)
     }
 }
 
 impl Writing {
-    /// Writes `warmup` records, and then `records` that count, until all are acknowledged.
-    async fn measure(
+    fn pace(&self, unit: &str) -> String {
+        let rates: Vec<String> = self.rate.iter().map(u32::to_string).collect();
+        if rates.is_empty() { "as fast as possible".into() } else { format!("{} {unit}", rates.join(", ")) }
+    }
+
+    /// Sends each record when it is due, and times each response when it arrives: partitions respond in any order.
+    async fn measure<F: Future<Output = Result<Sent, SendError>>>(
         &self,
-        warmup: u64,
-        records: u64,
+        schedule: Schedule,
         host: &RealHost,
-        send: impl Fn() -> Answer,
+        send: impl Fn(u64) -> F,
     ) -> Result<Counted, Failure> {
-        let cost = self.size as usize + RECORD_OVERHEAD;
-        let began = host.now();
-        let due = |number: u64| match self.rate {
-            Some(rate) => began + Duration::from_secs_f64(number as f64 / f64::from(rate)),
-            None => began,
-        };
-        let all = warmup.saturating_add(records);
-        let mut waiting = VecDeque::<(u64, Time, Answer)>::new();
-        let mut sent = 0;
-        let mut counted_since = began;
-        let mut latencies = Vec::with_capacity(usize::try_from(records).unwrap_or(0).min(1 << 27));
+        let Schedule { began, rate, warmup, records } = schedule;
+        let waiting_max = WAITING_BYTES_MAX.div_ceil(self.size as usize + RECORD_OVERHEAD);
+        let (all, mut sent, mut counted_since) = (warmup.saturating_add(records), 0, began);
+        let (mut waiting, mut counted) = (FuturesUnordered::new(), Counted::default());
         while sent < all || !waiting.is_empty() {
-            let mut now = host.now();
-            while sent < all && waiting.len() * cost < WAITING_BYTES_MAX && due(sent) <= now {
-                let asked = if self.rate.is_some() { due(sent) } else { host.now() };
-                if sent == warmup {
-                    counted_since = asked;
-                }
-                waiting.push_back((sent, asked, send()));
+            let now = host.now();
+            while sent < all && waiting.len() < waiting_max && schedule.due(sent) <= now {
+                let due = if rate.is_some() { schedule.due(sent) } else { host.now() };
+                waiting.push(send(sent).map(move |result| (sent, due, result)));
                 sent += 1;
             }
-            let next_due = (sent < all && waiting.len() * cost < WAITING_BYTES_MAX).then(|| due(sent));
-            let answer = async {
-                match waiting.front_mut() {
-                    Some((.., answer)) => Some(answer.await),
-                    None => std::future::pending().await,
-                }
-            };
-            let mut answered = tokio::select! {
+            let mut next = tokio::select! {
                 biased;
-                answer = answer => answer,
-                () = host.sleep_until(next_due.unwrap_or(now)), if next_due.is_some() => None,
+                next = waiting.next(), if !waiting.is_empty() => next,
+                () = host.sleep_until(schedule.due(sent)), if sent < all && waiting.len() < waiting_max => None,
             };
-            now = host.now();
-            while let Some(result) = answered {
+            while let Some((number, due, result)) = next {
                 acknowledged(result)?;
-                if let Some((number, asked, _)) = waiting.pop_front()
-                    && warmup <= number
-                {
-                    latencies.push(now.since(asked));
+                let now = host.now();
+                // Throughput goes by the order of arrival, so that a backlog of the warm-up does not lower it.
+                if counted.warmup < warmup {
+                    (counted.warmup, counted_since) = (counted.warmup + 1, now);
+                } else {
+                    counted.add(now.since(counted_since), 1, u64::from(self.size));
                 }
-                answered = waiting.front_mut().and_then(|(.., answer)| answer.as_mut().now_or_never());
+                if warmup <= number {
+                    counted.acknowledged.record(now.since(schedule.due(warmup)), now.since(due));
+                }
+                next = waiting.next().now_or_never().flatten();
             }
+            // The consumer shares this task.
+            host::yield_now().await;
         }
-        latencies.sort_unstable();
-        let bytes = records * u64::from(self.size);
-        Ok(Counted { records, warmup, bytes, time: host.now().since(counted_since), latencies })
+        // The last record has its interval too, or the result would exceed the offered load.
+        counted.last_at_least(schedule.due(records).since(began));
+        Ok(counted)
     }
 
     /// Writes as fast as possible for so many seconds, after an equal warm-up, and counts until the last response.
@@ -239,45 +282,28 @@ impl Writing {
         let span = Duration::from_secs(u64::from(seconds));
         let waiting_max =
             (batches.partition_count() * PARTITION_BATCHES_WAITING).min(WAITING_BYTES_MAX / batches.size());
-        let mut waiting = VecDeque::<Answer>::with_capacity(waiting_max);
-        let (mut answered, mut warmup, mut counted_since) = (0, 0, None);
+        let records = batches.record_count() as u64;
+        let (mut waiting, mut counted) = (FuturesUnordered::new(), Counted::default());
         let mut now = host.now();
-        let mut until = now + span;
+        let (mut counted_since, mut until) = (None, now + span);
         loop {
             if counted_since.is_none() || now < until {
                 let next = batches.next(host).take(waiting_max - waiting.len());
-                waiting
-                    .extend(next.map(|(partition, batch)| Box::pin(producer.send_batch(partition, batch)) as Answer));
+                waiting.extend(next.map(|(partition, batch)| producer.send_batch(partition, batch)));
             }
-            let Some(oldest) = waiting.front_mut() else { break };
-            let mut answer = Some(oldest.await);
-            while let Some(result) = answer {
-                acknowledged(result)?;
-                waiting.pop_front();
-                answered += 1;
-                answer = waiting.front_mut().and_then(|answer| answer.as_mut().now_or_never());
-            }
+            let Some(first) = waiting.next().await else { return Ok(counted) };
             now = host.now();
-            if counted_since.is_none() && until <= now && waiting_max <= answered {
-                // Partitions answer in any order: what has its answer by now belongs to the warm-up, too.
-                let mut pending = VecDeque::with_capacity(waiting_max);
-                for mut answer in waiting.drain(..) {
-                    match answer.as_mut().now_or_never() {
-                        Some(result) => {
-                            acknowledged(result)?;
-                            answered += 1;
-                        }
-                        None => pending.push_back(answer),
-                    }
+            for result in std::iter::once(first).chain(std::iter::from_fn(|| waiting.next().now_or_never()?)) {
+                acknowledged(result)?;
+                match counted_since {
+                    Some(since) => counted.add(now.since(since), records, records * u64::from(self.size)),
+                    None => counted.warmup += records,
                 }
-                waiting = pending;
-                (warmup, counted_since, until) = (answered, Some(now), now + span);
+            }
+            if counted_since.is_none() && until <= now && waiting_max as u64 * records <= counted.warmup {
+                (counted_since, until) = (Some(now), now + span);
             }
         }
-        let [records, warmup] = [answered - warmup, warmup].map(|count| (count * batches.record_count()) as u64);
-        let bytes = records * u64::from(self.size);
-        let time = now.since(counted_since.unwrap_or(now));
-        Ok(Counted { records, warmup, bytes, time, latencies: Vec::new() })
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use figures::{FiguresError, Measurements};
+use figures::FiguresError;
 
 use crate::command::print;
 use crate::failure::Failure;
@@ -21,16 +21,17 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let mut all: Option<Measurements> = None;
+        let mut all: Option<figures::Report> = None;
         for file in &self.files {
-            let next = Measurements::read(file)?;
+            let next = figures::Report::read(file)?;
             all = Some(match all {
                 Some(before) => before.beside(next),
                 None => next,
             });
         }
-        let Some(measurements) = all else { return Ok(()) };
-        let page = measurements.write(&self.report)?;
+        let Some(all) = all else { return Ok(()) };
+        all.workload_warnings().iter().for_each(|warning| eprintln!("warning: {warning}"));
+        let page = all.write(&self.report)?;
         print(&format!("{}\n", page.display()))
     }
 }

@@ -4,18 +4,24 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::{Admin, ClientConfig, TopicInfo};
-use figures::{Measurements, ROUNDS_MAX, System};
+use figures::{FiguresError, Measurements, ROUNDS_MAX, Report, System};
 use host::Host;
 use host::real::RealHost;
 use model::Endpoint;
 
 use super::counted::Counted;
+use super::summary::{Step, summarize};
 use crate::command::cluster_access::{ClusterAccess, find_served_topic};
 use crate::command::print;
 use crate::failure::Failure;
 
 /// Rounds of a comparison, unless told otherwise: the fewest with which one outlier does not hide a difference.
 const ROUNDS: usize = 5;
+
+/// A run that takes at least this many seconds says so at its start.
+const LONG_SECONDS: f64 = 15.0;
+/// Below this share of the offered load, the latencies are those of a growing queue.
+const ACHIEVED_MIN: f64 = 0.9;
 
 #[derive(Args)]
 pub(super) struct Rounds {
@@ -51,77 +57,113 @@ pub(super) trait Load {
     /// What the report is about, in a line.
     fn title(&self) -> String;
 
-    /// What a round does, in a sentence.
-    fn method(&self) -> String;
+    /// What a round does, in sentences. Two runs are comparable if these are equal.
+    fn method(&self) -> Vec<String>;
 
-    /// Whether latencies say something.
-    fn is_steady(&self) -> bool;
+    /// The offered loads, in records per second. None stands for full speed.
+    fn rates(&self) -> Vec<Option<u32>> {
+        vec![None]
+    }
 
-    async fn round(&self, host: &RealHost, config: &ClientConfig, topic: &TopicInfo) -> Result<Counted, Failure>;
+    /// How long a round takes, if that does not depend on the cluster.
+    fn seconds(&self, _rate: Option<u32>) -> Option<f64> {
+        None
+    }
+
+    async fn round(
+        &self,
+        rate: Option<u32>,
+        host: &RealHost,
+        config: &ClientConfig,
+        topic: &TopicInfo,
+    ) -> Result<Counted, Failure>;
 }
 
 impl Rounds {
     /// Measures, prints, and writes the report that is asked for.
     pub(super) fn run(self, load: impl Load, as_json: bool, cluster: ClusterAccess) -> Result<(), Failure> {
         // Before anything is measured in vain.
-        let earlier = self.against.as_deref().map(Measurements::read).transpose()?;
+        let earlier = self.against.as_deref().map(Report::read).transpose()?;
+        #[allow(clippy::disallowed_methods, reason = "a report is for the user, outside every simulated world")]
+        if let Some(path) = &self.report {
+            std::fs::create_dir_all(path).map_err(|error| FiguresError::Unwritten { path: path.clone(), error })?;
+        }
         cluster.run(async move |host: RealHost, config: ClientConfig| {
             let is_compared = !self.other.is_empty() || earlier.is_some() || self.report.is_some();
             let rounds = self.rounds.unwrap_or(if is_compared { ROUNDS } else { 1 });
-            if rounds == 1 && !is_compared {
-                let topic = find_served_topic(&Admin::new(host.clone(), config.clone()), load.topic()).await?;
-                return load.round(&host, &config, &topic).await?.print(as_json);
+            let mut clusters = vec![Cluster::find(&load, self.name, &host, config.clone()).await?];
+            if !self.other.is_empty() {
+                let config = ClientConfig { bootstrap: self.other, ..config };
+                let mut other = Cluster::find(&load, self.other_name, &host, config).await?;
+                other.system.date.clone_from(&clusters[0].system.date);
+                clusters.push(other);
             }
-            let systems = self.measure(&load, rounds, &host, config).await?;
-            let mut measurements = Measurements { title: load.title(), systems };
-            if let Some(earlier) = earlier {
-                measurements = measurements.beside(earlier);
+            announce_length(&load, rounds * clusters.len());
+            if let ([rate], 1, false) = (&load.rates()[..], rounds, is_compared) {
+                return clusters[0].round(&load, *rate, &host).await?.print(as_json);
             }
-            print(&if as_json { measurements.to_json() + "\n" } else { figures::text(&measurements) })?;
+            let systems = clusters.iter().map(|cluster| cluster.system.clone()).collect();
+            let report = Report::from(Measurements { title: load.title(), systems });
+            let mut report = earlier.into_iter().fold(report, Report::beside);
+            report.workload_warnings().iter().for_each(|warning| eprintln!("warning: {warning}"));
+            measure(&load, rounds, &host, &mut clusters).await?;
+            for (index, cluster) in clusters.iter().enumerate() {
+                let (figures, curves) = summarize(index, &cluster.steps);
+                report.measurements.systems[index].figures = figures;
+                report.curves.extend(curves);
+            }
+            print(&if as_json { report.to_json() + "\n" } else { figures::text(&report.measurements) })?;
             if let Some(folder) = &self.report {
-                eprintln!("report: {}", measurements.write(folder)?.display());
+                eprintln!("report: {}", report.write(folder)?.display());
             }
             Ok(())
         })
     }
+}
 
-    async fn measure(
-        &self,
-        load: &impl Load,
-        rounds: usize,
-        host: &RealHost,
-        config: ClientConfig,
-    ) -> Result<Vec<System>, Failure> {
-        let mut clusters = vec![Cluster::find(load, self.name.clone(), host, config.clone()).await?];
-        if !self.other.is_empty() {
-            let config = ClientConfig { bootstrap: self.other.clone(), ..config };
-            clusters.push(Cluster::find(load, self.other_name.clone(), host, config).await?);
-        }
-        for round in 1..=rounds {
-            for Cluster { config, topic, system } in &mut clusters {
-                let counted = load.round(host, config, topic).await?;
-                eprintln!("round {round} of {rounds}, {}: {}", system.name, counted.line());
-                let figures = counted.figures(load.is_steady());
-                if system.figures.is_empty() {
-                    system.figures = figures;
-                } else {
-                    // Each round has the same figures in the same order.
-                    let all = system.figures.iter_mut().zip(figures);
-                    all.for_each(|(all, next)| all.rounds.extend(next.rounds));
-                }
-            }
-        }
-        Ok(clusters.into_iter().map(|cluster| cluster.system).collect())
+fn announce_length(load: &impl Load, rounds: usize) {
+    let seconds = load.rates().into_iter().filter_map(|rate| load.seconds(rate)).sum::<f64>() * rounds as f64;
+    if LONG_SECONDS <= seconds {
+        let length = if seconds < 120.0 { format!("{seconds:.0} s") } else { format!("{:.0} minutes", seconds / 60.0) };
+        eprintln!("this takes about {length}; --seconds sets the length of a round");
     }
 }
 
+async fn measure(load: &impl Load, rounds: usize, host: &RealHost, clusters: &mut [Cluster]) -> Result<(), Failure> {
+    for round in 1..=rounds {
+        for (step, rate) in load.rates().into_iter().enumerate() {
+            for cluster in &mut *clusters {
+                let counted = cluster.round(load, rate, host).await?;
+                let offered =
+                    rate.filter(|_| 1 < cluster.steps.len()).map_or(String::new(), |rate| format!(" at {rate}/s"));
+                eprintln!("round {round} of {rounds}, {}{offered}: {}", cluster.system.name, counted.line());
+                cluster.steps[step].rounds.push(counted);
+            }
+        }
+    }
+    Ok(())
+}
+
 struct Cluster {
+    steps: Vec<Step>,
     config: ClientConfig,
     topic: TopicInfo,
     system: System,
 }
 
 impl Cluster {
+    async fn round(&self, load: &impl Load, rate: Option<u32>, host: &RealHost) -> Result<Counted, Failure> {
+        let counted = load.round(rate, host, &self.config, &self.topic).await?;
+        let achieved = counted.records_per_second();
+        // In a round of less than a second, the last response alone would lower the rate that much.
+        if let Some(rate) =
+            rate.filter(|&rate| u64::from(rate) <= counted.records && achieved < ACHIEVED_MIN * f64::from(rate))
+        {
+            eprintln!("warning: only {achieved:.0} of {rate} records/s; the latencies may include a growing backlog");
+        }
+        Ok(counted)
+    }
+
     async fn find(
         load: &impl Load,
         name: Option<String>,
@@ -138,17 +180,19 @@ impl Cluster {
             machine: format!("{} (the client's)", figures::machine()),
             versions: [("broker bench".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into(),
             command: command(),
-            method: vec![
+            method: [
                 load.method(),
-                format!(
+                vec![format!(
                     "The topic has {}, with {} each.",
                     count(topic.partitions.len(), "partition"),
                     count(replicas, "replica")
-                ),
-            ],
+                )],
+            ]
+            .concat(),
             figures: Vec::new(),
         };
-        Ok(Cluster { config, topic, system })
+        let steps = load.rates().into_iter().map(|rate| Step { rate, rounds: Vec::new() }).collect();
+        Ok(Cluster { steps, config, topic, system })
     }
 }
 

@@ -1,0 +1,126 @@
+//! `broker bench` against delays that a proxy introduces. The tests assert no speed: only that a delay is found where it
+//! is, and not elsewhere.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::mpsc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::support::{Running, ports, printed, refused, run, single};
+
+const DELAY_MS: f64 = 2_000.0;
+const PRODUCE: u8 = 0;
+const FETCH: u8 = 1;
+
+fn frame(stream: &mut TcpStream) -> Option<Vec<u8>> {
+    let mut frame = vec![0; 4];
+    stream.read_exact(&mut frame).ok()?;
+    frame.resize(4 + u32::from_be_bytes(frame[..].try_into().unwrap()) as usize, 0);
+    stream.read_exact(&mut frame[4..]).ok().map(|()| frame)
+}
+
+/// Delays the responses of one API. Returns its own port.
+fn proxy(port: u16, delayed: u8) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let own = listener.local_addr().unwrap().port();
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let Ok(mut broker) = TcpStream::connect(("127.0.0.1", port)) else { continue };
+            let (mut back, (responses, due)) = (client.try_clone().unwrap(), mpsc::channel());
+            thread::spawn(move || -> Option<()> {
+                loop {
+                    let request = frame(&mut client)?;
+                    let response = broker.write_all(&request).ok().and_then(|()| frame(&mut broker))?;
+                    let delay = Duration::from_secs_f64(if request[5] == delayed { DELAY_MS / 1e3 } else { 0.0 });
+                    responses.send((Instant::now() + delay, response)).ok()?;
+                }
+            });
+            thread::spawn(move || {
+                for (at, response) in due {
+                    thread::sleep(at.saturating_duration_since(Instant::now()));
+                    back.write_all(&response)?;
+                }
+                back.shutdown(Shutdown::Both)
+            });
+        }
+    });
+    own
+}
+
+/// One round on three brokers, of which the last is behind the proxy. A third of the records go there.
+fn measure(delayed: u8, load: &str) -> Value {
+    let (folder, first, controller) = (tempfile::tempdir().unwrap(), ports(), ports());
+    let nodes = [0, 1, 2].map(|id| {
+        let (port, data) = (first + id, folder.path().join(id.to_string()));
+        let advertised = if id == 2 { proxy(port, delayed) } else { port };
+        let (role, listener) =
+            if id == 0 { (",controller", format!(",C://127.0.0.1:{controller}")) } else { Default::default() };
+        let settings = format!(
+            "node.id={id}\nprocess.roles=broker{role}\nlisteners=PLAINTEXT://127.0.0.1:{port}{listener}\n\
+             advertised.listeners=PLAINTEXT://127.0.0.1:{advertised}\ncontroller.listener.names=C\n\
+             controller.quorum.voters=0@127.0.0.1:{controller}\ncluster.id=AAAAAAAAAAAAAAAAAAAAbQ\n\
+             flush.policy=os\nlog.dirs={}",
+            data.display()
+        );
+        let file = data.with_extension("properties");
+        std::fs::write(&file, settings).unwrap();
+        Running::start(&["serve", "--config", file.to_str().unwrap()])
+    });
+    nodes.iter().for_each(|node| _ = node.says("ready"));
+    let address = format!("127.0.0.1:{first}");
+    printed(command(&address, "topic create t --partitions 3 --replicas 1"));
+    serde_json::from_str(&printed(command(&address, &format!("bench produce t --json {load}")))).unwrap()
+}
+
+fn command(address: &str, line: &str) -> std::process::Output {
+    run(&line.split(' ').chain(["--bootstrap", address]).collect::<Vec<_>>())
+}
+
+#[test]
+fn a_delay_shows_only_in_the_latencies_of_the_records_that_had_it() {
+    for (api, delayed, other) in
+        [(PRODUCE, "latency_ms", "end_to_end_latency_ms"), (FETCH, "end_to_end_latency_ms", "latency_ms")]
+    {
+        let result = measure(api, "--rate 6 --warmup 3 --records 12 --batch-bytes 1 --end-to-end");
+        let share = |key: &str, percentile: &str| result[key][percentile].as_f64().unwrap() / DELAY_MS;
+        assert!(share(delayed, "p50") < 0.8 && 1.0 <= share(delayed, "p99") && share(other, "p50") < 0.8, "{result}");
+    }
+}
+
+#[test]
+fn batches_grow_while_they_wait_for_a_slow_broker() {
+    // With five batches of one record in flight, these would take twenty round trips.
+    let result = measure(PRODUCE, "--rate 300 --records 300 --size 10 --linger-ms 0");
+    assert!(result["latency_ms"]["max"].as_f64().unwrap() < 8.0 * DELAY_MS, "{result}");
+}
+
+#[test]
+fn a_report_has_curves_for_each_system_and_warns_of_another_workload() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let (_node, address) = single(&format!("{path}/data"));
+    printed(command(&address, "topic create t"));
+    let bench =
+        |more: &str| command(&address, &format!("bench produce t --records 20 --rate 400,200 --rounds 1 {more}"));
+    assert!(refused(bench("--end-to-end --size 15"), 2).contains("--size 16"));
+    printed(bench(&format!("--report {path}/a")));
+    assert!(!printed(bench(&format!("--against {path}/a/bench.json"))).contains("workloads differ"));
+    let said = printed(bench(&format!("--against {path}/a/bench.json --size 7 --report {path}/b")));
+    assert!(said.contains("workloads differ") && said.contains("of 7 random") && said.contains("of 1024"), "{said}");
+
+    let read = |name: &str| std::fs::read_to_string(format!("{path}/b/bench.{name}")).unwrap();
+    assert!(read("html").contains("workloads differ") && read("html").contains("offered records/s"));
+    let saved: Value = serde_json::from_str(&read("json")).unwrap();
+    for system in 0..2 {
+        let mut curves = saved["curves"].as_array().unwrap().iter();
+        let achieved = curves.find(|curve| curve["system"] == system && curve["name"] == "achieved load").unwrap();
+        let [(200.0, ..201.0), (400.0, ..401.0)]: [(f64, f64); 2] =
+            serde_json::from_value(achieved["points"].clone()).unwrap()
+        else {
+            panic!("more was achieved than offered: {achieved}");
+        };
+    }
+}
