@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use model::Time;
 
 use super::note::Note;
-use super::{Action, History, Key, Operation, Outcome, Process};
+use super::{Action, History, Key, MicroOperation, Operation, Outcome, Process};
 use crate::Claims;
 
 /// Takes down what clients do, from as many tasks as there are clients. Clones share one history.
@@ -78,6 +78,18 @@ impl Recorder {
     /// Offsets `from..to` of `key` are known to hold no record for consumers.
     pub fn hole(&self, key: Key, from: i64, to: i64) {
         self.state().history.holes.entry(key).or_default().push((from, to));
+    }
+
+    /// Whether a poll has returned a record since `time`.
+    #[doc(hidden)]
+    pub fn has_delivered_since(&self, time: Time) -> bool {
+        let has_records = |step: &MicroOperation| match step {
+            MicroOperation::Polled(lists) => lists.values().any(|records| !records.is_empty()),
+            MicroOperation::Poll | MicroOperation::Send { .. } => false,
+        };
+        let state = self.state();
+        let mut recent = state.history.operations.iter().rev().take_while(|operation| Some(time) <= operation.time);
+        recent.any(|operation| matches!(&operation.action, Action::Poll(steps) if steps.iter().any(has_records)))
     }
 
     #[doc(hidden)]

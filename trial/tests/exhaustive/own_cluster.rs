@@ -187,3 +187,10 @@ fn a_group_that_commits_each_record_over_a_long_distance_catches_up_after_the_wo
     let settings = [each, "consumers.0.count=1", "producers.0.rate=40/s", "cluster.rack_latency=100ms"];
     assert_figure(&service(&[], &settings), Consumed, 1_800..=1_801);
 }
+
+#[test]
+fn a_group_may_commit_its_backlog_beyond_the_time_for_convergence() {
+    let tiny = "consumers.0.config={ 'fetch.max.bytes' = 1, 'enable.auto.commit' = false }";
+    let load = ["producers.0.rate=40/s", "cluster.rack_latency=100ms", "quiet.within=10s"];
+    assert_figure(&service(&[], &[&[tiny, "consumers.0.count=1"], &load[..]].concat()), Consumed, 1_800..=1_801);
+}

@@ -191,6 +191,11 @@ impl Monitor {
         self.0.lock().observations.as_ref().is_none_or(|observations| observations.invariants.stalls().is_empty())
     }
 
+    /// Whether everything has converged but the partitions of this topic.
+    pub(super) fn has_converged_except(&self, topic: &str) -> bool {
+        self.0.lock().observations.iter().flat_map(|all| all.invariants.stalls()).all(|stall| stall.contains(topic))
+    }
+
     pub(super) fn orphaned_transactions(&self) -> Vec<(String, model::Offset)> {
         self.0
             .lock()

@@ -11,6 +11,7 @@ use std::time::Duration;
 use evidence::{Annotation, NodeName, What};
 use invariants::Clue;
 use model::QuotaKey;
+use model::Time;
 use model::remote::RemoteEvent;
 use parking_lot::Mutex;
 use scenarios::{Change, ChangeKind, FaultAction, FaultSpec, Scenario, SecurityAction, Spec, StoreFault};
@@ -39,6 +40,9 @@ const AUDIT: Duration = Duration::from_millis(50);
 
 const SETTLING_MAX: Duration = Duration::from_secs(600);
 
+/// A consumer that has received no record for this long has no backlog.
+const READ_PAUSE_MAX: Duration = Duration::from_secs(5);
+
 /// A leader that has uploaded nothing for this long has no backlog.
 const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -56,9 +60,14 @@ pub(super) fn duration_max(scenario: &Spec) -> Duration {
         + slowest_client(scenario)
         + unprobed
         + 5 * IN_FLIGHT_MAX
-        + 2 * convergence_max(scenario)
+        + 2 * (convergence_max(scenario) + backlog_time_max(scenario))
         + readings * READING_MAX
         + final_read_max(scenario)
+}
+
+/// The properties of a member, such as tiny fetches, can make its backlog last long after the workload.
+fn backlog_time_max(scenario: &Spec) -> Duration {
+    if client_timeouts(scenario).reading().is_zero() { Duration::ZERO } else { SETTLING_MAX }
 }
 
 /// The final read shares the quota of the scenario's consumers.
@@ -255,10 +264,17 @@ async fn wait_for_convergence(
     };
     let within = convergence_max(scenario);
     let deadline = world.now() + within;
+    // The replicas of a partition are never equal while a group commits to it without a pause.
+    let is_committing_backlog = || {
+        world.now() < deadline + backlog_time_max(scenario)
+            && simulation.real.is_none()
+            && monitor.has_converged_except("__consumer_offsets/")
+            && simulation.recorder.has_delivered_since(Time::ZERO + world.now().since(Time::ZERO + READ_PAUSE_MAX))
+    };
     loop {
         let view = monitor.view();
         let down = core.iter().filter(|&&member| !restart_if_failed(member, nodes, &view)).count();
-        if deadline <= world.now() || down == 0 && has_converged() && unread().is_none() {
+        if deadline <= world.now() && !is_committing_backlog() || down == 0 && has_converged() && unread().is_none() {
             break;
         }
         world.sleep(CONVERGENCE_POLL).await;
