@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::{Disk, File};
 use model::{BatchHeader, Bug, Epochs, LeaderEpoch, Offset, Producers, Timestamp, batches};
+use smallvec::SmallVec;
 
 use crate::compaction::ExpiringMarkers;
 use crate::error::Failure;
@@ -488,8 +489,8 @@ impl<D: Disk> Log<D> {
     }
 
     /// Checks that the batches are valid and continue the log, and returns their headers.
-    fn admit(&self, bytes: &[u8]) -> Result<Vec<BatchHeader>, StorageError> {
-        let mut headers = Vec::new();
+    fn admit(&self, bytes: &[u8]) -> Result<SmallVec<[BatchHeader; 2]>, StorageError> {
+        let mut headers = SmallVec::new();
         let mut end = self.end();
         for batch in batches(bytes) {
             let (_, batch) = batch?;

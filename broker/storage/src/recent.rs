@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 
 /// A node's cache, for [`Log::keep_in`](crate::Log::keep_in).
 pub struct RecentBatches {
@@ -57,7 +58,7 @@ impl RecentBatches {
 /// Consecutive appends to one segment. It does not keep them in memory.
 pub(crate) struct CachedAppends {
     pub(crate) recent: Arc<RecentBatches>,
-    pub(crate) tickets: Vec<Ticket>,
+    pub(crate) tickets: SmallVec<[Ticket; 2]>,
 }
 
 impl CachedAppends {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use host::{Disk, File, FileRange};
 use model::{BatchError, BatchHeader, Offset, Timestamp, batches};
+use smallvec::SmallVec;
 
 use crate::index::{Index, Place};
 use crate::recent::{CachedAppends, RecentBatches, Ticket};
@@ -182,7 +183,7 @@ impl<F: File> Segment<F> {
     /// The appends from `position` to the segment's end, if one begins there and all were cached.
     pub(crate) fn cached_from(&self, recent: &Arc<RecentBatches>, position: u64) -> Option<CachedAppends> {
         let first = self.tail.iter().rposition(|batch| batch.position == position)?;
-        let mut tickets = Vec::new();
+        let mut tickets = SmallVec::new();
         for batch in self.tail.range(first..) {
             match batch.kept? {
                 (ticket, 0) => tickets.push(ticket),

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use futures_util::future::{join, try_join_all};
 use host::{Disk, File};
 use model::{Bug, Epochs, Offset};
+use smallvec::SmallVec;
 
 use crate::error::Failure;
 use crate::index_file::IndexFile;
@@ -26,8 +27,9 @@ const BYTES_A_PRODUCER: u64 = 1 << 10;
 #[must_use = "nothing is synced until this is run"]
 pub struct PendingSync<D: Disk> {
     disk: D,
+    /// Empty if there is an entry.
     directory: String,
-    /// If the journal takes it, the files are not synced.
+    /// Has all that is not durable. Its file is synced only if the journal does not take it.
     entry: Option<Entry<D>>,
     files: Vec<(String, D::File)>,
     /// Index files to sync with the checkpoint, if there is one.
@@ -43,7 +45,7 @@ pub struct PendingSync<D: Disk> {
 pub struct SyncedTo {
     end: Offset,
     /// Bytes of each segment, by base offset.
-    lengths: Vec<(Offset, u64)>,
+    lengths: SmallVec<[(Offset, u64); 1]>,
     directory_changes: u64,
     truncations: u64,
     rewrites: u64,
@@ -137,7 +139,7 @@ impl<D: Disk> Log<D> {
     pub fn begin_flush(&mut self) -> Option<PendingSync<D>> {
         self.has_unsynced().then(|| {
             let entry = self.journal_entry();
-            PendingSync { entry, ..self.pending(None) }
+            self.pending(entry, None)
         })
     }
 
@@ -159,7 +161,7 @@ impl<D: Disk> Log<D> {
             self.take_snapshot();
         }
         let checkpoint = self.checkpoint(point)?;
-        Some(self.pending(Some(checkpoint)))
+        Some(self.pending(None, Some(checkpoint)))
     }
 
     /// True if any append or directory change is not yet durable.
@@ -187,7 +189,7 @@ impl<D: Disk> Log<D> {
         let has_unwritten = self.active().index.has_unwritten();
         let is_due = before != point || has_unwritten || self.unkept_snapshots().next().is_some();
         let checkpoint = is_due.then(|| self.checkpoint(point)).flatten();
-        let mut pending = self.pending(checkpoint);
+        let mut pending = self.pending(None, checkpoint);
         pending.done.is_last = true;
         pending
     }
@@ -338,7 +340,7 @@ impl<D: Disk> Log<D> {
         self.segments[first..].iter().filter(is_dirty)
     }
 
-    fn pending(&mut self, mut checkpoint: Option<Checkpoint>) -> PendingSync<D> {
+    fn pending(&mut self, entry: Option<Entry<D>>, mut checkpoint: Option<Checkpoint>) -> PendingSync<D> {
         self.syncs_begun += 1;
         let mut indexes = Vec::new();
         if let Some(checkpoint) = &mut checkpoint {
@@ -349,10 +351,13 @@ impl<D: Disk> Log<D> {
         let dirty = || self.dirty();
         PendingSync {
             disk: self.disk.clone(),
-            directory: self.directory.clone(),
-            entry: None,
+            directory: if entry.is_some() { String::new() } else { self.directory.clone() },
             indexes,
-            files: dirty().map(|segment| (segment.path.clone(), segment.file.clone())).collect(),
+            files: dirty()
+                .filter(|_| entry.is_none())
+                .map(|segment| (segment.path.clone(), segment.file.clone()))
+                .collect(),
+            entry,
             is_directory_dirty: self.directory_synced < self.directory_changes
                 && !self.config.planted.has(Bug::UnsyncedDirectory),
             failure: self.failure.clone(),
@@ -400,10 +405,11 @@ impl<D: Disk> PendingSync<D> {
     /// `Failed`, which is final for the log: it is no longer known which writes are durable.
     pub async fn run(mut self) -> Result<SyncedTo, StorageError> {
         self.failure.check()?;
-        if let Some(entry) = self.entry.take()
-            && entry.write().await.map_err(|error| self.failure.keep(error))?
-        {
-            return Ok(SyncedTo { is_journaled: true, ..self.done });
+        if let Some(mut entry) = self.entry.take() {
+            if entry.write().await.map_err(|error| self.failure.keep(error))? {
+                return Ok(SyncedTo { is_journaled: true, ..self.done });
+            }
+            self.files.push(entry.segment_file());
         }
         let Some(checkpoint) = &self.done.checkpoint else {
             self.sync().await?;

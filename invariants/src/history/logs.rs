@@ -152,16 +152,14 @@ impl Logs {
 
     fn make_room(&mut self, table: &Table) {
         let mut spans = vec![Span { least: i64::MAX, most: -1, count: 0 }; self.logs.len()];
-        let sends = |row: &Row| {
-            let sent_records = table.sends(row).iter();
-            sent_records.filter_map(|sent| Some((table.records.key(sent.record), sent.offset()?))).collect::<Vec<_>>()
-        };
+        let place = |sent: &Sent| Some((table.records.key(sent.record), sent.offset()?));
+        let sends = |row| table.sends(row).iter().filter_map(place);
         for row in table.rows() {
             for (key, reads) in table.lists(row) {
                 reads.iter().for_each(|read| spans[key as usize].add(read.offset));
             }
             if matches!(row.kind, Kind::Send | Kind::Txn) {
-                sends(row).into_iter().for_each(|(key, offset)| spans[key as usize].add(offset));
+                sends(row).for_each(|(key, offset)| spans[key as usize].add(offset));
             }
         }
         let is_plain = |span: &Span| span.most.abs_diff(span.least) / SPREAD_MAX <= span.count;

@@ -68,6 +68,7 @@ pub struct Journal<D: Disk> {
     planted: Planted,
     /// For markers and laps. It starts at a random number, so that no id is used twice and no producer can guess one.
     next_id: AtomicU64,
+    written_bytes: AtomicU64,
     state: Mutex<State<D::File>>,
     has_requests: Notify,
     has_segments_to_sync: Notify,
@@ -137,6 +138,7 @@ impl<D: Disk> Journal<D> {
             is_disk_full: watch::channel(false).1,
             planted,
             next_id: AtomicU64::new(random),
+            written_bytes: AtomicU64::new(0),
             state: Mutex::new(state),
             has_requests: Notify::new(),
             has_segments_to_sync: Notify::new(),
@@ -163,6 +165,17 @@ impl<D: Disk> Journal<D> {
         while self.state.lock().lagging.is_empty() {
             self.has_lagging_segments.notified().await;
         }
+    }
+
+    /// The size of all frames so far.
+    pub fn written_bytes(&self) -> u64 {
+        self.written_bytes.load(Ordering::Relaxed)
+    }
+
+    /// For how many bytes of frames [`Journal::write_back`] may be put off. After many more, the older file would not
+    /// be free in time.
+    pub fn burst_bytes_max(&self) -> u64 {
+        self.file_bytes_max / 2
     }
 
     /// Syncs the segments that lack much of what the journal has, one at a time, so that no sync gets large.
@@ -283,9 +296,14 @@ impl<F: File> Source<F> {
 }
 
 impl<D: Disk> Entry<D> {
+    /// The path and the file of its segment.
+    pub(crate) fn segment_file(&self) -> (String, D::File) {
+        (self.source.path.clone(), self.source.file.clone())
+    }
+
     /// Returns true once the bytes are durable, and false if the journal does not take them: the log must then sync
     /// its own file.
-    pub(crate) async fn write(self) -> Result<bool, StorageError> {
+    pub(crate) async fn write(&mut self) -> Result<bool, StorageError> {
         let Entry { journal, source, bytes, cached } = self;
         let (durable, is_durable) = oneshot::channel();
         {
@@ -293,7 +311,12 @@ impl<D: Disk> Entry<D> {
             if !state.is_writing {
                 return Ok(false);
             }
-            state.requests.push_back(Request { source, bytes, cached, durable });
+            state.requests.push_back(Request {
+                source: source.clone(),
+                bytes: bytes.clone(),
+                cached: cached.take(),
+                durable,
+            });
         }
         journal.has_requests.notify_one();
         is_durable.await.map_or(Ok(false), |written| written.map(|()| true))

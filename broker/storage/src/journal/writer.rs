@@ -7,10 +7,12 @@
 use std::mem::take;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::future::{Either, select};
 use host::{Disk, File, NotDurable, yield_now};
 use model::Bug;
+use smallvec::SmallVec;
 
 use super::format::{self, BLOCK, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, Frame};
 use super::{DIRECTORY, Journal, Request, Source, failed, lengths};
@@ -34,7 +36,7 @@ struct Writer<'a, D: Disk> {
     position: u64,
     /// The next frame, and the requests whose entries it has.
     frame: Frame,
-    requests: Vec<Request<D::File>>,
+    requests: SmallVec<[Request<D::File>; 2]>,
     /// Takes its place while it is written.
     spare: Frame,
 }
@@ -64,7 +66,7 @@ impl<D: Disk> Journal<D> {
             lap: 0,
             position,
             frame: Frame::default(),
-            requests: Vec::new(),
+            requests: SmallVec::new(),
             spare: Frame::default(),
         };
         self.state.lock().is_writing = true;
@@ -88,7 +90,7 @@ impl<D: Disk> Writer<'_, D> {
         };
         let Some(entry_length) = next else {
             journal.has_requests.notified().await;
-            // Requests that arrived together are still on their way here, and the sync may block this thread.
+            // Requests that arrived together are still on their way here.
             yield_now().await;
             return Ok(());
         };
@@ -188,7 +190,7 @@ impl<D: Disk> Writer<'_, D> {
             space.checked_sub(self.entry_length(request)).inspect(|left| space = *left).is_some()
         });
         let count = fitting.count();
-        let requests: Vec<_> = state.requests.drain(..count).collect();
+        let requests: SmallVec<[_; 2]> = state.requests.drain(..count).collect();
         drop(state);
 
         for request in requests {
@@ -232,6 +234,7 @@ impl<D: Disk> Writer<'_, D> {
             written => written.map_err(|error| not_durable(&self.file().path, error))?,
         }
         self.position = end;
+        journal.written_bytes.fetch_add(end - start, Ordering::Relaxed);
         let number = self.number;
         let JournalFile { length, recorded_length, .. } = self.file();
         *length = written_end.max(*length);

@@ -113,7 +113,7 @@ impl Inbox {
     }
 
     fn cut_small(&mut self, size: usize) -> Result<Option<Bytes>, FrameError> {
-        if size == self.buffer.len() && size <= COPIED_BYTES_MAX {
+        if size == self.buffer.len() && size <= COPIED_BYTES_MAX && 2 * size < self.buffer.capacity() {
             let frame = Bytes::copy_from_slice(&self.buffer[size_of::<i32>()..]);
             self.buffer.clear();
             return Ok(Some(frame));

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use model::{Bug, LeaderEpoch, Planted, Time};
 use protocol::NO_ERROR;
+use smallvec::SmallVec;
 
 use super::changed_partitions::ChangedPartitions;
 use super::{FetchParams, Follower, Key, PartitionRequest, PartitionResult};
@@ -110,7 +111,7 @@ impl Session {
             let number = if self.changed_partitions.is_some() { cached.number } else { position };
             PartitionRequest { number, key: key.clone(), params: FetchParams { leader_epoch, ..cached.params } }
         };
-        let mut partitions: Vec<(&Key, &CachedPartition)> = match &self.changed_partitions {
+        let mut partitions: SmallVec<[(&Key, &CachedPartition); 8]> = match &self.changed_partitions {
             Some(changed) => changed.unsettled().iter().filter_map(|key| self.partitions.get_key_value(key)).collect(),
             None => self.partitions.iter().collect(),
         };
