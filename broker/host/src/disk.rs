@@ -5,11 +5,15 @@
 use std::fmt;
 use std::future::Future;
 use std::io;
+use std::time::Duration;
 
 use bytes::Bytes;
 use model::Timestamp;
 
 use crate::FileRange;
+
+/// A disk is stalled while a call other than a sync has waited this long for it.
+pub const STALLED_AFTER: Duration = Duration::from_secs(2);
 
 /// The files of one host. Cheap to clone.
 ///
@@ -59,6 +63,19 @@ pub trait Disk: Clone + Send + Sync + 'static {
     fn open_files(&self) -> OpenFiles {
         OpenFiles { limit: u64::MAX, left: usize::MAX }
     }
+
+    /// True while a call has waited for the disk of this directory for [`STALLED_AFTER`].
+    fn is_stalled(&self, _directory: &str) -> bool {
+        false
+    }
+
+    /// Runs `wait`, which waits for a mutex whose holder may be waiting for a disk. It blocks only the calling task.
+    fn wait_for_mutex<T>(&self, wait: impl FnOnce() -> T) -> T {
+        wait()
+    }
+
+    /// Tells a trial that the caller has taken a mutex that is held during calls on `directory`.
+    fn witness_mutex(&self, _directory: &str) {}
 
     /// Takes the lock named `path` until the guard is dropped or the process dies.
     ///

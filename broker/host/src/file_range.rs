@@ -66,6 +66,14 @@ impl FileRange {
     /// # Errors
     /// `UnexpectedEof` if the file has become shorter; others as the disk gives them.
     pub fn read(&self) -> io::Result<Bytes> {
+        match &self.source {
+            Source::Kernel(_, threads) => threads.call(|| self.read_here()),
+            Source::Other(_) => self.read_here(),
+        }
+    }
+
+    /// For bytes that are known to be in the page cache.
+    pub(crate) fn read_here(&self) -> io::Result<Bytes> {
         let mut bytes = Vec::with_capacity(self.length);
         match &self.source {
             // The buffer is not zeroed first, which would take as long as the read.

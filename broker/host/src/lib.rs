@@ -12,7 +12,7 @@
 //!
 //! File reads and writes go to the page cache, so they are synchronous and cannot be cancelled halfway. Only `sync`
 //! waits for the device and makes data durable. Slow work, such as opening a thousand logs, runs through [`on_disk`] on
-//! threads that serve no requests.
+//! threads that serve no requests. Any other call that waits for a disk blocks only its own task.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
@@ -25,7 +25,7 @@ mod task;
 mod tls;
 mod usage;
 
-pub use disk::{BLOCK_BYTES, Disk, File, NotDurable, OpenFiles, Space, TooManyFiles};
+pub use disk::{BLOCK_BYTES, Disk, File, NotDurable, OpenFiles, STALLED_AFTER, Space, TooManyFiles};
 pub use file_range::FileRange;
 use std::future::Future;
 use std::sync::Arc;

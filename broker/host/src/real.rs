@@ -8,9 +8,10 @@
 //!  cold.rs        what must be read before it is sent  file_system.rs   where syncfs can replace many syncs
 //!  open_files.rs  how many there may be              usage.rs         memory, files and time of this process
 //!  witness.rs     what the broker says of itself, for logs    entropy.rs  random numbers
-//!  encrypted.rs   the halves of a TLS connection
+//!  encrypted.rs   the halves of a TLS connection    blocking.rs      calls that may wait for a disk
 //! ```
 
+mod blocking;
 #[cfg(target_os = "linux")]
 mod cold;
 mod disk;

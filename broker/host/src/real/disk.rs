@@ -13,6 +13,7 @@ use model::Timestamp;
 use rustix::fs::{FlockOperation, flock, statvfs};
 use rustix::io::Errno;
 
+use super::blocking::blocking;
 use super::disk_threads::DiskThreads;
 use super::open_files;
 use super::sync::{self, FILES_MAX, History, Kind};
@@ -83,7 +84,7 @@ impl Root {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            match File::open(place).map_err(open_files::explain) {
+            match self.threads.call(|| File::open(place)).map_err(open_files::explain) {
                 Ok(directory) => return syncer.sync(Arc::new(directory), Kind::Directory).await,
                 Err(error) if TooManyFiles::of(&error).is_none() || attempts == OPEN_ATTEMPTS_MAX => return Err(error),
                 // This needs no descriptor.
@@ -142,6 +143,12 @@ impl RealDisk {
         Ok((root, root.directory.join(inside)))
     }
 
+    /// Runs a call that is quick on a healthy disk, with the place of `path`.
+    fn call<T>(&self, path: &str, call: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
+        let (root, place) = self.place(path)?;
+        root.threads.call(|| call(&place))
+    }
+
     /// Those that may wait for the disk of `path`; none if it is of no root.
     pub(super) fn threads(&self, path: &str) -> Option<&DiskThreads> {
         self.place(path).ok().map(|(root, _)| &root.threads)
@@ -159,7 +166,7 @@ impl disk::Disk for RealDisk {
     type File = RealFile;
 
     fn identity(&self, path: &str) -> Option<u64> {
-        let metadata = self.place(path).ok()?.1.metadata().ok()?;
+        let metadata = self.call(path, Path::metadata).ok()?;
         // Inode numbers are reused at once, so a copy that replaces the original may get the same one.
         let created = metadata.created().ok().and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
         Some(std::os::unix::fs::MetadataExt::ino(&metadata) ^ created.map_or(0, |at| at.as_nanos() as u64))
@@ -167,23 +174,24 @@ impl disk::Disk for RealDisk {
 
     fn open(&self, path: &str) -> io::Result<RealFile> {
         let (root, place) = self.place(path)?;
-        let opened = OpenOptions::new().read(true).write(true).open(place);
+        let opened = root.threads.call(|| OpenOptions::new().read(true).write(true).open(place));
         Ok(root.opened(opened.map_err(open_files::explain)?))
     }
 
     fn create(&self, path: &str) -> io::Result<RealFile> {
         let (root, place) = self.place(path)?;
-        let made = OpenOptions::new().read(true).write(true).create_new(true).open(place);
+        let made = root.threads.call(|| OpenOptions::new().read(true).write(true).create_new(true).open(place));
         Ok(root.opened(made.map_err(open_files::explain)?))
     }
 
     fn create_directory(&self, path: &str) -> io::Result<()> {
-        std::fs::create_dir_all(self.place(path)?.1)
+        self.call(path, |place| std::fs::create_dir_all(place))
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for entry in std::fs::read_dir(self.place(path)?.1).map_err(open_files::explain)? {
+        let (_, place) = self.place(path)?;
+        for entry in blocking(|| std::fs::read_dir(place).map(Vec::from_iter)).map_err(open_files::explain)? {
             let name = entry?.file_name();
             // A name that is not UTF-8 is not ours, and no path could open it.
             names.extend(name.into_string());
@@ -193,12 +201,12 @@ impl disk::Disk for RealDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        std::fs::rename(self.place(from)?.1, self.place(to)?.1)
+        self.call(from, |from| std::fs::rename(from, self.place(to)?.1))
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        let (_, place) = self.place(path)?;
-        match std::fs::remove_file(&place) {
+        let (root, place) = self.place(path)?;
+        match root.threads.call(|| std::fs::remove_file(&place)) {
             // For a directory POSIX and macOS give EPERM, and Linux EISDIR.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied && place.is_dir() => {
                 Err(io::ErrorKind::IsADirectory.into())
@@ -208,7 +216,7 @@ impl disk::Disk for RealDisk {
     }
 
     fn remove_directory(&self, path: &str) -> io::Result<()> {
-        std::fs::remove_dir_all(self.place(path)?.1).map_err(open_files::explain)
+        blocking(|| std::fs::remove_dir_all(self.place(path)?.1)).map_err(open_files::explain)
     }
 
     async fn sync_directory(&self, path: &str) -> io::Result<()> {
@@ -224,7 +232,7 @@ impl disk::Disk for RealDisk {
         let (root, place) = self.place(path)?;
         let syncer = root.threads.syncer();
         let (covered, mut single): (Vec<_>, Vec<_>) =
-            directories_below(&place)?.into_iter().partition(|(_, metadata)| syncer.covers(metadata));
+            blocking(|| directories_below(&place))?.into_iter().partition(|(_, metadata)| syncer.covers(metadata));
         if covered.len() <= FILES_MAX || syncer.sync_file_system().await.is_err() {
             single.extend(covered);
         }
@@ -242,8 +250,8 @@ impl disk::Disk for RealDisk {
     }
 
     fn space(&self, directory: &str) -> io::Result<disk::Space> {
-        let (_, place) = self.place(directory)?;
-        let space = match rustix::io::retry_on_intr(|| statvfs(&place)) {
+        let (root, place) = self.place(directory)?;
+        let space = match root.threads.call(|| rustix::io::retry_on_intr(|| statvfs(&place))) {
             Err(Errno::NOSYS) => return Ok(UNLIMITED),
             result => result?,
         };
@@ -253,6 +261,14 @@ impl disk::Disk for RealDisk {
             0 => Ok(UNLIMITED),
             total => Ok(disk::Space { total, free: bytes(space.f_bavail) }),
         }
+    }
+
+    fn is_stalled(&self, directory: &str) -> bool {
+        self.0.iter().find(|root| root.strip(directory).is_some()).is_some_and(|root| root.threads.is_stalled())
+    }
+
+    fn wait_for_mutex<T>(&self, wait: impl FnOnce() -> T) -> T {
+        blocking(wait)
     }
 
     /// An advisory lock on a file that is never removed: that would let two processes lock two files of one name.
@@ -311,9 +327,12 @@ fn is_not_ours(error: &io::Error) -> bool {
 
 impl disk::File for RealFile {
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
+        #[cfg(target_os = "linux")]
+        let mut filled = super::cold::read_cached(&self.file, position, buffer).unwrap_or(0);
+        #[cfg(not(target_os = "linux"))]
         let mut filled = 0;
         while filled < buffer.len() {
-            match self.file.read_at(&mut buffer[filled..], position + filled as u64) {
+            match self.threads.call(|| self.file.read_at(&mut buffer[filled..], position + filled as u64)) {
                 Ok(0) => break,
                 Ok(count) => filled += count,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -324,7 +343,7 @@ impl disk::File for RealFile {
     }
 
     fn write_at(&self, position: u64, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(bytes, position)
+        self.threads.call(|| self.file.write_all_at(bytes, position))
     }
 
     fn range(&self, position: u64, length: usize) -> Option<FileRange> {
@@ -342,7 +361,7 @@ impl disk::File for RealFile {
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {
-        self.file.set_len(length)
+        self.threads.call(|| self.file.set_len(length))
     }
 
     async fn sync(&self) -> io::Result<()> {

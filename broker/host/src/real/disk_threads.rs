@@ -14,6 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
 
+use super::blocking::Calls;
 use super::sync::{History, Syncer};
 use super::write_ahead::WriteAhead;
 use crate::NotDurable;
@@ -23,6 +24,10 @@ const WORKERS: usize = 4;
 
 thread_local! {
     static IS_ASIDE: Cell<bool> = const { Cell::new(false) };
+}
+
+pub(super) fn is_disk_thread() -> bool {
+    IS_ASIDE.get()
 }
 
 /// Cheap to clone; the threads end with the last clone.
@@ -38,8 +43,7 @@ impl fmt::Debug for DiskThreads {
 struct Threads {
     /// None only while this is dropped.
     runtime: Option<Runtime>,
-    /// Everything that runs there has it.
-    work: Arc<()>,
+    calls: Calls,
     journal: WriteAhead,
     serving: Syncer,
     aside: Syncer,
@@ -59,25 +63,30 @@ impl DiskThreads {
             .enable_time()
             .build()?;
         let syncer = || Syncer::start(File::open(directory)?);
-        let serving = syncer()?;
         Ok(DiskThreads(Arc::new(Threads {
             runtime: Some(runtime),
-            work: Arc::default(),
-            journal: WriteAhead::start(serving.device.clone())?,
-            serving,
+
+            calls: Calls::default(),
+            journal: WriteAhead::start()?,
+            serving: syncer()?,
             aside: syncer()?,
         })))
     }
 
     /// Runs `future` on these threads, beside its caller.
     pub(super) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
-        let work = self.0.work.clone();
         if let Some(runtime) = &self.0.runtime {
-            runtime.spawn(async move {
-                let _work = work;
-                future.await;
-            });
+            runtime.spawn(future);
         }
+    }
+
+    /// See [`Calls::run`].
+    pub(crate) fn call<T>(&self, call: impl FnOnce() -> T) -> T {
+        self.0.calls.run(call)
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        self.0.calls.is_stalled()
     }
 
     /// The syncer for the calling thread.
@@ -87,7 +96,7 @@ impl DiskThreads {
 
     /// Answers once everything written to `file` before the call is on the device.
     pub(super) async fn sync_data(&self, file: &Arc<File>, history: &Arc<History>) -> io::Result<()> {
-        self.syncer().sync_data(file, history, self.is_idle()).await
+        self.syncer().sync_data(file, history).await
     }
 
     pub(super) async fn write_and_sync(
@@ -96,12 +105,7 @@ impl DiskThreads {
         position: u64,
         bytes: Bytes,
     ) -> Result<(), NotDurable> {
-        self.0.journal.write_and_sync(file, position, bytes, self.is_idle()).await
-    }
-
-    /// Otherwise a sync may take long, and must not block its caller's thread.
-    fn is_idle(&self) -> bool {
-        Arc::strong_count(&self.0.work) == 1
+        self.0.journal.write_and_sync(file, position, bytes).await
     }
 }
 

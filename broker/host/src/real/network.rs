@@ -313,6 +313,7 @@ impl network::Writer for RealWriter {
         let FileRange { source, position, length } = range;
         let Source::Kernel(file, threads) = source else { return self.write(&[range.read()?]).await };
         let (mut position, end) = (*position, *position + *length as u64);
+        cold::read_ahead(file, position..end, threads);
         let mut in_memory = position;
         while position < end {
             if position == in_memory {
@@ -321,7 +322,8 @@ impl network::Writer for RealWriter {
             }
             let Transport::Tcp(socket) = &self.0 else {
                 let length = encrypted::PIECE_BYTES.min(in_memory - position);
-                self.write(&[FileRange { source: source.clone(), position, length: length as usize }.read()?]).await?;
+                self.write(&[FileRange { source: source.clone(), position, length: length as usize }.read_here()?])
+                    .await?;
                 position += length;
                 continue;
             };
@@ -335,7 +337,7 @@ impl network::Writer for RealWriter {
                 Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
                 // This file system does not support sendfile.
                 Err(error) if is_any_of(&error, &[Errno::INVAL, Errno::NOSYS]) => {
-                    self.write(&[FileRange { source: source.clone(), position, length: rest }.read()?]).await?;
+                    self.write(&[FileRange { source: source.clone(), position, length: rest }.read_here()?]).await?;
                     position = in_memory;
                 }
                 Err(error) => return Err(error),

@@ -1,20 +1,14 @@
 //! One thread that makes written bytes safe. While it waits for the device requests pile up; it then takes all that
 //! wait, syncs each file once, and answers everybody: the slower the device, the larger the groups.
 //!
-//! With a quick device the way to a thread and back takes as long as the sync, and half of the processor that a produce
-//! needs. So a file that is synced again and again is synced where its writer is, one at a time: at most one of the
-//! runtime's workers stands still meanwhile, for as long as a short read takes.
-//!
 //! If many files wait, as when ten thousand logs are opened or closed, the whole file system is synced once. That also
 //! syncs others' writes, so a few files are synced one by one. [`file_system`] says where it can be trusted.
 
 use std::collections::BTreeSet;
 use std::fs::{File, Metadata};
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
 use tokio::sync::oneshot;
@@ -24,16 +18,9 @@ use super::file_system::{self, FileSystem};
 /// As many files are synced one by one.
 pub(super) const FILES_MAX: usize = 64;
 
-/// A device that takes longer is waited for by the thread.
-const QUICK: Duration = Duration::from_millis(1);
-
-/// A file that was synced so long ago is not synced again and again.
-const AGAIN: Duration = Duration::from_millis(100);
-
 /// The earlier syncs of an open file.
 #[derive(Default)]
 pub(super) struct History {
-    last_began: AtomicU64,
     /// Locked during a sync.
     failure: Mutex<Option<io::Error>>,
 }
@@ -73,61 +60,6 @@ pub(super) enum Kind {
 pub(super) struct Syncer {
     requests: mpsc::Sender<Request>,
     file_system: Option<Arc<FileSystem>>,
-    pub(super) device: Arc<Device>,
-}
-
-/// What is known of the device.
-pub(super) struct Device {
-    known_since: Instant,
-    /// Nanoseconds that the last sync took.
-    last_took: AtomicU64,
-    /// Somebody syncs a file where it is.
-    is_taken: AtomicBool,
-}
-
-impl Device {
-    #[allow(clippy::disallowed_methods, reason = "how quick this machine's device is")]
-    pub(super) fn new() -> Device {
-        Device { known_since: Instant::now(), last_took: AtomicU64::new(0), is_taken: AtomicBool::new(false) }
-    }
-
-    fn now(&self) -> u64 {
-        u64::try_from(self.known_since.elapsed().as_nanos()).unwrap_or(u64::MAX)
-    }
-
-    /// Runs a sync, and notes how long it took.
-    pub(super) fn timed<T>(&self, sync: impl FnOnce() -> T) -> T {
-        let began = self.now();
-        let result = sync();
-        self.last_took.store(self.now() - began, Ordering::Relaxed);
-        result
-    }
-
-    fn sync(&self, file: &File) -> io::Result<()> {
-        self.timed(|| sync_data(file))
-    }
-
-    /// Permits a sync on the caller's thread if the file is synced often, the device is quick, and nobody else does so.
-    pub(super) fn turn_to_block(&self, history: &History) -> Option<Turn<'_>> {
-        let now = self.now();
-        let before = history.last_began.swap(now, Ordering::Relaxed);
-        let is_again = before != 0 && now.saturating_sub(before) < AGAIN.as_nanos() as u64;
-        let is_quick = self.last_took.load(Ordering::Relaxed) < QUICK.as_nanos() as u64;
-        (is_again && is_quick && !self.is_taken.swap(true, Ordering::Acquire)).then(|| Turn(self))
-    }
-
-    fn sync_here(&self, file: &File, history: &History) -> Option<io::Result<()>> {
-        self.turn_to_block(history).map(|_turn| history.sync(|| self.sync(file)))
-    }
-}
-
-/// While it exists, no other caller syncs on its own thread.
-pub(super) struct Turn<'a>(&'a Device);
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        self.0.is_taken.store(false, Ordering::Release);
-    }
 }
 
 impl Syncer {
@@ -137,9 +69,9 @@ impl Syncer {
     /// What the system says if it gives no thread.
     pub(super) fn start(root: File) -> io::Result<Syncer> {
         let file_system = FileSystem::of(root).map(Arc::new);
-        let device = Arc::new(Device::new());
-        Self::start_with(file_system, Arc::clone(&device), move |file, kind| match kind {
-            Kind::Data => device.sync(file),
+
+        Self::start_with(file_system, |file, kind| match kind {
+            Kind::Data => sync_data(file),
             Kind::Directory => sync_directory(file),
             Kind::FileSystem => file_system::sync(file),
         })
@@ -147,13 +79,13 @@ impl Syncer {
 
     fn start_with(
         file_system: Option<Arc<FileSystem>>,
-        device: Arc<Device>,
+
         sync: impl FnMut(&Arc<File>, Kind) -> io::Result<()> + Send + 'static,
     ) -> io::Result<Syncer> {
         let (sender, requests) = mpsc::channel();
         let all = file_system.clone();
         thread::Builder::new().name("disk-sync".into()).spawn(move || run(&requests, all.as_deref(), sync))?;
-        Ok(Syncer { requests: sender, file_system, device })
+        Ok(Syncer { requests: sender, file_system })
     }
 
     /// True if [`Syncer::sync_file_system`] makes this file durable.
@@ -169,18 +101,9 @@ impl Syncer {
         }
     }
 
-    /// Answers once everything written to `file` before the call is on the device; the caller may stand still
-    /// meanwhile, if `may_be_here`.
-    pub(super) async fn sync_data(
-        &self,
-        file: &Arc<File>,
-        history: &Arc<History>,
-        may_be_here: bool,
-    ) -> io::Result<()> {
-        match may_be_here.then(|| self.device.sync_here(file, history)).flatten() {
-            Some(result) => result,
-            None => self.request(Arc::clone(file), Kind::Data, Arc::clone(history)).await,
-        }
+    /// Answers once everything written to `file` before the call is on the device.
+    pub(super) async fn sync_data(&self, file: &Arc<File>, history: &Arc<History>) -> io::Result<()> {
+        self.request(Arc::clone(file), Kind::Data, Arc::clone(history)).await
     }
 
     /// Answers once everything written to `file` before the call is on the device.
@@ -302,7 +225,7 @@ mod tests {
         let (finish, finished) = mpsc::channel();
         let calls = Calls::default();
         let noted = Arc::clone(&calls);
-        let syncer = Syncer::start_with(None, Arc::new(Device::new()), move |file, _| {
+        let syncer = Syncer::start_with(None, move |file, _| {
             noted.lock().unwrap().push(Arc::clone(file));
             begin.send(()).unwrap();
             finished.recv().unwrap()
@@ -402,7 +325,7 @@ mod tests {
         let directory = File::open("/proc").unwrap();
         assert!(directory.sync_all().is_err());
         sync_directory(&directory).unwrap();
-        assert!(Device::new().sync(&File::open("/proc/version").unwrap()).is_err());
+        assert!(sync_data(&File::open("/proc/version").unwrap()).is_err());
     }
 
     #[tokio::test]
@@ -428,27 +351,9 @@ mod tests {
         failing.finish.send(Err(Errno::IO.into())).unwrap();
         healthy.finish.send(Ok(())).unwrap();
         for device in [&failing, &healthy] {
-            let error = device.syncer.sync_data(&file, &history, false).await.unwrap_err();
+            let error = device.syncer.sync_data(&file, &history).await.unwrap_err();
             assert_eq!(Errno::from_io_error(&error), Some(Errno::IO));
         }
-    }
-
-    #[test]
-    fn repeated_syncs_on_a_fast_device_run_on_the_writers_thread() {
-        let (device, last, file) = (Device::new(), History::default(), file());
-        let is_here = |last: &History| device.sync_here(&file, last).map(Result::unwrap).is_some();
-        assert!(!is_here(&last), "perhaps it never comes again, as when ten thousand logs are closed");
-        // On a machine that is busy elsewhere a moment may be long, but not each time.
-        assert!((0..100).any(|_| is_here(&last)));
-        assert!(!is_here(&History::default()), "another file");
-
-        device.is_taken.store(true, Ordering::Relaxed);
-        assert!(!is_here(&last), "one at a time");
-        device.is_taken.store(false, Ordering::Relaxed);
-        device.last_took.store(QUICK.as_nanos() as u64, Ordering::Relaxed);
-        assert!(!is_here(&last), "a slow device would hold a worker up");
-        device.sync(&file).unwrap();
-        assert_ne!(device.last_took.load(Ordering::Relaxed), QUICK.as_nanos() as u64, "each sync is timed");
     }
 
     #[tokio::test]

@@ -9,53 +9,39 @@ use std::thread;
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
-use super::sync::{Device, History, sync_data};
+use super::sync::{History, sync_data};
 use crate::{BLOCK_BYTES, NotDurable};
-
-/// A larger write takes longer than the way to the thread and back, even on a quick device.
-const HERE_BYTES_MAX: usize = 128 << 10;
 
 type Job = Box<dyn FnOnce() + Send>;
 
 /// The thread ends when this is dropped.
 pub(super) struct WriteAhead {
     jobs: mpsc::Sender<Job>,
-    device: Arc<Device>,
 }
 
 impl WriteAhead {
     /// # Errors
     /// If no thread can be started.
-    pub(super) fn start(device: Arc<Device>) -> io::Result<WriteAhead> {
+    pub(super) fn start() -> io::Result<WriteAhead> {
         let (jobs, received) = mpsc::channel::<Job>();
         thread::Builder::new().name("disk-journal".into()).spawn(move || received.into_iter().for_each(|job| job()))?;
-        Ok(WriteAhead { jobs, device })
+        Ok(WriteAhead { jobs })
     }
 
-    /// See [`File::write_and_sync`](crate::File::write_and_sync). It may block the caller's thread if `may_be_here`.
+    /// See [`File::write_and_sync`](crate::File::write_and_sync).
     pub(super) async fn write_and_sync(
         &self,
         (file, history): (&Arc<File>, &Arc<History>),
         position: u64,
         bytes: Bytes,
-        may_be_here: bool,
     ) -> Result<(), NotDurable> {
-        let is_small = bytes.len() <= HERE_BYTES_MAX;
-        let work = {
-            let (device, file, history) = (self.device.clone(), file.clone(), history.clone());
-            move || {
-                device.timed(move || {
-                    write(&file, position, &bytes).map_err(NotDurable::Write)?;
-                    history.sync(|| sync_data(&file)).map_err(NotDurable::Sync)
-                })
-            }
+        let (file, history) = (file.clone(), history.clone());
+        let work = move || {
+            write(&file, position, &bytes).map_err(NotDurable::Write)?;
+            // The caller reuses the buffer as soon as it has the result.
+            drop(bytes);
+            history.sync(|| sync_data(&file)).map_err(NotDurable::Sync)
         };
-        if may_be_here
-            && is_small
-            && let Some(_turn) = self.device.turn_to_block(history)
-        {
-            return work();
-        }
         let (done, result) = oneshot::channel();
         let _reported_below = self.jobs.send(Box::new(move || drop(done.send(work()))));
         result.await.unwrap_or_else(|_| Err(NotDurable::Sync(io::Error::other("the journal's thread has stopped"))))
@@ -100,14 +86,14 @@ mod tests {
 
     #[tokio::test]
     async fn writes_with_and_without_the_page_cache_are_read_back_in_their_order() {
-        let thread = WriteAhead::start(Arc::new(Device::new())).unwrap();
+        let thread = WriteAhead::start().unwrap();
         let (file, history) = (Arc::new(tempfile::tempfile().unwrap()), Arc::default());
         let mut expected = vec![0; 3 * BLOCK_BYTES];
         let writes =
             [(0, aligned(1, 3 * BLOCK_BYTES)), (10, aligned(2, 5_000)), (BLOCK_BYTES, aligned(3, BLOCK_BYTES))];
         for (position, bytes) in writes {
             expected[position..][..bytes.len()].copy_from_slice(&bytes);
-            thread.write_and_sync((&file, &history), position as u64, bytes.clone(), false).await.unwrap();
+            thread.write_and_sync((&file, &history), position as u64, bytes.clone()).await.unwrap();
             assert!(bytes.is_unique(), "the caller can reuse its buffer");
             let mut found = vec![0; expected.len() - 1];
             file.read_exact_at(&mut found, 1).unwrap();
@@ -118,9 +104,9 @@ mod tests {
     #[tokio::test]
     #[cfg(target_os = "linux")]
     async fn a_full_disk_is_an_error_of_the_write_and_not_of_the_sync() {
-        let thread = WriteAhead::start(Arc::new(Device::new())).unwrap();
+        let thread = WriteAhead::start().unwrap();
         let file = Arc::new(File::options().write(true).open("/dev/full").unwrap());
-        let result = thread.write_and_sync((&file, &Arc::default()), 0, aligned(1, BLOCK_BYTES), false).await;
+        let result = thread.write_and_sync((&file, &Arc::default()), 0, aligned(1, BLOCK_BYTES)).await;
         assert!(matches!(result, Err(NotDurable::Write(error)) if error.kind() == io::ErrorKind::StorageFull));
     }
 }

@@ -99,7 +99,8 @@ async fn ready<H: Host>(replicas: &ReplicaManager<H>, catch_up: &CatchUp) -> Res
     let damaged = (0 < count).then(|| format!("{count} damaged logs are waiting to be restored from another replica"));
     let offline = catch_up::without_leader(&replicas.cluster.image(), replicas.config.node_id);
     let offline = offline.map(|partitions| format!("there is no leader for {partitions}"));
-    let remarks: Vec<String> = damaged.into_iter().chain(offline).collect();
+    let stalled = (0 < replicas.stalled_count()).then(|| "the disk of a log directory is stalled".to_owned());
+    let remarks: Vec<String> = damaged.into_iter().chain(offline).chain(stalled).collect();
     Ok(if remarks.is_empty() { "ok".into() } else { format!("ok, but {}", remarks.join(", and ")) })
 }
 
@@ -136,6 +137,9 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
     }
     if replicas.cluster.is_recovering() {
         return Err("this broker is recovering its partitions".into());
+    }
+    if replicas.are_all_stalled() {
+        return Err("the disks of all log directories are stalled".into());
     }
     if let Some(space) = replicas.free_space.iter().find(|space| space.is_full()) {
         return Err(format!(

@@ -164,7 +164,8 @@ fn process<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result 
 /// The size and free space of each usable directory.
 fn disks<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
     let space = |directory: String| {
-        let space = services.host.disk().space(&directory).ok()?;
+        let disk = Some(services.host.disk()).filter(|disk| !disk.is_stalled(&directory))?;
+        let space = disk.space(&directory).ok()?;
         Some((directory, space))
     };
     let spaces: Vec<(String, Space)> = services.config.directories().into_iter().filter_map(space).collect();
@@ -186,8 +187,7 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
     let name_of = |topic| image.topics.get(&topic).map(|topic| topic.name.clone());
     let partitions: Vec<_> = services
         .replicas
-        .partitions()
-        .into_iter()
+        .responsive_partitions()
         .filter_map(|partition| {
             let labels =
                 PartitionLabels { topic: name_of(partition.id.topic)?, partition: partition.id.index.to_string() };
@@ -311,6 +311,8 @@ fn replicas<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image)
     let full = services.replicas.free_space.iter().filter(|space| space.is_full()).count();
     let help = "log directories that reject writes because their disk is full";
     page.gauge("kafka_log_logmanager_fulllogdirectorycount", help, full)?;
+    let help = "log directories whose disk does not respond";
+    page.gauge("kafka_log_logmanager_stalledlogdirectorycount", help, services.replicas.stalled_count())?;
     let damaged = "damaged logs that are not yet restored from another replica";
     page.gauge("kafka_log_logmanager_damagedlogcount", damaged, services.replicas.failed.damaged_count())?;
     page.gauge(

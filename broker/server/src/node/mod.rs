@@ -13,7 +13,7 @@ use model::{Bug, Endpoint, Event};
 use roles::controller::Image;
 use roles::group::Name;
 use thiserror::Error;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 
 use self::lifecycle::BrokerState;
 use crate::api::{ListenerScope, Services};
@@ -110,7 +110,7 @@ pub async fn run<H: Host>(
     let counters = Arc::new(Counters::default());
     let memory = Arc::new(Memory::new(config.memory_bytes_max, host.planted()));
     let cluster = Arc::new(Cluster::new(config.clone(), host.clone(), &directories, metadata, dialer));
-    let (to_background, background_tasks) = mpsc::unbounded_channel();
+    let (to_background, background_tasks) = background::Queues::new(directories.logs.len());
     let internal_topics = coordinator::KINDS.iter().map(|kind| kind.topic).collect();
     let replicas = Arc::new(ReplicaManager::new(
         cluster.clone(),
@@ -156,15 +156,19 @@ pub async fn run<H: Host>(
     tasks.push(spawn(&host, failure_detection::run(cluster.clone())));
     let (readiness, mut is_ready) = watch::channel(false);
     tasks.push(spawn(&host, startup::until_ready(replicas.clone(), readiness)));
-    tasks.push(spawn(&host, retention::watch_free_space(replicas.clone())));
+    for directory in 0..replicas.free_space.len() {
+        tasks.push(spawn(&host, retention::watch_free_space(replicas.clone(), directory)));
+    }
     let (broker_state, mut broker_state_seen) = watch::channel(BrokerState::Fenced);
     let (stopping, wants_to_stop) = watch::channel(false);
     let producer_expiry = Arc::new(ProducerExpiry::new(replicas.clone(), memory.clone()));
     if config.is_broker {
         tasks.push(spawn(&host, coordinator::share::lost_state::run(coordinators.clone())));
-        let coordinators = coordinators.clone();
-        let on_leadership_change = move |partition| coordinators.on_leadership_change(partition);
-        tasks.push(spawn(&host, background::run(replicas.clone(), background_tasks, on_leadership_change)));
+        for queue in background_tasks {
+            let coordinators = coordinators.clone();
+            let on_leadership_change = move |partition| coordinators.on_leadership_change(partition);
+            tasks.push(spawn(&host, background::run(replicas.clone(), queue, on_leadership_change)));
+        }
         for directory in replicas.directories.online() {
             tasks.push(spawn(&host, journal::run(replicas.clone(), directory)));
             tasks.push(spawn(&host, checkpoints::run(replicas.clone(), directory)));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use host::Host;
 use model::{Bug, Event, Offset, PartitionId, TopicId};
@@ -59,10 +60,11 @@ impl<H: Host> ReplicaManager<H> {
                 throttle.set(dynamic.or(Some(configured)));
             }
         }
-        let unopened: BTreeSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();
+        let mut retried: BTreeSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();
+        retried.extend(self.stalls.take_outdated());
         let is_as_before = |topic: &Arc<Topic>| {
             has_same_defaults
-                && !unopened.contains(&topic.id)
+                && !retried.contains(&topic.id)
                 && before.topics.get(&topic.id).is_some_and(|known| Arc::ptr_eq(known, topic))
         };
         let changed: Vec<Changed<'_>> = image
@@ -84,10 +86,11 @@ impl<H: Host> ReplicaManager<H> {
                 }
                 let known = known.and_then(|known| known.partitions.get(index as usize));
                 self.count_change(id, before, state);
-                let Some(partition) = self.partition(id) else { continue };
+                let Some(partition) = self.partition(id).filter(|one| !self.defer_metadata(one)) else { continue };
                 let has_same_replicas =
                     known.is_some_and(|known| known.replicas == state.replicas && known.adding == state.adding);
-                let is_newly_placed = opened.contains(&id) || !has_same_replicas;
+                let is_newly_placed =
+                    opened.contains(&id) || !has_same_replicas || partition.is_outdated.load(Ordering::Acquire);
                 if let Err(error) = self.assign(&partition, image, is_newly_placed, settings) {
                     tracing::error!(
                         partition = %id,
@@ -98,6 +101,7 @@ impl<H: Host> ReplicaManager<H> {
                     self.handle_error(id, &error);
                 }
                 partition.throttle(Throttled::of(topic, index, self.config.node_id));
+                partition.is_outdated.store(false, Ordering::Release);
             }
         }
         self.remove_leftovers(image).await;
@@ -121,7 +125,9 @@ impl<H: Host> ReplicaManager<H> {
             return;
         }
         for (&id, remote) in now.iter().filter(|(id, now)| before.get(id).is_none_or(|old| !Arc::ptr_eq(old, now))) {
-            self.partition(id).inspect(|partition| partition.set_remote(remote));
+            self.partition(id)
+                .filter(|one| !self.defer_metadata(one))
+                .inspect(|partition| partition.set_remote(remote));
         }
     }
 

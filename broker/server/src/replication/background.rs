@@ -22,6 +22,22 @@ const TICK: Duration = Duration::from_millis(500);
 /// How many logs are given a new start at once: deleting is not to be in the way of what is being written.
 const STARTS_MAX: usize = 4;
 
+/// One queue for each log directory, so that a stalled disk holds up only its own work.
+#[derive(Clone)]
+pub(crate) struct Queues(Arc<[mpsc::UnboundedSender<BackgroundTask>]>);
+
+impl Queues {
+    /// Also returns the argument of each directory's [`run`].
+    pub(crate) fn new(directories: usize) -> (Queues, Vec<mpsc::UnboundedReceiver<BackgroundTask>>) {
+        let (senders, receivers): (Vec<_>, _) = (0..directories).map(|_| mpsc::unbounded_channel()).unzip();
+        (Queues(senders.into()), receivers)
+    }
+
+    pub(super) fn send(&self, directory: usize, task: BackgroundTask) {
+        let _node_stops = self.0[directory].send(task);
+    }
+}
+
 /// Runs until the node stops. Syncs of different partitions run concurrently, and the host groups them.
 /// `on_leadership_change` is called when this broker gains or loses the leadership of an internal topic's partition.
 pub(crate) async fn run<H: Host>(
@@ -118,7 +134,8 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
             .sleep(if buggify!(replicas.host, "time passed late for partitions") { 4 * TICK } else { TICK })
             .await;
         let (mut now, mut state) = ((0, 0), StateBytes::default());
-        for partition in replicas.partitions() {
+        replicas.report_stalls();
+        for partition in replicas.responsive_partitions() {
             let result = partition.drop_abandoned_responses().and_then(|()| partition.tick());
             if let Err(error) = result {
                 replicas.handle_error(partition.id, &error);

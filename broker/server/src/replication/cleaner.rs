@@ -82,7 +82,7 @@ fn dirtiest<H: Host>(
     let now = replicas.host.wall_clock();
     // It would come by the same damage again and again.
     let is_skipped = |id| is_left_out(id) || replicas.failed.is_damaged(id);
-    let partitions = replicas.partitions().into_iter().filter(|partition| !is_skipped(partition.id));
+    let partitions = replicas.responsive_partitions().filter(|partition| !is_skipped(partition.id));
     let due = partitions.filter_map(|partition| match partition.compaction_due(now) {
         Ok(due) => due.map(|due| (due, partition)),
         Err(error) => {

@@ -52,7 +52,7 @@ async fn ends<H: Host>(
     }
     let end = |topic: &str, partition: i32| {
         let id = partition_id(image, topic, partition)?;
-        let end = replicas.find_in_partition(id, |partition| Some(partition.log_status().high_watermark.0))?;
+        let end = replicas.local_partition_in(image, id).ok()?.log_status().high_watermark.0;
         Some(((topic.to_owned(), partition), end))
     };
     topics.iter().flat_map(|(topic, own)| own.iter().filter_map(|&partition| end(topic, partition))).collect()

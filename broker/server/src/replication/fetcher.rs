@@ -1,5 +1,5 @@
-//! The replica fetchers: one task for each leader that this broker follows, with one connection and one fetch in
-//! flight.
+//! The replica fetchers: one task for each leader that this broker follows and each of its own log directories, with
+//! one connection and one fetch in flight.
 //!
 //! A fetch tells the leader that everything below its offset is durable here, so fetched records are synced before the
 //! next fetch is sent.
@@ -21,6 +21,7 @@ use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{BrokerId as WireBrokerId, FetchRequest, FetchResponse, topic_id, uuid};
 use roles::controller::Image;
 use roles::replica::{FetchPosition, Parting};
+use smallvec::SmallVec;
 use tokio::sync::watch;
 
 use super::partition::{BackgroundTask, Fetched, PRODUCERS_TAG, Partition, PartitionError, Syncing};
@@ -40,38 +41,42 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 /// Starts and ends fetchers as leaders come and go.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let mut applied = replicas.cluster.applied.subscribe();
-    let mut fetchers: BTreeMap<BrokerId, Task> = BTreeMap::new();
+    let mut moved = replicas.directories.changes();
+    let mut fetchers: BTreeMap<(BrokerId, usize), Task> = BTreeMap::new();
     loop {
         let image = applied.borrow_and_update().clone();
         let own = replicas.config.node_id;
         // A process that was replaced must not fetch: leaders would count its log as that of the registered one.
         let is_registered = replicas.cluster.is_registered_in(&image);
-        let leaders: BTreeSet<BrokerId> = image
-            .topics
-            .values()
-            .flat_map(|topic| &topic.partitions)
-            .filter(|partition| is_registered && partition.replicas.contains(&own))
-            .filter_map(|partition| partition.leader)
-            .filter(|&leader| leader != own)
+        let directory = |id| replicas.partition(id).map_or(0, |partition| partition.directory());
+        let needed: BTreeSet<(BrokerId, usize)> = image
+            .partitions()
+            .filter(|(_, partition)| is_registered && partition.replicas.contains(&own))
+            .filter_map(|(id, partition)| Some((partition.leader.filter(|&leader| leader != own)?, directory(id))))
             .collect();
         // Dropping the fetcher of a former leader also drops its fetch in flight, whose response would be stale.
         let keeps_stale_fetchers = replicas.host.planted().has(Bug::StaleFetchAnswer);
-        fetchers.retain(|leader, _| leaders.contains(leader) || keeps_stale_fetchers);
-        for leader in leaders {
-            fetchers.entry(leader).or_insert_with(|| host::spawn(&replicas.host, follow(replicas.clone(), leader)));
+        fetchers.retain(|key, _| needed.contains(key) || keeps_stale_fetchers);
+        for key @ (leader, directory) in needed {
+            fetchers
+                .entry(key)
+                .or_insert_with(|| host::spawn(&replicas.host, follow(replicas.clone(), leader, directory)));
         }
-        if applied.changed().await.is_err() {
-            return;
+        tokio::select! {
+            biased;
+            Ok(()) = applied.changed() => {}
+            Ok(()) = moved.changed() => {}
+            else => return,
         }
     }
 }
 
-async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
+async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId, directory: usize) {
     let mut channel = None;
     let mut session = FetchSession::default();
     // Partitions that had an error, and when each is fetched again.
     let mut delayed: BTreeMap<PartitionId, Time> = BTreeMap::new();
-    let mut all = Positions::new(&replicas, leader);
+    let mut all = Positions::new(&replicas, leader, directory);
     loop {
         if replicas.host.planted().has(Bug::MetadataChangeStopsFetching)
             && matches!(all.applied.has_changed(), Ok(true))
@@ -82,7 +87,7 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
         if all.known.is_empty() {
             channel = None;
             session = FetchSession::default();
-            all = Positions::new(&replicas, leader);
+            all = Positions::new(&replicas, leader, directory);
             replicas.host.sleep(BACKOFF).await;
             continue;
         }
@@ -121,7 +126,7 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
                 }
                 replicas.record_leader_response(leader);
                 let responded = partitions_in(&response);
-                let failed = process_response(&replicas, &positions, response).await;
+                let failed = process_response(&replicas, directory, &positions, response).await;
                 drop(positions);
                 all.refresh_partitions(&replicas, responded);
                 let is_tried_again = !replicas.host.planted().has(Bug::FailedFetchNeverRetried);
@@ -142,6 +147,7 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
 /// thousand positions takes longer than a fetch.
 struct Positions {
     leader: BrokerId,
+    directory: usize,
     known: BTreeMap<PartitionId, FetchPosition>,
     /// Partitions that had no position after their last response, as when a sync for the cleaner delays their own.
     busy: BTreeSet<PartitionId>,
@@ -151,9 +157,10 @@ struct Positions {
 }
 
 impl Positions {
-    fn new<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> Positions {
+    fn new<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId, directory: usize) -> Positions {
         Positions {
             leader,
+            directory,
             known: BTreeMap::new(),
             busy: BTreeSet::new(),
             refreshed_at: None,
@@ -178,15 +185,24 @@ impl Positions {
         if !self.busy.is_empty() && has_changed {
             model::reached!("the metadata changed while a follower waited for its sync");
         }
-        let position = |partition: &Partition<H>| Some((partition.id, partition.fetch_position_at(self.leader)?));
-        self.known = replicas.collect_partitions(position);
+        let position = |partition: Arc<Partition<H>>| Some((partition.id, partition.fetch_position_at(self.leader)?));
+        self.known = replicas.partitions_in(self.directory).into_iter().filter_map(position).collect();
         self.refreshed_at = Some(now);
     }
 
     /// Refreshes the positions of these partitions, and of the busy ones.
-    fn refresh_partitions<H: Host>(&mut self, replicas: &ReplicaManager<H>, responded: Vec<PartitionId>) {
+    fn refresh_partitions<H: Host>(
+        &mut self,
+        replicas: &ReplicaManager<H>,
+        responded: impl IntoIterator<Item = PartitionId>,
+    ) {
         for id in std::mem::take(&mut self.busy).into_iter().chain(responded) {
-            match replicas.find_in_partition(id, |partition| partition.fetch_position_at(self.leader)) {
+            let partition = replicas.partition(id);
+            if partition.as_ref().is_some_and(|partition| partition.directory() != self.directory) {
+                self.known.remove(&id);
+                continue;
+            }
+            match partition.and_then(|partition| partition.fetch_position_at(self.leader)) {
                 Some(position) => _ = self.known.insert(id, position),
                 None => {
                     self.known.remove(&id);
@@ -206,7 +222,7 @@ impl Positions {
 }
 
 /// The partitions in a response.
-fn partitions_in(response: &FetchResponse) -> Vec<PartitionId> {
+fn partitions_in(response: &FetchResponse) -> SmallVec<[PartitionId; 2]> {
     let partitions = response.responses.iter().flat_map(|topic| {
         let topic_id = topic_id(topic.topic_id);
         topic.partitions.iter().map(move |data| PartitionId { topic: topic_id, index: data.partition_index })
@@ -301,10 +317,11 @@ fn request(
 /// have nothing new.
 async fn process_response<H: Host>(
     replicas: &Arc<ReplicaManager<H>>,
+    directory: usize,
     positions: &BTreeMap<PartitionId, FetchPosition>,
     response: FetchResponse,
 ) -> Vec<PartitionId> {
-    let mut syncs = Syncs { replicas, running: Vec::new() };
+    let mut syncs = Syncs { replicas, directory, running: SmallVec::new() };
     let mut failed = Vec::new();
     for topic in response.responses {
         for data in topic.partitions {
@@ -328,7 +345,8 @@ async fn process_response<H: Host>(
 /// to completion, so it then becomes a background task.
 struct Syncs<'a, H: Host> {
     replicas: &'a Arc<ReplicaManager<H>>,
-    running: Vec<(PartitionId, Syncing)>,
+    directory: usize,
+    running: SmallVec<[(PartitionId, Syncing); 2]>,
 }
 
 impl<H: Host> Syncs<'_, H> {
@@ -337,7 +355,7 @@ impl<H: Host> Syncs<'_, H> {
         self.running.retain_mut(|(id, syncing)| {
             let Poll::Ready(result) = syncing.as_mut().poll(context) else { return true };
             if let Some(next) = background::synced(self.replicas, *id, result) {
-                let _node_stops = self.replicas.background.send(BackgroundTask::Sync(*id, next));
+                self.replicas.background.send(self.directory, BackgroundTask::Sync(*id, next));
             }
             false
         });
@@ -350,7 +368,7 @@ impl<H: Host> Drop for Syncs<'_, H> {
         if !self.replicas.host.planted().has(Bug::AbandonedSync) {
             for (id, syncing) in self.running.drain(..) {
                 model::reached!("a sync outlived the fetcher that began it");
-                let _node_stops = self.replicas.background.send(BackgroundTask::Sync(id, syncing));
+                self.replicas.background.send(self.directory, BackgroundTask::Sync(id, syncing));
             }
         }
     }
@@ -377,7 +395,7 @@ fn process_partition<H: Host>(
         if partition.save_before_truncation(replicas, position.leader, position.leader_epoch, parting) {
             return Err(roles::replica::Refusal::OffsetNotAvailable.into());
         }
-        let syncing = partition.diverging(position.leader_epoch, parting);
+        let syncing = partition.diverging(position, parting);
         replicas.high_watermarks.update(&partition);
         return syncing;
     }

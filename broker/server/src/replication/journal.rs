@@ -1,6 +1,7 @@
 //! Runs the journal of a log directory while `metadata.version` allows it (`storage/journal`).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use host::{Host, buggify, on_disk};
 use storage::StorageError;
@@ -8,6 +9,12 @@ use storage::journal::Journal;
 
 use super::ReplicaManager;
 use crate::LATE;
+
+/// In a burst the journal takes at least this many bytes per second. The rate is checked at this interval.
+const BURST_RATE_MIN: f64 = 32e6;
+const BURST_POLL: Duration = Duration::from_millis(25);
+/// A burst follows a quiet time of at least this length.
+const QUIET_MIN: Duration = Duration::from_millis(100);
 
 /// Runs until the node stops or the directory fails.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>, directory: usize) {
@@ -48,11 +55,32 @@ async fn write_back<H: Host>(
     journal: &Arc<Journal<H::Disk>>,
 ) -> StorageError {
     loop {
+        let (began, written) = (replicas.host.now(), journal.written_bytes());
         journal.until_segments_lag().await;
+        let waited = replicas.host.now().since(began);
+        if QUIET_MIN <= waited && !is_burst(journal.written_bytes() - written, waited) {
+            until_burst_ends(&replicas.host, journal).await;
+        }
         let journal = journal.clone();
         let sync = async move { journal.write_back().await };
         if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), sync).await {
             return error;
+        }
+    }
+}
+
+fn is_burst(bytes: u64, time: Duration) -> bool {
+    BURST_RATE_MIN * time.as_secs_f64() <= bytes as f64
+}
+
+/// Leaves the disk to the journal. Under a sustained load that would gain nothing, and make the syncs larger.
+async fn until_burst_ends<H: Host>(host: &H, journal: &Journal<H::Disk>) {
+    let limit = journal.written_bytes() + journal.burst_bytes_max();
+    loop {
+        let before = journal.written_bytes();
+        host.sleep(BURST_POLL).await;
+        if limit <= journal.written_bytes() || !is_burst(journal.written_bytes() - before, BURST_POLL) {
+            return;
         }
     }
 }
@@ -75,9 +103,7 @@ async fn sync_segments<H: Host>(
                 missing: "The journal overwrites a log's entries without advancing its sync marker.",
                 had: "Trial's broker", breaks: "later damage to an idle log is cut as a torn write")
             {
-                let partitions =
-                    manager.partitions().into_iter().filter(|partition| partition.directory() == directory);
-                partitions.for_each(|partition| partition.mark_journaled());
+                manager.partitions_in(directory).iter().for_each(|partition| partition.mark_journaled());
             }
             Ok(())
         };

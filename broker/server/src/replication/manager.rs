@@ -11,14 +11,16 @@ use protocol::ErrorCode;
 use roles::controller::Image;
 use storage::RecentBatches;
 use storage::journal::Journal;
-use tokio::sync::{Mutex as AsyncMutex, RwLock as AsyncRwLock, mpsc};
+use tokio::sync::{Mutex as AsyncMutex, RwLock as AsyncRwLock};
 
+use super::background::Queues;
 use super::checkpoints::DueCheckpoints;
 use super::failed_replicas::FailedReplicas;
 use super::high_watermarks::HighWatermarks;
 use super::moves::Moves;
-use super::partition::{BackgroundTask, Partition, Place};
+use super::partition::{Partition, Place};
 use super::removing::Leftover;
+use super::stalls::Stalls;
 use super::throttle::Throttles;
 use super::tiering;
 use crate::cluster::Cluster;
@@ -38,7 +40,7 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(super) counters: Arc<Counters>,
     /// The topics that coordinators write.
     pub(super) internal_topics: Vec<&'static str>,
-    pub(super) background: mpsc::UnboundedSender<BackgroundTask>,
+    pub(super) background: Queues,
     partitions: RwLock<BTreeMap<PartitionId, Arc<Partition<H>>>>,
     /// Assigned partitions that could not be opened, for lack of space or file descriptors. They are retried.
     pub(super) unopened: Mutex<BTreeSet<PartitionId>>,
@@ -51,6 +53,7 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(crate) moves: Moves<H::Disk>,
     pub(crate) directories: LogDirectories,
     pub(crate) failed: FailedReplicas,
+    pub(super) stalls: Stalls,
     /// By the number of the log directory; then that of the metadata directory, if it is separate.
     pub(crate) free_space: Vec<Arc<FreeSpace<H::Disk>>>,
     /// By the number of the log directory. Empty if no response waits for a sync.
@@ -81,7 +84,7 @@ impl<H: Host> ReplicaManager<H> {
         directories: &DataDirectories,
         counters: Arc<Counters>,
         internal_topics: Vec<&'static str>,
-        background: mpsc::UnboundedSender<BackgroundTask>,
+        background: Queues,
         objects: Option<Arc<dyn ObjectStore>>,
     ) -> ReplicaManager<H> {
         let Cluster { config, host, metadata, .. } = &*cluster;
@@ -119,6 +122,7 @@ impl<H: Host> ReplicaManager<H> {
             moves: Moves::default(),
             directories: LogDirectories::new(directories.logs.clone()),
             failed: FailedReplicas::default(),
+            stalls: Stalls::default(),
             throttles: Throttles::default(),
             store: objects.map(|objects| Arc::new(RemoteStore::new(host.clone(), objects, cluster.id.clone(), config))),
             remote_sizes: Mutex::default(),
@@ -176,13 +180,11 @@ impl<H: Host> ReplicaManager<H> {
         self.partitions.read().values().cloned().collect()
     }
 
-    /// Collects the results of `find` for all partitions, in order of id. `find` runs under the lock of the map, so it
-    /// must not wait or look up another partition.
-    pub(crate) fn collect_partitions<T, C: FromIterator<T>>(&self, find: impl Fn(&Partition<H>) -> Option<T>) -> C {
-        self.partitions.read().values().filter_map(|partition| find(partition)).collect()
+    pub(crate) fn partitions_in(&self, directory: usize) -> Vec<Arc<Partition<H>>> {
+        self.partitions.read().values().filter(|partition| partition.directory() == directory).cloned().collect()
     }
 
-    /// Like [`ReplicaManager::collect_partitions`], for one partition.
+    /// Calls `find` under the lock of the map, so that the partition is not removed meanwhile.
     pub(crate) fn find_in_partition<T>(
         &self,
         id: PartitionId,
@@ -205,7 +207,11 @@ impl<H: Host> ReplicaManager<H> {
 
     /// Looks up a replica in the same way, with `image` deciding the error.
     pub(crate) fn local_partition_in(&self, image: &Image, id: PartitionId) -> Result<Arc<Partition<H>>, ErrorCode> {
-        self.partition(id).ok_or_else(|| match image.partition(id) {
+        let partition = self.partition(id);
+        if partition.as_ref().is_some_and(|partition| self.is_suspended(partition)) {
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        partition.ok_or_else(|| match image.partition(id) {
             Some(_) if self.directories.lost(id).is_some() || self.unopened.lock().contains(&id) => {
                 ErrorCode::KafkaStorageError
             }

@@ -23,6 +23,7 @@ pub(crate) mod partition;
 pub(crate) mod producer_expiry;
 mod removing;
 pub(crate) mod retention;
+mod stalls;
 mod strays;
 mod throttle;
 pub(crate) mod tiering;

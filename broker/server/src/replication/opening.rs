@@ -65,7 +65,12 @@ impl<H: Host> ReplicaManager<H> {
                 let is_new = state.replicas.contains(&self.config.node_id)
                     && self.partition(id).is_none()
                     && !self.failed.is_damaged(id);
-                if is_new && let Some(directory) = self.directory_of(id, &topic.name, state, is_first) {
+                let origin =
+                    if is_first || before.partition(id).is_some() { Origin::Disk } else { Origin::NewPartition };
+                if is_new
+                    && let Some(directory) = self.directory_of(id, &topic.name, state, is_first, origin)
+                    && (is_first || !self.defer_opening(id, directory))
+                {
                     // Whoever registers for the first time with an identity cannot be missed by another one.
                     let is_placed = state.directories.contains_key(&self.config.node_id);
                     if is_first && !is_placed && self.directories.is_new(directory) && self.directories.have_ids() {
@@ -75,8 +80,6 @@ impl<H: Host> ReplicaManager<H> {
                     self.directories.add_replica(directory);
                     let is_old = is_first || self.unopened.lock().contains(&id);
                     let is_last_copy = is_old && state.in_sync == [self.config.node_id];
-                    let origin =
-                        if is_first || before.partition(id).is_some() { Origin::Disk } else { Origin::NewPartition };
                     let (topic, settings) = (&topic.name, *settings);
                     opening.push(Opening { directory, id, topic, settings, is_last_copy, origin });
                 }
@@ -251,6 +254,7 @@ impl<H: Host> ReplicaManager<H> {
         topic: &str,
         state: &roles::controller::Partition,
         is_old: bool,
+        origin: Origin,
     ) -> Option<usize> {
         if self.directories.lost(id).is_some() {
             return None;
@@ -262,6 +266,12 @@ impl<H: Host> ReplicaManager<H> {
             return Some(only);
         }
         for directory in online {
+            // Only a new partition is certain to have no log on a disk that cannot be searched.
+            if origin == Origin::NewPartition && self.is_stalled(directory) {
+                continue;
+            } else if !is_old && self.defer_opening(id, directory) {
+                return None;
+            }
             let path = partition_directories::directory_of(self.directories.path(directory), topic, id.index);
             let owner = || partition_directories::owner(self.host.disk(), &path).ok().flatten();
             match self.host.disk().list(&path).map(|names| (owner(), moved_logs::has_marker(&names))) {

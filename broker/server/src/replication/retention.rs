@@ -12,32 +12,28 @@ use crate::disks::free_space::CHECK_INTERVAL;
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     loop {
         replicas.host.sleep(replicas.config.retention_check_interval).await;
-        for partition in replicas.partitions() {
+        for partition in replicas.responsive_partitions() {
             partition.retain(replicas.host.wall_clock());
         }
     }
 }
 
-/// Measures the free space of every log directory, and applies retention in those that are full.
-pub(crate) async fn watch_free_space<H: Host>(replicas: Arc<ReplicaManager<H>>) {
-    let mut was_full = vec![false; replicas.free_space.len()];
+/// Measures the free space of a directory, and applies retention while it is full.
+pub(crate) async fn watch_free_space<H: Host>(replicas: Arc<ReplicaManager<H>>, directory: usize) {
+    let (space, mut was_full) = (&replicas.free_space[directory], false);
     loop {
-        for (directory, space) in replicas.free_space.iter().enumerate() {
-            // The test for space fills the disk for a moment, so retention has an interval to itself first.
-            let is_newly_full = space.is_full() && !was_full[directory];
-            let (measured, planted) = (space.clone(), replicas.host.planted());
-            if (!is_newly_full || planted.has(Bug::FreeSpaceTrusted))
-                && on_disk(&replicas.host, space.directory(), async move { measured.measure(planted).await }).await
-            {
-                replicas.on_space_freed(directory);
-            }
-            was_full[directory] = space.is_full();
-            if was_full[directory] {
-                let now = replicas.host.wall_clock();
-                let partitions =
-                    replicas.partitions().into_iter().filter(|partition| partition.directory() == directory);
-                partitions.for_each(|partition| partition.retain(now));
-            }
+        // The test for space fills the disk for a moment, so retention has an interval to itself first.
+        let is_newly_full = space.is_full() && !was_full;
+        let (measured, planted) = (space.clone(), replicas.host.planted());
+        if (!is_newly_full || planted.has(Bug::FreeSpaceTrusted))
+            && on_disk(&replicas.host, space.directory(), async move { measured.measure(planted).await }).await
+        {
+            replicas.on_space_freed(directory);
+        }
+        was_full = space.is_full();
+        if was_full {
+            let now = replicas.host.wall_clock();
+            replicas.partitions_in(directory).iter().for_each(|partition| partition.retain(now));
         }
         replicas.host.sleep(CHECK_INTERVAL).await;
     }

@@ -19,9 +19,12 @@ impl Handler for DescribeLogDirsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeLogDirsResponse {
         let services = &context.services;
         // Read once, so that a replica that moves meanwhile is still in exactly one directory.
-        let replicas: Vec<_> = services.replicas.partitions().into_iter().map(|one| (one.directory(), one)).collect();
+        let replicas: Vec<_> = services.replicas.responsive_partitions().map(|one| (one.directory(), one)).collect();
         let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
             let result = DescribeLogDirsResult::default().with_log_dir(string(path));
+            if services.replicas.is_stalled(directory) {
+                return result.with_error_code(ErrorCode::KafkaStorageError.code());
+            }
             match services.host.disk().space(path) {
                 Ok(space) if failure.is_none() => with_space(result, space).with_topics(topics(
                     services,

@@ -55,6 +55,8 @@ pub(super) enum CloseReason {
     ProduceFailed,
     #[error("idle, stalled, or replaced by a new connection")]
     Evicted,
+    #[error("all log directories are stalled")]
+    DisksStalled,
     #[error("{0}")]
     Unauthenticated(String),
     #[error("it did not authenticate in time")]
@@ -183,6 +185,12 @@ pub(super) async fn serve<H: Host>(
                 break;
             }
             let accepted = accepted?;
+            // Its metadata may be stalled too, and would keep sending clients to this broker.
+            if [ApiKey::Metadata as i16, ApiKey::FindCoordinator as i16].contains(&accepted.header.api_key)
+                && services.replicas.are_all_stalled()
+            {
+                return Err(CloseReason::DisksStalled);
+            }
             if link.provisional.holds_back(services, &accepted) {
                 Box::pin(link.provisional.confirm(dispatcher, &gate.authentication)).await?;
             }

@@ -31,7 +31,7 @@ impl<H: Host> Compacting<H> {
 impl<H: Host> Partition<H> {
     /// Whether compacting its log is worth it at the wall-clock time `now`.
     pub(crate) fn compaction_due(&self, now: Timestamp) -> Result<Option<Due>, PartitionError> {
-        let state = self.state.lock();
+        let state = self.lock();
         let high_watermark = state.replica.high_watermark();
         let ignores_transactions = self.host.planted().has(Bug::TransactionStopsCleaner);
         let below = if ignores_transactions { high_watermark } else { state.log.stable_end(high_watermark) };
@@ -41,7 +41,7 @@ impl<H: Host> Partition<H> {
     /// Starts to compact the log, if there is anything to do and the partition is not removed.
     pub(crate) fn begin_compaction(&self, now: Timestamp, key_bytes_max: u64) -> Option<Compacting<H>> {
         let turn = self.compacting.clone().try_lock_owned().ok()?;
-        let state = self.state.lock();
+        let state = self.lock();
         if state.is_removed {
             return None;
         }
@@ -53,7 +53,7 @@ impl<H: Host> Partition<H> {
     }
 
     pub(crate) fn is_removed(&self) -> bool {
-        self.state.lock().is_removed
+        self.lock().is_removed
     }
 
     /// These batches will be others, once the file takes its place that they stand in.
@@ -70,7 +70,7 @@ impl<H: Host> Partition<H> {
         compacting: &Compacting<H>,
         swap: Swap<<H::Disk as host::Disk>::File>,
     ) -> Result<bool, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let (from, to) = swap.offsets();
         let is_done = state.log.swap(swap)?;
         if is_done {
@@ -88,7 +88,7 @@ impl<H: Host> Partition<H> {
 
     /// All files are in their places.
     pub(crate) fn finish_compaction(&self, kept: KeptCompaction) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.log.finish_compaction(kept)?;
         self.host.witness(Event::CompactionEnded { partition: self.id });
         self.sync_if_needed(&mut state);

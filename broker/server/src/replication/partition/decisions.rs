@@ -15,7 +15,7 @@ use crate::replication::leadership::Leadership;
 impl<H: Host> Partition<H> {
     /// The leader epoch, if this broker is the leader.
     pub(crate) fn leads(&self) -> Option<LeaderEpoch> {
-        let state = self.state.lock();
+        let state = self.lock();
         state.replica.is_leader().then(|| state.replica.leader_epoch())
     }
 
@@ -28,7 +28,7 @@ impl<H: Host> Partition<H> {
         bytes_max: usize,
         is_checked: bool,
     ) -> Result<Records, PartitionError> {
-        let state = self.state.lock();
+        let state = self.lock();
         state.replica.check_leads(epoch)?;
         let (from, end) = (from.max(state.log.start()), state.log.end());
         if end <= from {
@@ -44,7 +44,7 @@ impl<H: Host> Partition<H> {
         epoch: LeaderEpoch,
         from: Offset,
     ) -> Result<(Offset, Bytes), PartitionError> {
-        let state = self.state.lock();
+        let state = self.lock();
         state.replica.check_leads(epoch)?;
         Ok(state.log.salvage(from)?)
     }
@@ -52,7 +52,7 @@ impl<H: Host> Partition<H> {
     /// Whether the producer's transaction that wrote at `offset` was committed; none if it is still open at `end`. The
     /// log's producer state knows this without the marker.
     pub(crate) fn outcome(&self, producer: ProducerId, offset: Offset, end: Offset) -> Option<bool> {
-        let state = self.state.lock();
+        let state = self.lock();
         let known = state.log.producers().transactions();
         if known.open(producer).is_some_and(|open| open.first <= offset) {
             return None;
@@ -69,7 +69,7 @@ impl<H: Host> Partition<H> {
         end: Offset,
         changes: &Arc<Changes>,
     ) -> Result<bool, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.replica.check_leads(epoch)?;
         let is_committed = end <= state.replica.high_watermark();
         if !is_committed {
@@ -81,20 +81,20 @@ impl<H: Host> Partition<H> {
 
     /// Checks that the leader of `epoch` may append with `acks=all` now.
     pub(crate) fn check_can_append(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
-        let state = self.state.lock();
+        let state = self.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All).map(|_| ())
     }
 
     /// The present leadership, if enough replicas are in sync to confirm it.
     pub(crate) fn confirmable_leadership(&self) -> Option<Leadership> {
-        Some((self.id, self.state.lock().replica.admit(Acks::All).ok()?))
+        Some((self.id, self.lock().replica.admit(Acks::All).ok()?))
     }
 
     /// Resolves once it is confirmed that no leader had followed that of `epoch` at the time of the call, so this log
     /// was complete.
     pub(crate) fn confirm_leadership(&self, epoch: LeaderEpoch) -> Result<PendingAppend, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.replica.check_leads(epoch)?;
         let (ticket, receiver) = expect_response(&mut state);
         self.step(&mut state, Input::Question { ticket })?;
@@ -109,7 +109,7 @@ impl<H: Host> Partition<H> {
         records: &Bytes,
         keys: &[KeySent],
     ) -> Result<PendingAppend, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All)?;
         self.append_as_leader(&mut state, epoch, records, Acks::All, None, keys)

@@ -23,24 +23,24 @@ pub(crate) struct Fetched {
 impl<H: Host> Partition<H> {
     /// The leader that this replica follows; none if it is the leader or there is none.
     pub(crate) fn follows(&self) -> Option<BrokerId> {
-        self.state.lock().replica.follows()
+        self.lock().replica.follows()
     }
 
     /// Stops fetching. Returns the last leader epoch in which the replica may have fetched.
     pub(crate) fn pause_fetching(&self) -> LeaderEpoch {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.is_fetching_paused = true;
         state.replica.leader_epoch()
     }
 
     /// Lets the replica fetch again.
     pub(crate) fn resume_fetching(&self) {
-        self.state.lock().is_fetching_paused = false;
+        self.lock().is_fetching_paused = false;
     }
 
     /// Where this replica goes on fetching, if it follows `leader` and its log is safe to its end.
     pub(crate) fn fetch_position_at(&self, leader: BrokerId) -> Option<FetchPosition> {
-        let state = self.state.lock();
+        let state = self.lock();
         if state.replica.follows() != Some(leader) {
             return None;
         }
@@ -55,7 +55,7 @@ impl<H: Host> Partition<H> {
 
     /// Appends fetched records, and returns the sync that makes them durable.
     pub(crate) fn append_fetched(&self, fetched: &Fetched) -> Result<Option<Syncing>, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.reset.is_some() {
             return Err(Refusal::OffsetOutOfRange.into());
         }
@@ -93,7 +93,7 @@ impl<H: Host> Partition<H> {
         offset: Offset,
         leader_start: Offset,
     ) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let view = state.view(self.flush_policy);
         if let Some(to) = state.replica.begin_anew(view, leader_epoch, offset, leader_start) {
             let has_unconfirmed_tail = to == view.end && state.replica.has_unconfirmed_tail(view);
@@ -116,10 +116,17 @@ impl<H: Host> Partition<H> {
     /// The leader says that our logs part.
     pub(crate) fn diverging(
         &self,
-        leader_epoch: LeaderEpoch,
+        &FetchPosition { leader_epoch, offset, last_epoch, .. }: &FetchPosition,
         Parting { epoch, end, leader_start }: Parting,
     ) -> Result<Option<Syncing>, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
+        // After a move, the fetcher of the new log directory may already have truncated the log and appended to it.
+        let has_moved_on = |now: FetchPosition| {
+            now.leader_epoch == leader_epoch && (now.offset, now.last_epoch) != (offset, last_epoch)
+        };
+        if state.replica.fetch_position(state.view(self.flush_policy)).is_some_and(has_moved_on) {
+            return Ok(None);
+        }
         self.step(&mut state, Input::Diverging { leader_epoch, epoch, end, leader_start })?;
         Ok(self.begin_follower_sync(&mut state))
     }

@@ -38,7 +38,7 @@ impl<H: Host> Partition<H> {
     }
 
     pub(crate) fn saw_copy(&self, end: Offset) {
-        self.state.lock().seen_copy.end = end;
+        self.lock().seen_copy.end = end;
     }
 
     /// How far a follower may advance its start towards `leader_start`. The tiering task looks for the rest.
@@ -58,14 +58,14 @@ impl<H: Host> Partition<H> {
 
     /// The end of the records that this follower is waiting to delete.
     pub(crate) fn awaited_start(&self) -> Option<Offset> {
-        let state = &mut *self.state.lock();
+        let state = &mut *self.lock();
         state.seen_copy.awaited.take_if(|(epoch, _)| *epoch != state.replica.leader_epoch());
         state.seen_copy.awaited.map(|(_, start)| start.min(state.log.end()))
     }
 
     /// Deletes what it has seen of them, since an idle leader sends no further response. False if more is left.
     pub(crate) fn follow_awaited_start(&self) -> bool {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let Some((epoch, leader_start)) = state.seen_copy.awaited else { return true };
         let allowed = self.allowed_start(&mut state, epoch, leader_start);
         let is_done = allowed == leader_start && !state.is_start_moving();
@@ -78,14 +78,14 @@ impl<H: Host> Partition<H> {
 
     /// The end of the uploaded segments that `retention` allows to delete.
     pub(crate) fn locally_expired(&self, retention: Retention, now: Timestamp) -> Option<Offset> {
-        let state = self.state.lock();
+        let state = self.lock();
         let uploaded = state.enabled_remote()?.end.min(state.replica.high_watermark());
         state.log.due_by(retention, now, uploaded).map(|(to, _)| to)
     }
 
     /// Deletes those whose copy it has seen, as leader of `epoch`.
     pub(crate) fn retain_locally(&self, epoch: LeaderEpoch, retention: Retention, now: Timestamp) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let due = state.log.due_by(retention, now, state.deletable_end().min(state.replica.high_watermark()));
         if let Some((to, reason)) = due.filter(|_| state.is_tiered() && state.replica.check_leads(epoch).is_ok()) {
             model::reached!("uploaded segments were deleted from a disk");

@@ -31,7 +31,7 @@ pub(crate) enum StartStepDone {
 impl<H: Host> Partition<H> {
     /// Lets go what retention allows; `now` is wall-clock time.
     pub(crate) fn retain(&self, now: Timestamp) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.log.forget_false_age(now);
         // `tiering` applies the retention of a tiered partition.
         if !state.is_tiered()
@@ -44,7 +44,7 @@ impl<H: Host> Partition<H> {
     /// Checks a DeleteRecords request, and returns the offset to delete below. An `offset` of -1 means the high
     /// watermark.
     pub(crate) fn admit_deletion(&self, offset: Offset) -> Result<Offset, Refusal> {
-        let below = self.state.lock().replica.admit_deletion(offset)?;
+        let below = self.lock().replica.admit_deletion(offset)?;
         self.host.witness(Event::DeletionAsked { partition: self.id, below });
         Ok(below)
     }
@@ -52,7 +52,7 @@ impl<H: Host> Partition<H> {
     /// Deletes the records below `below`. Returns the low watermark once no electable replica has any of them, and none
     /// until then.
     pub(crate) fn delete_below(&self, below: Offset) -> Result<Option<Offset>, Refusal> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let planted = self.host.planted();
         if planted.has(Bug::DeletionAnsweredOnly) {
             return Ok(Some(below));
@@ -76,7 +76,7 @@ impl<H: Host> Partition<H> {
 
     /// Calls `notify` once, when this log or that of a follower may begin later.
     pub(crate) fn watch_start(&self, notify: &Arc<Notify>) {
-        watch(&mut self.state.lock().start_watchers, notify);
+        watch(&mut self.lock().start_watchers, notify);
     }
 
     /// Starts to advance the log start offset to `to`. Does nothing while another change is in progress; the caller
@@ -114,12 +114,12 @@ impl<H: Host> Partition<H> {
             let _turn = turn;
             on_disk(&host, &directory, step).await
         };
-        let _node_stops = self.background.send(BackgroundTask::MoveStart(self.id, Box::pin(step)));
+        self.background.send(self.directory(), BackgroundTask::MoveStart(self.id, Box::pin(step)));
     }
 
     /// A step is done, or could not be.
     pub(crate) fn start_moved(&self, done: Result<StartStepDone, StorageError>) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.is_removed {
             (state.next_start, state.is_deleting_segments) = (None, false);
             return Ok(());

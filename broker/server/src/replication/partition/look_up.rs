@@ -48,7 +48,7 @@ impl<H: Host> Partition<H> {
         epoch: LeaderEpoch,
     ) -> Result<Found, PartitionError> {
         let (local, remote, local_start) = {
-            let state = self.state.lock();
+            let state = self.lock();
             match requester {
                 Requester::Consumer(_) | Requester::Replica => state.replica.admit_lookup(epoch)?,
                 Requester::Debugger => state.replica.admit_lookup_on_any_replica(epoch)?,
@@ -140,7 +140,7 @@ impl<H: Host> Partition<H> {
         current: LeaderEpoch,
         epoch: LeaderEpoch,
     ) -> Result<Option<(LeaderEpoch, Offset)>, Refusal> {
-        let state = self.state.lock();
+        let state = self.lock();
         state.with_client_view(state.view(self.flush_policy), |view| state.replica.end_of_epoch(view, current, epoch))
     }
 }

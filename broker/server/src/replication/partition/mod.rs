@@ -8,6 +8,7 @@ mod compaction;
 mod decisions;
 mod following;
 mod local_retention;
+mod locking;
 mod log_start;
 mod look_up;
 mod moving;
@@ -23,7 +24,7 @@ mod watchers;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::{Bytes, BytesMut};
@@ -55,6 +56,7 @@ pub(crate) use self::transactions::{MarkerRequest, Transaction};
 use self::unknown_producers::UnknownProducers;
 use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
+use super::background::Queues;
 use super::throttle::Throttled;
 use crate::counters::{Counters, Traffic};
 use crate::remote::{RemoteError, RemoteStore};
@@ -116,7 +118,7 @@ pub(crate) enum BackgroundTask {
 pub(crate) struct Shared<H: Host> {
     pub(crate) host: H,
     pub(crate) flush_policy: FlushPolicy,
-    pub(crate) background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
+    pub(crate) background: Queues,
     pub(crate) counters: Arc<Counters>,
     pub(crate) internal_topic: Option<&'static str>,
     pub(crate) store: Option<Arc<RemoteStore<H>>>,
@@ -127,9 +129,11 @@ pub(crate) struct Partition<H: Host> {
     pub(crate) id: PartitionId,
     /// That of `State::place`, for readers without the lock.
     directory: AtomicUsize,
+    /// It has missed metadata while its disk was stalled.
+    pub(super) is_outdated: AtomicBool,
     host: H,
     flush_policy: FlushPolicy,
-    background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
+    background: Queues,
     counters: Arc<Counters>,
     /// The name of its topic, if a coordinator writes it.
     pub(crate) internal_topic: Option<&'static str>,
@@ -248,6 +252,7 @@ impl<H: Host> Partition<H> {
         Partition {
             id,
             directory,
+            is_outdated: AtomicBool::new(false),
             host,
             flush_policy,
             background,
@@ -291,16 +296,16 @@ impl<H: Host> Partition<H> {
     pub(crate) fn configure(&self, settings: TopicSettings) {
         let before = std::mem::replace(&mut *self.settings.write(), settings);
         if before.tiering != settings.tiering {
-            self.wake_tiering(&self.state.lock());
+            self.wake_tiering(&self.lock());
         }
         if before.log != settings.log && !self.host.planted().has(Bug::LogSettingsWaitForRestart) {
-            self.state.lock().log.reconfigure(LogConfig { planted: self.host.planted(), ..settings.log });
+            self.lock().log.reconfigure(LogConfig { planted: self.host.planted(), ..settings.log });
         }
     }
 
     /// Checks that this replica could append records with `acks` now.
     pub(crate) fn admit(&self, acks: Acks) -> Result<(), Refusal> {
-        self.state.lock().replica.admit(acks).map(|_| ())
+        self.lock().replica.admit(acks).map(|_| ())
     }
 
     /// Appends a producer's batches as leader, stamped with `append_time` if there is one. The result arrives when they
@@ -320,7 +325,7 @@ impl<H: Host> Partition<H> {
         append_time: Option<Timestamp>,
         keys: &[KeySent],
     ) -> Result<(PendingAppend, Option<Timestamp>), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let epoch = state.replica.admit(acks)?;
         let planted = self.host.planted();
         match stamp.map_or(Ok(Admission::New), |stamp| self.check_sequence(&state, &stamp, transaction)) {
@@ -391,7 +396,7 @@ impl<H: Host> Partition<H> {
 
     /// Drops the pending responses that no request waits for any more.
     pub(crate) fn drop_abandoned_responses(&self) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let abandoned: Vec<Ticket> =
             state.responses.iter().filter(|(_, response)| response.is_closed()).map(|(&ticket, _)| ticket).collect();
         for ticket in abandoned {
@@ -403,7 +408,7 @@ impl<H: Host> Partition<H> {
 
     /// The metadata speaks of this partition.
     pub(crate) fn assign(&self, assignment: Assignment, eligible: &[model::BrokerId]) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.replica.set_eligible(eligible);
         if let Some(reset) = &mut state.reset {
             model::reached!("a log was being given up while its replica was given another part");
@@ -417,7 +422,7 @@ impl<H: Host> Partition<H> {
 
     /// See [`Replica::is_too_far_ahead`].
     pub(crate) fn is_too_far_ahead(&self) -> bool {
-        self.state.lock().replica.is_too_far_ahead(self.host.now())
+        self.lock().replica.is_too_far_ahead(self.host.now())
     }
 
     fn assigned(&self, state: &mut MutexGuard<'_, State<H>>, assignment: Assignment) -> Result<(), PartitionError> {
@@ -450,7 +455,7 @@ impl<H: Host> Partition<H> {
 
     /// Advances time.
     pub(crate) fn tick(&self) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         self.step(&mut state, Input::Tick)?;
         self.continue_remote_log(&mut state);
         self.sync_if_needed(&mut state);
@@ -459,17 +464,17 @@ impl<H: Host> Partition<H> {
 
     /// A proposal of an in-sync set was refused for certain.
     pub(crate) fn in_sync_refused(&self, partition_epoch: PartitionEpoch) -> Result<(), PartitionError> {
-        self.step(&mut self.state.lock(), Input::InSyncRefused { partition_epoch }).map(|_| ())
+        self.step(&mut self.lock(), Input::InSyncRefused { partition_epoch }).map(|_| ())
     }
 
     /// The outcome of a proposed in-sync set is unknown.
     pub(crate) fn in_sync_in_doubt(&self, partition_epoch: PartitionEpoch) -> Result<(), PartitionError> {
-        self.step(&mut self.state.lock(), Input::InSyncInDoubt { partition_epoch }).map(|_| ())
+        self.step(&mut self.lock(), Input::InSyncInDoubt { partition_epoch }).map(|_| ())
     }
 
     /// This process's registration is void, so any leadership has ended. Waiting clients are sent to the new leader.
     pub(crate) fn resign(&self) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.deferred = None;
         if state.replica.is_leader() {
             self.step(&mut state, Input::Removed)?;
@@ -489,24 +494,24 @@ impl<H: Host> Partition<H> {
 
     /// Stops the replica and fails its waiting requests, without waiting for its files, which may be unusable.
     pub(crate) fn abandon(&self) {
-        let removed = self.step(&mut self.state.lock(), Input::Removed);
+        let removed = self.step(&mut self.lock(), Input::Removed);
         if let Err(error) = removed {
             tracing::debug!(partition = %self.id, %error, "cannot stop the replica cleanly");
         }
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.is_removed = true;
         state.fetches.notify(Change::Leader);
     }
 
     /// True during a log start change or a reset. Its result must not be applied to another log.
     pub(crate) fn is_changing_log_start(&self) -> bool {
-        let state = self.state.lock();
+        let state = self.lock();
         state.is_start_moving() || state.reset.is_some()
     }
 
     /// The number of waiting produce requests, and of waiting fetches and deletions.
     pub(crate) fn waiting(&self) -> (usize, usize) {
-        let state = self.state.lock();
+        let state = self.lock();
         let deletions = state.start_watchers.iter().filter(|watcher| watcher.strong_count() > 0);
         // Groups have something to decide for as long as anybody is in them.
         let responses = if self.internal_topic.is_some() { 0 } else { state.responses.len() };
@@ -514,7 +519,7 @@ impl<H: Host> Partition<H> {
     }
 
     pub(crate) fn log_status(&self) -> LogStatus {
-        let state = self.state.lock();
+        let state = self.lock();
         let end = state.log.end();
         let lag = if state.replica.is_leader() { 0 } else { (state.leader_high_watermark.0 - end.0).max(0) };
         LogStatus {
@@ -529,7 +534,7 @@ impl<H: Host> Partition<H> {
 
     /// The log start offset that clients see.
     pub(crate) fn log_start(&self) -> Offset {
-        self.state.lock().log_start()
+        self.lock().log_start()
     }
 
     fn append(&self, state: &mut MutexGuard<'_, State<H>>, bytes: &Bytes) -> Result<(), PartitionError> {
@@ -594,7 +599,7 @@ impl<H: Host> Partition<H> {
                     state.fetches.notify(Change::Commit);
                 }
                 Output::LeadershipChanged if self.internal_topic.is_some() => {
-                    let _node_stops = self.background.send(BackgroundTask::LeadershipChanged(self.id));
+                    self.background.send(self.directory(), BackgroundTask::LeadershipChanged(self.id));
                 }
                 Output::LeadershipChanged => {}
                 Output::AlterInSync(proposal) => {
@@ -608,7 +613,7 @@ impl<H: Host> Partition<H> {
                              over to it"
                         );
                     }
-                    let _node_stops = self.background.send(BackgroundTask::AlterInSync(self.id, proposal));
+                    self.background.send(self.directory(), BackgroundTask::AlterInSync(self.id, proposal));
                 }
                 Output::FetchRefused(refusal) => refused = Some(refusal),
                 Output::Witness(event) => {

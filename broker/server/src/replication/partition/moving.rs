@@ -44,7 +44,7 @@ pub(crate) struct Pause<H: Host> {
 
 impl<H: Host> Partition<H> {
     pub(crate) fn plan_copy(&self, copy: &LogCopy<H::Disk>, bytes_max: u64) -> CopyStep<H::Disk> {
-        self.state.lock().log.plan_copy(copy, bytes_max)
+        self.lock().log.plan_copy(copy, bytes_max)
     }
 
     /// None while other work uses the log's files.
@@ -52,7 +52,7 @@ impl<H: Host> Partition<H> {
         let checkpoints = self.checkpointing.clone().lock_owned().await;
         let compactions = self.compacting.clone().try_lock_owned().ok()?;
         {
-            let mut state = self.state.lock();
+            let mut state = self.lock();
             if state.is_removed || state.is_start_moving() || state.reset.is_some() || state.saving == Saving::Running {
                 return None;
             }
@@ -60,7 +60,7 @@ impl<H: Host> Partition<H> {
         }
         let pause = Pause { partition: self.clone(), _turns: [checkpoints, compactions] };
         let deadline = self.host.now() + SYNC_WAIT_MAX;
-        while self.state.lock().sync == SyncStage::Running {
+        while self.lock().sync == SyncStage::Running {
             if deadline <= self.host.now() {
                 return None;
             }
@@ -77,7 +77,7 @@ impl<H: Host> Pause<H> {
 
     /// All that is left to copy, unless that is more than `bytes_max`.
     pub(crate) fn plan_seal(&self, copy: &LogCopy<H::Disk>, bytes_max: u64) -> Option<(CopyStep<H::Disk>, StateFiles)> {
-        let log = &self.partition.state.lock().log;
+        let log = &self.partition.lock().log;
         let step = log.plan_copy(copy, bytes_max);
         step.is_last.then(|| (step, log.state_files()))
     }
@@ -91,7 +91,7 @@ impl<H: Host> Pause<H> {
         place: Place<H::Disk>,
         commit: impl FnOnce() -> bool,
     ) -> Result<Option<FormerFiles<H::Disk>>, CopyError> {
-        let mut state = self.partition.state.lock();
+        let mut state = self.partition.lock();
         if state.is_removed || !state.log.complete_copy(copy, bytes_max)? || !commit() {
             return Ok(None);
         }
@@ -105,7 +105,7 @@ impl<H: Host> Pause<H> {
 
 impl<H: Host> Drop for Pause<H> {
     fn drop(&mut self) {
-        let mut state = self.partition.state.lock();
+        let mut state = self.partition.lock();
         state.is_switching = false;
         self.partition.sync_if_needed(&mut state);
         wake(&mut state.start_watchers);

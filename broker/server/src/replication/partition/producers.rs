@@ -13,16 +13,16 @@ use crate::replication::write_times::{Mark, WriteTimes};
 impl<H: Host> Partition<H> {
     /// What is known of the producers of its log.
     pub(crate) fn producers(&self) -> Producers {
-        self.state.lock().log.producers().clone()
+        self.lock().log.producers().clone()
     }
 
     pub(crate) fn knows_producer(&self, id: ProducerId) -> bool {
-        self.state.lock().log.producers().knows(id)
+        self.lock().log.producers().knows(id)
     }
 
     /// An estimate of the memory that its producer state takes.
     pub(crate) fn state_bytes(&self) -> StateBytes {
-        let state = self.state.lock();
+        let state = self.lock();
         let known = state.log.producers();
         let producers = known.memory_bytes() + state.unknown_producers.memory_bytes();
         StateBytes { producers, aborted: known.transactions().aborted_memory_bytes() }
@@ -40,7 +40,7 @@ impl<H: Host> Partition<H> {
 
     /// Expires the producers that wrote nothing for `expiration`.
     pub(in crate::replication) fn expire_producers(&self, times: &mut WriteTimes, expiration: Duration) {
-        let State { log, unknown_producers, .. } = &mut *self.state.lock();
+        let State { log, unknown_producers, .. } = &mut *self.lock();
         let (now, clock, known) = (self.host.now(), self.host.wall_clock(), log.producers());
         unknown_producers.expire(known, now);
         times.retain(|&Mark { end, epoch, .. }| {

@@ -71,7 +71,7 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
-        let state = &mut *self.state.lock();
+        let state = &mut *self.lock();
         let view = state.view(self.flush_policy);
         let below = state.with_client_view(view, |view| state.replica.admit_read(view, &fetch))?;
         self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
@@ -85,7 +85,7 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
-        let state = &mut *self.state.lock();
+        let state = &mut *self.lock();
         let view = state.view(self.flush_policy);
         let admit = |view: LogView<'_>| state.replica.admit_read_near(view, &fetch, state.leader_high_watermark);
         let below = state.with_client_view(view, admit)?;
@@ -155,25 +155,25 @@ impl<H: Host> Partition<H> {
 
     /// See [`Log::withheld`].
     pub(crate) fn withheld(&self) -> Option<StorageError> {
-        self.state.lock().log.withheld()
+        self.lock().log.withheld()
     }
 
     /// True if every follower needs a batch that is damaged here. A leader that reopens its log forgets its proposals,
     /// so none may be outstanding.
     pub(crate) fn blocks_followers(&self) -> bool {
-        let state = self.state.lock();
+        let state = self.lock();
         state.blocked_followers_in.is_some_and(|epoch| state.replica.leads_alone(epoch))
     }
 
     /// The partition's offsets, without records.
     pub(crate) fn offsets(&self) -> Read {
-        found(&self.state.lock(), Records::default())
+        found(&self.lock(), Records::default())
     }
 
     /// The replica among `near` that the consumer should read from instead (KIP-392), and the offsets to return without
     /// records.
     pub(crate) fn preferred_read_replica(&self, fetch: ConsumerFetch, near: &[BrokerId]) -> Option<(BrokerId, Read)> {
-        let state = self.state.lock();
+        let state = self.lock();
         state.replica.admit_read(state.view(self.flush_policy), &fetch).ok()?;
         let reader = state.replica.nearer_reader(fetch.offset, near)?;
         Some((reader, found(&state, Records::default())))
@@ -186,7 +186,7 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let fetch = state.compare_with_remote(fetch);
         if let Some(refusal) = self.step(&mut state, Input::Fetch(fetch))? {
             return Err(refusal.into());
@@ -204,7 +204,7 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.replica.admit_fetch(state.view(self.flush_policy), &state.compare_with_remote(fetch))?;
         read_to_end(&mut state, fetch, limits, watcher, self.host.planted())
     }

@@ -145,12 +145,12 @@ impl<H: Host> State<H> {
 
 impl<H: Host> Partition<H> {
     pub(crate) fn remote(&self) -> Option<Arc<RemoteLog>> {
-        self.state.lock().remote.clone()
+        self.lock().remote.clone()
     }
 
     /// Applies the committed state of the remote log. It must come before the assignment of the same metadata.
     pub(crate) fn set_remote(&self, remote: &Arc<RemoteLog>) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.remote.as_ref().is_some_and(|known| known.version == remote.version) {
             return;
         }
@@ -293,7 +293,7 @@ impl<H: Host> Partition<H> {
     /// True if a repair has replaced some of these records. It holds the lock for one segment at a time.
     pub(crate) fn has_placeholders(&self, Range { mut start, end }: Range<Offset>) -> bool {
         loop {
-            let log = &self.state.lock().log;
+            let log = &self.lock().log;
             start = start.max(log.start());
             if end.min(log.end()) <= start {
                 return false;
@@ -306,12 +306,12 @@ impl<H: Host> Partition<H> {
     }
 
     pub(crate) fn local_start(&self) -> Offset {
-        self.state.lock().log.start()
+        self.lock().log.start()
     }
 
     /// `now` is wall-clock time.
     pub(crate) fn local_log(&self, retention: Retention, now: Timestamp) -> LocalLog {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         state.log.forget_false_age(now);
         let State { log, replica, remote, .. } = &*state;
         let (high_watermark, uploaded) =
@@ -326,7 +326,7 @@ impl<H: Host> Partition<H> {
 
     /// The aborted transactions that overlap `offsets`; None if the log no longer has those offsets.
     pub(crate) fn aborted_for_upload(&self, offsets: &Range<Offset>) -> Option<Vec<Ended>> {
-        let log = &self.state.lock().log;
+        let log = &self.lock().log;
         let aborted = log.producers().transactions().aborted_in(offsets.start, offsets.end);
         (log.start() <= offsets.start).then(|| aborted.copied().collect())
     }
@@ -339,7 +339,7 @@ impl<H: Host> Partition<H> {
         bytes_max: usize,
         is_checked: bool,
     ) -> Result<Records, PartitionError> {
-        let State { log, replica, .. } = &*self.state.lock();
+        let State { log, replica, .. } = &*self.lock();
         replica.check_leads(epoch)?;
         let (from, below) = (offsets.start, log.readable_below(offsets.start, offsets.end)?);
         Ok(if is_checked {
@@ -351,7 +351,7 @@ impl<H: Host> Partition<H> {
 
     /// Deletes the local records that are deleted in the remote log too.
     pub(crate) fn follow_remote_start(&self) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if let Some(start) = state.enabled_remote().map(|remote| remote.start).filter(|_| state.replica.is_leader()) {
             let to = start.min(state.replica.high_watermark());
             self.move_start(&mut state, to, LogStartReason::Leader);
@@ -359,6 +359,6 @@ impl<H: Host> Partition<H> {
     }
 
     pub(crate) fn has_forgotten_uploads(&self) -> bool {
-        self.state.lock().has_forgotten_uploads()
+        self.lock().has_forgotten_uploads()
     }
 }

@@ -48,7 +48,7 @@ impl<H: Host> Partition<H> {
 
     /// Handles the result of a step.
     pub(crate) fn reset_step_done(&self, done: Result<ResetStepDone, StorageError>) -> Result<(), PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.is_removed {
             state.reset = None;
             return Ok(());
@@ -111,7 +111,7 @@ impl<H: Host> Partition<H> {
             let _turn = turn;
             step.await
         };
-        let _node_stops = self.background.send(BackgroundTask::Reset(self.id, Box::pin(step)));
+        self.background.send(self.directory(), BackgroundTask::Reset(self.id, Box::pin(step)));
     }
 }
 

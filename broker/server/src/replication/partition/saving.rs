@@ -49,7 +49,7 @@ impl<H: Host> Partition<H> {
         let committed = replicas.high_watermarks.committed(self);
         let were_both_down = were_both_down(replicas, leader);
         let tail = {
-            let mut state = self.state.lock();
+            let mut state = self.lock();
             let from = state.replica.first_removed(state.view(self.flush_policy), leader_epoch, parting);
             let is_in_doubt = were_both_down && state.replica.is_log_distrusted();
             let Some(from) = from.filter(|&from| from < committed || is_in_doubt) else { return false };
@@ -66,16 +66,16 @@ impl<H: Host> Partition<H> {
         let (partition, owner) = (self.clone(), replicas.clone());
         self.host.spawn_on_disk(replicas.directories.path(self.directory()), async move {
             let saving = partition.save(&owner, tail).await;
-            partition.state.lock().saving = saving;
+            partition.lock().saving = saving;
         });
         true
     }
 
     async fn save(&self, replicas: &ReplicaManager<H>, tail: Tail) -> Saving {
-        let log = self.state.lock().log.directory().to_owned();
+        let log = self.lock().log.directory().to_owned();
         let name = log.rsplit('/').next().unwrap_or_default();
         let Tail { leader_epoch, from, end } = tail;
-        let is_tiered = self.state.lock().is_tiered();
+        let is_tiered = self.lock().is_tiered();
         let earlier = if is_tiered && from <= self.local_start() {
             ". Earlier ones may be only in the object store: see `broker doctor`"
         } else {
@@ -121,7 +121,7 @@ impl<H: Host> Partition<H> {
         let (disk, failed) = (self.host.disk(), |error| StorageError::of(directory, &error));
         let mut next = tail.from;
         while next < tail.end {
-            let segment_end = self.state.lock().log.end_of_segment(next).min(tail.end);
+            let segment_end = self.lock().log.end_of_segment(next).min(tail.end);
             let (mut file, mut position) = (None, 0);
             loop {
                 let Some(bytes) = self.read_tail(tail, next)? else { return Ok(false) };
@@ -145,7 +145,7 @@ impl<H: Host> Partition<H> {
     }
 
     fn read_tail(&self, tail: Tail, from: Offset) -> Result<Option<Bytes>, StorageError> {
-        let state = self.state.lock();
+        let state = self.lock();
         if state.is_removed || state.replica.leader_epoch() != tail.leader_epoch {
             return Ok(None);
         }

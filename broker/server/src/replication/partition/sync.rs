@@ -16,13 +16,13 @@ impl<H: Host> Partition<H> {
     pub(super) fn sync_if_needed(&self, state: &mut MutexGuard<'_, State<H>>) {
         if state.sync == SyncStage::Idle && self.is_sync_due(&state.log) {
             state.sync = SyncStage::Awaited;
-            let _node_stops = self.background.send(BackgroundTask::BeginSync(self.id));
+            self.background.send(self.directory(), BackgroundTask::BeginSync(self.id));
         }
     }
 
     /// Begins the sync of a [`BackgroundTask::BeginSync`], if it is still needed.
     pub(crate) fn begin_awaited_sync(&self) -> Option<Syncing> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.sync != SyncStage::Awaited {
             return None;
         }
@@ -71,7 +71,7 @@ impl<H: Host> Partition<H> {
 
     /// A sync ended well; the next one, if more came meanwhile.
     pub(crate) fn synced(&self, done: SyncedTo) -> Result<Option<Syncing>, PartitionError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if !done.is_of(&state.log) {
             model::reached!("a sync ended whose log had begun anew meanwhile");
             return Ok(None);
@@ -102,7 +102,7 @@ impl<H: Host> Partition<H> {
     pub(crate) async fn checkpoint(&self) -> Result<(), PartitionError> {
         let _turn = self.checkpointing.lock().await;
         let pending = {
-            let mut state = self.state.lock();
+            let mut state = self.lock();
             state.is_checkpoint_queued = false;
             if state.is_removed { None } else { state.log.begin_checkpoint() }
         };
@@ -111,7 +111,7 @@ impl<H: Host> Partition<H> {
         if buggify!(self.host, "a checkpoint finished late", 0.1) {
             self.host.sleep(LATE).await;
         }
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.is_removed || !done.is_of(&state.log) {
             return Ok(());
         }
@@ -125,7 +125,7 @@ impl<H: Host> Partition<H> {
 
     /// See [`Log::mark_journaled`].
     pub(crate) fn mark_journaled(&self) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         // Its directory may belong to another log by now.
         if !state.is_removed {
             state.log.mark_journaled();
@@ -137,9 +137,9 @@ impl<H: Host> Partition<H> {
     /// # Errors
     /// Those of the disk. It is then unknown which records are durable.
     pub(crate) async fn close(&self) -> Result<(), StorageError> {
-        let pending = self.state.lock().log.begin_close();
+        let pending = self.lock().log.begin_close();
         let done = pending.run().await?;
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let end = state.log.finish_sync(done);
         // Requests are still served, and this sync is what makes durable the records that a leader counts as such.
         self.host.witness(Event::Synced { partition: self.id, end });

@@ -105,7 +105,7 @@ pub(crate) struct MarkerRequest {
 impl<H: Host> Partition<H> {
     /// The state in this log of the transaction of a batch that begins with `sequence`.
     pub(crate) fn transaction_of(&self, producer: ProducerId, epoch: i16, sequence: i32) -> Transaction {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let transaction = Transaction::of(state.log.producers(), producer, epoch, self.host.planted());
         if transaction.needs_verification() && 0 <= sequence && !state.log.producers().knows(producer) {
             state.unknown_producers.verifying(producer, epoch, sequence, self.host.now());
@@ -115,12 +115,12 @@ impl<H: Host> Partition<H> {
 
     /// The same for offsets that the group coordinator is to write for a producer.
     pub(crate) fn transaction_of_offsets(&self, producer: ProducerId, epoch: i16) -> Transaction {
-        Transaction::of(self.state.lock().log.producers(), producer, epoch, self.host.planted())
+        Transaction::of(self.lock().log.producers(), producer, epoch, self.host.planted())
     }
 
     /// True if such offsets may still be written.
     pub(crate) fn accepts_offsets(&self, transaction: Transaction, producer: ProducerId, epoch: i16) -> bool {
-        transaction.check_writer(self.state.lock().log.producers(), producer, epoch, self.host.planted()).is_ok()
+        transaction.check_writer(self.lock().log.producers(), producer, epoch, self.host.planted()).is_ok()
     }
 
     /// Says what a batch in the log has to do with a transaction.
@@ -210,14 +210,14 @@ impl<H: Host> Partition<H> {
 
     /// Checks that the marker's coordinator and producer epochs are not fenced.
     pub(crate) fn check_marker(&self, request: &MarkerRequest) -> Result<(), PartitionError> {
-        check_marker(self.state.lock().log.producers(), request, self.host.planted())
+        check_marker(self.lock().log.producers(), request, self.host.planted())
     }
 
     /// Appends the marker that ends a producer's transaction. The result arrives once it is committed.
     pub(crate) fn append_marker(&self, request: &MarkerRequest) -> Result<PendingAppend, PartitionError> {
         let now = self.host.wall_clock();
         let append_time = self.settings().stamps_append_time.then_some(now);
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let epoch = state.replica.admit(Acks::All)?;
         check_marker(state.log.producers(), request, self.host.planted())?;
         // Written even where nothing is open: a batch that was confirmed before is refused by it.

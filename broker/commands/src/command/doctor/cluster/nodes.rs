@@ -28,7 +28,8 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
             let place = format!("log directory {} of node {id}", directory.path);
             if !directory.is_online {
                 let problem = format!("{place} is offline, and so are the replicas in it");
-                let fix = "repair or mount the disk, or remove it from log.dirs; then restart the node";
+                let fix = "if the node's log says that the disk does not respond, wait or unfreeze it. Otherwise \
+                           repair or mount the disk, or remove it from log.dirs; then restart the node";
                 findings.push(Finding::critical("offline-log-directory", problem, fix));
             }
             findings.extend(directory.space.and_then(|space| low_space(&place, space)));

@@ -253,8 +253,7 @@ impl<H: Host> Fetch<H> {
     /// Rereads the partitions that change, until there is enough data or the deadline passes.
     async fn wait_for_data(mut self, mut reads: Reads) -> Reply<FetchResponse> {
         let Some(changes) = self.changes.clone() else { return self.respond(reads) };
-        let positions = (0..).zip(&self.partitions).map(|(position, requested)| (requested.number, position));
-        let mut positions: BTreeMap<usize, usize> = positions.collect();
+        let mut positions = BTreeMap::new();
         loop {
             if buggify!(self.services.host, "a fetch was answered before there was enough", 0.05) {
                 return self.respond(reads);
@@ -292,6 +291,9 @@ impl<H: Host> Fetch<H> {
         positions: &mut BTreeMap<usize, usize>,
         changed: BTreeSet<usize>,
     ) -> bool {
+        // Filled only here, because an idle fetch never needs it.
+        let unlisted = self.partitions.iter().enumerate().skip(positions.len());
+        positions.extend(unlisted.map(|(position, requested)| (requested.number, position)));
         let read_bytes_max = self.read_bytes_max();
         let unseen = changed.iter().filter(|number| !positions.contains_key(number));
         let unseen: Vec<_> = unseen.filter_map(|&number| self.context.request_for(number)).collect();
@@ -400,7 +402,8 @@ impl<H: Host> Fetch<H> {
 
     fn read_partition(&self, requested: &PartitionFetch<H>, pass: Pass, limits: ReadLimits) -> PartitionResponse {
         let partition = match &requested.replica {
-            Ok(partition) => partition,
+            Ok(partition) if self.services.replicas.is_responsive(partition) => partition,
+            Ok(_) => return failed(ErrorCode::KafkaStorageError.code()),
             Err(code) => return failed(code.code()),
         };
         let FetchParams { offset, leader_epoch, last_epoch, log_start, .. } = requested.params;

@@ -190,6 +190,9 @@ fn append_topic<H: Host>(
         }
         let topic = topic.ok_or_else(|| services.cluster.unknown(&image, unknown))?;
         let partition = services.replicas.local_partition_in(&image, PartitionId { topic: topic.id, index })?;
+        if !services.replicas.is_responsive(&partition) {
+            return Err(ErrorCode::KafkaStorageError.into());
+        }
         if partition.is_too_far_ahead() {
             model::reached!("a producer waited for the followers to catch up");
             *session.awaited_partition.lock() = Some(partition.id);

@@ -1,0 +1,107 @@
+//! Log directories whose disk does not respond, as during `fsfreeze`.
+//!
+//! A call to such a disk blocks its task, which may hold a partition's lock. So tasks that write to logs exist once for
+//! each directory, and those that serve several directories skip the stalled ones. Requests are refused, or their
+//! retries would block ever more threads. The directory stays online.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use host::{Disk, Host};
+use model::{PartitionId, TopicId};
+use parking_lot::Mutex;
+
+use super::ReplicaManager;
+use super::partition::Partition;
+
+#[derive(Default)]
+pub(super) struct Stalls {
+    /// The directories that were stalled when that was last checked.
+    reported: Mutex<BTreeSet<usize>>,
+    /// The topics that have outdated or unopened partitions, each with the directory that those wait for.
+    outdated: Mutex<BTreeSet<(TopicId, usize)>>,
+}
+
+impl Stalls {
+    pub(super) fn take_outdated(&self) -> impl Iterator<Item = TopicId> + use<> {
+        std::mem::take(&mut *self.outdated.lock()).into_iter().map(|(topic, _)| topic)
+    }
+}
+
+impl<H: Host> ReplicaManager<H> {
+    pub(crate) fn is_stalled(&self, directory: usize) -> bool {
+        self.host.disk().is_stalled(self.directories.path(directory))
+            && !model::planted!(self.host.planted(), "stall-spreads",
+                missing: "Tasks that serve several log directories skip one whose disk is stalled.",
+                had: "Trial's broker", breaks: "the partitions of healthy disks stop too")
+    }
+
+    pub(crate) fn stalled_count(&self) -> usize {
+        self.directories.online().into_iter().filter(|&directory| self.is_stalled(directory)).count()
+    }
+
+    /// True if the broker can serve no partition.
+    pub(crate) fn are_all_stalled(&self) -> bool {
+        let online = self.directories.online();
+        !online.is_empty() && online.into_iter().all(|directory| self.is_stalled(directory))
+    }
+
+    /// True if requests for the partition must be refused.
+    pub(super) fn is_suspended(&self, partition: &Partition<H>) -> bool {
+        self.is_stalled(partition.directory()) || partition.is_outdated.load(Ordering::Acquire)
+    }
+
+    /// False if a call of `partition` would wait for a stalled disk. At the start of a stall, this waits to find out.
+    pub(crate) fn is_responsive(&self, partition: &Partition<H>) -> bool {
+        let is_stalled = || self.is_stalled(partition.directory());
+        !is_stalled() && partition.wait_until_unlocked(is_stalled)
+    }
+
+    pub(crate) fn responsive_partitions(&self) -> impl Iterator<Item = Arc<Partition<H>>> {
+        self.partitions().into_iter().filter(|partition| self.is_responsive(partition))
+    }
+
+    /// True if the partition cannot take new metadata now. It is then applied again after the stall.
+    pub(super) fn defer_metadata(&self, partition: &Partition<H>) -> bool {
+        if self.is_responsive(partition) {
+            return false;
+        }
+        model::reached!("metadata waited for a stalled disk");
+        partition.is_outdated.store(true, Ordering::Release);
+        self.stalls.outdated.lock().insert((partition.id.topic, partition.directory()));
+        true
+    }
+
+    /// True if a new replica is opened only after the stall. It cannot go elsewhere: the controller has chosen its
+    /// directory, and would not know of it if another disk were lost.
+    pub(super) fn defer_opening(&self, id: PartitionId, directory: usize) -> bool {
+        if !self.is_stalled(directory) {
+            return false;
+        }
+        model::reached!("a new replica waited for a stalled disk");
+        self.unopened.lock().insert(id);
+        self.stalls.outdated.lock().insert((id.topic, directory));
+        true
+    }
+
+    /// Logs the start and the end of stalls, and has deferred metadata applied.
+    pub(super) fn report_stalls(&self) {
+        let mut reported = self.stalls.reported.lock();
+        for number in 0..self.config.log_directories.len() {
+            let (directory, is_stalled) = (self.directories.path(number), self.is_stalled(number));
+            if is_stalled && reported.insert(number) {
+                model::reached!("a log directory was stalled");
+                tracing::warn!(
+                    directory,
+                    "the disk does not respond; refusing requests for its partitions until it does"
+                );
+            } else if !is_stalled && reported.remove(&number) {
+                tracing::info!(directory, "the disk responds again");
+            }
+        }
+        if self.stalls.outdated.lock().iter().any(|(_, directory)| !reported.contains(directory)) {
+            self.failed.needs_repair.notify_one();
+        }
+    }
+}
