@@ -57,10 +57,10 @@ pub use evidence::{Excuse, ExcuseKind};
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
 pub use fault::{
     Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
-    Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, LateRequests, Lies,
-    Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation, OperatorFault, Reconfigure,
-    Requests, Roll, Scale, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken, Trigger, Unmounted, When,
-    Wiped,
+    Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, FrozenDisk,
+    LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation,
+    OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken,
+    Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use log_dir_moves::LogDirMove;

@@ -16,6 +16,7 @@
 //! - Reads, writes and syncs can fail, stall or be slow: see `trouble.rs`. After a failed sync the page cache shows
 //!   every byte as clean, but any unsynced sector may never reach the device until it is rewritten, even if later syncs
 //!   succeed.
+//! - A disk can freeze, so that every call waits: see `frozen.rs`.
 //! - One directory's disk can fail: every operation there fails until it returns, with its data intact.
 //! - Stored bytes can rot, become unreadable, or be lost or misdirected: see `damage.rs`. A whole disk can be replaced
 //!   by an empty one.
@@ -28,6 +29,7 @@ mod content;
 mod damage;
 mod export;
 mod file;
+mod frozen;
 mod harm;
 mod images;
 mod names;
@@ -128,6 +130,7 @@ struct State {
     /// When each device will have written what it has queued.
     busy_until: BTreeMap<String, Time>,
     trouble: Trouble,
+    frozen: frozen::Frozen,
     /// The device lies about what it wrote to these files.
     lying: Option<(Scope, Lying)>,
 }
@@ -139,6 +142,8 @@ type Inode = Arc<Confined<Content>>;
 pub struct SimDisk {
     state: DiskState,
     life: Life,
+    /// It is used from outside the node, and so never blocks.
+    is_observer: bool,
 }
 
 struct Lock {
@@ -152,7 +157,10 @@ impl State {
         let nanoseconds = dirty.bytes.saturating_mul(1_000_000_000) / self.sync_delay.bytes_per_second.max(1);
         let write = Duration::from_nanos(nanoseconds) + GROWTH_COST * u32::from(dirty.has_new_length);
         let device = path.split_once('/').map_or("", |(top, _)| top);
-        let busy_until = self.busy_until.entry(device.to_owned()).or_insert(now);
+        let busy_until = match self.busy_until.get_mut(device) {
+            Some(known) => known,
+            None => self.busy_until.entry(device.to_owned()).or_insert(now),
+        };
         *busy_until = now.max(*busy_until) + write;
         busy_until.since(now)
     }
@@ -190,6 +198,7 @@ impl DiskState {
             sync_delay: SyncDelay::default(),
             busy_until: BTreeMap::new(),
             trouble: Trouble::default(),
+            frozen: frozen::Frozen::default(),
             lying: None,
         };
         let (node, hooks) = (seam.node, seam.hooks.clone());
@@ -197,16 +206,17 @@ impl DiskState {
     }
 
     pub(crate) fn mount(&self, life: Life) -> SimDisk {
-        SimDisk { state: self.clone(), life }
+        SimDisk { state: self.clone(), life, is_observer: false }
     }
 
     /// A handle for inspecting the disk from outside the node's processes.
     pub fn look(&self) -> SimDisk {
-        self.mount(Life::begin())
+        SimDisk { is_observer: true, ..self.mount(Life::begin()) }
     }
 
     pub(crate) fn crash(&self) {
         self.0.state.lock().names.locks.clear();
+        self.0.state.lock().frozen.forget_calls();
     }
 
     pub(crate) fn power_loss(&self, survivors: Survivors) {
@@ -287,6 +297,7 @@ impl DiskState {
             clock.sleep(work).await;
         }
         self.until_it_goes_on().await;
+        self.until_thawed(path).await;
     }
 }
 
@@ -298,6 +309,7 @@ impl SimDisk {
     /// Like `check`, and also fails if the disk of `path` is dead.
     fn check_at(&self, path: &str) -> io::Result<()> {
         self.check()?;
+        self.block_if_frozen(path);
         self.state.check_alive(path)
     }
 
@@ -426,6 +438,16 @@ impl host::Disk for SimDisk {
         self.check_at(directory)?;
         let state = self.state.0.state.lock();
         Ok(Space { total: state.capacity, free: state.capacity.saturating_sub(state.used) })
+    }
+
+    fn is_stalled(&self, directory: &str) -> bool {
+        self.state.is_stalled(directory)
+    }
+
+    fn witness_mutex(&self, directory: &str) {
+        if self.state.is_stalled(directory) {
+            self.block_if_frozen(directory);
+        }
     }
 
     fn lock(&self, path: &str) -> io::Result<Box<dyn Send + Sync>> {

@@ -63,13 +63,37 @@ impl ProcessId {
     }
 }
 
+/// A task that is not polled again until it is released.
+pub(crate) struct Blocked(u32);
+
+impl Blocked {
+    pub(crate) fn current_task() -> Option<Blocked> {
+        HERE.with_borrow(|here| {
+            let state = &mut *here.as_ref()?.0.state.lock();
+            let birth = state.polled?;
+            state.tasks[birth as usize].blocks += 1;
+            Some(Blocked(birth))
+        })
+    }
+
+    pub(crate) fn release(self) {
+        HERE.with_borrow(|here| {
+            if let Some(tasks) = here {
+                let state = &mut *tasks.0.state.lock();
+                state.tasks[self.0 as usize].blocks -= 1;
+                state.wake(self.0);
+            }
+        });
+    }
+}
+
 struct State {
     /// In spawn order.
     tasks: Vec<Task>,
     crews: Vec<CrewState>,
     /// Tasks to wake after the current poll.
     woken: Vec<u32>,
-    is_polling: bool,
+    polled: Option<u32>,
     polls: u64,
     chance: Stream,
     stalls: Option<Stalls>,
@@ -80,6 +104,8 @@ struct Task {
     is_ready: bool,
     /// The task is not polled until this time, when a timer wakes it.
     stalled_until: Option<Time>,
+    /// How many [`Blocked`] it has.
+    blocks: u32,
     future: Progress,
 }
 
@@ -111,7 +137,7 @@ impl Tasks {
     pub(crate) fn new(clock: Clock, chance: Stream, stalls: Option<Stalls>) -> Tasks {
         static WORLDS: AtomicU32 = AtomicU32::new(0);
         let world = WORLDS.fetch_add(1, Ordering::Relaxed);
-        let state = State { tasks: vec![], crews: vec![], woken: vec![], is_polling: false, polls: 0, chance, stalls };
+        let state = State { tasks: vec![], crews: vec![], woken: vec![], polled: None, polls: 0, chance, stalls };
         let tasks = Tasks(Arc::new(Shared { world, clock, heaps: Heaps::default(), state: Confined::new(state) }));
         HERE.set(Some(tasks.clone()));
         tasks
@@ -204,7 +230,7 @@ impl Tasks {
         self.0.clock.end_poll();
         POLLED.set(None);
         let state = &mut *self.0.state.lock();
-        state.is_polling = false;
+        state.polled = None;
         state.woken.clear();
     }
 
@@ -231,21 +257,21 @@ impl State {
     }
 
     fn add_task(&mut self, crew: TaskGroup, future: Progress) -> u32 {
-        self.tasks.push(Task { crew, is_ready: false, stalled_until: None, future });
+        self.tasks.push(Task { crew, is_ready: false, stalled_until: None, blocks: 0, future });
         u32::try_from(self.tasks.len() - 1).unwrap_or(u32::MAX)
     }
 
     fn wake(&mut self, birth: u32) {
-        if self.is_polling { self.woken.push(birth) } else { self.call(birth) }
+        if self.polled.is_some() { self.woken.push(birth) } else { self.call(birth) }
     }
 
-    fn begin_poll(&mut self) {
-        self.is_polling = true;
+    fn begin_poll(&mut self, birth: u32) {
+        self.polled = Some(birth);
         self.polls += 1;
     }
 
     fn end_poll(&mut self) {
-        self.is_polling = false;
+        self.polled = None;
         let mut woken = std::mem::take(&mut self.woken);
         if woken.len() > 1 {
             woken.sort_unstable();
@@ -274,7 +300,7 @@ impl State {
         let task = &mut self.tasks[birth as usize];
         task.is_ready = false;
         self.crews[task.crew.0].ready.clear();
-        self.begin_poll();
+        self.begin_poll(birth);
     }
 
     /// One of the crew's tasks that are ready, to be polled now.
@@ -289,6 +315,9 @@ impl State {
             let birth = ready.swap_remove(place);
             let task = &mut self.tasks[birth as usize];
             task.is_ready = false;
+            if 0 < task.blocks {
+                continue;
+            }
             if let Some(until) = task.stalled_until {
                 if tasks.0.clock.now() < until {
                     continue;
@@ -302,7 +331,7 @@ impl State {
             }
             match std::mem::replace(&mut task.future, Progress::IsPolled) {
                 Progress::Waits(future) => {
-                    self.begin_poll();
+                    self.begin_poll(birth);
                     return Some((birth, future));
                 }
                 other => task.future = other,

@@ -44,7 +44,9 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
     }
     let has_disk = match &fault.kind {
         FaultAction::Base(FaultKind::Node(fault)) => have_disks(scenario, fault.of()),
-        FaultAction::Base(FaultKind::Disk(_) | FaultKind::Operator(_)) | FaultAction::DamagedFile(_) => true,
+        FaultAction::Base(FaultKind::Disk(_) | FaultKind::Operator(_))
+        | FaultAction::DamagedFile(_)
+        | FaultAction::FrozenDisk(_) => true,
         FaultAction::Base(FaultKind::Network(_) | FaultKind::Clock(_))
         | FaultAction::LateRequests(_)
         | FaultAction::ObjectStore(_)
@@ -63,6 +65,13 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
         FaultAction::Base(FaultKind::Node(fault)) => node(scenario, here(key), fault),
         FaultAction::Base(FaultKind::Network(fault)) => network(scenario, here(key), fault),
         FaultAction::Base(FaultKind::Disk(fault)) => disk(scenario, here(key), fault),
+        FaultAction::FrozenDisk(frozen) if frozen.of.means_clients() => {
+            wrong(here(key), "this fault needs the log directories of a broker", "name a broker, or use stalled_disk")
+        }
+        FaultAction::FrozenDisk(frozen) => frozen
+            .log_dir
+            .iter()
+            .try_for_each(|one| log_dir(scenario, path!["faults", place, key, "log_dir"], one, false)),
         FaultAction::DamagedFile(damaged) if damaged.of.means_clients() => no_disk(here(key), &damaged.of),
         FaultAction::DamagedFile(_) if fault.lasts.is_none() => {
             wrong(here(key), "`damaged_file` needs to know when the node starts again", "add for = \"1s\"")

@@ -93,6 +93,18 @@ pub struct DeadDisk {
     pub log_dir: Option<LogDir>,
 }
 
+/// A disk on which every operation waits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct FrozenDisk {
+    /// The nodes whose disks are affected.
+    pub of: Selector,
+    /// Only the disk with this log directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_dir: Option<LogDir>,
+}
+
 /// A disk operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
-    Fault, FaultAction, FaultKind, FaultSpec, Flap, LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment,
-    NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors, Slow, SlowDisk,
-    StoreFault, Swizzle, Trigger, Unmounted, When, Wiped,
+    Fault, FaultAction, FaultKind, FaultSpec, Flap, FrozenDisk, LateRequests, Lies, Lossy, LostVoters, Misconfigure,
+    Moment, NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors, Slow,
+    SlowDisk, StoreFault, Swizzle, Trigger, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -209,6 +209,8 @@ kinds! {
     scale: Scale => Scale,
     /// Producers send one more record.
     send: Selector => Send,
+    /// Reads, writes and syncs wait.
+    frozen_disk: FrozenDisk => FrozenDisk,
 }
 
 impl TryFrom<FaultFile> for Fault {

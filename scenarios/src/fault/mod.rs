@@ -35,7 +35,7 @@ use serde::{Deserialize, Serialize};
 
 pub use clock::{Clock, ClockFault};
 pub use damaged_file::{DamagedFile, FileDamage, StopKind};
-pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, Lies, Operation, Sectors, SlowDisk, Wiped};
+pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, FrozenDisk, Lies, Operation, Sectors, SlowDisk, Wiped};
 use file::FaultFile;
 pub use late_requests::{Api, LateRequests};
 pub use network::{

@@ -4,7 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DamagedFile, Fault, FaultFile, FaultKind, LateRequests, Moment, Scale, StoreFault, Trigger, When};
+use super::{
+    DamagedFile, Fault, FaultFile, FaultKind, FrozenDisk, LateRequests, Moment, Scale, StoreFault, Trigger, When,
+};
 use crate::words::{Range, Selector};
 
 /// A fault of any kind. Its timing is that of a [`Fault`].
@@ -44,6 +46,8 @@ pub enum FaultAction {
     Scale(Scale),
     /// `send`: producers send one more record.
     Send(Selector),
+    /// `frozen_disk`: reads, writes and syncs wait.
+    FrozenDisk(FrozenDisk),
 }
 
 impl FaultSpec {
@@ -74,6 +78,7 @@ impl FaultAction {
             | FaultAction::LateRequests(_)
             | FaultAction::ObjectStore(_)
             | FaultAction::Scale(_)
+            | FaultAction::FrozenDisk(_)
             | FaultAction::Send(_) => None,
         }
     }
@@ -86,6 +91,7 @@ impl FaultAction {
             FaultAction::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
             FaultAction::ObjectStore(_) => Vec::new(),
             FaultAction::Scale(scale) => vec![(Some("of"), &scale.of)],
+            FaultAction::FrozenDisk(fault) => vec![(Some("of"), &fault.of)],
             FaultAction::Send(producers) => vec![(None, producers)],
         }
     }
@@ -104,6 +110,10 @@ impl fmt::Display for FaultAction {
             FaultAction::LateRequests(fault) => fault.fmt(f),
             FaultAction::ObjectStore(fault) => fault.fmt(f),
             FaultAction::Scale(scale) => scale.fmt(f),
+            FaultAction::FrozenDisk(FrozenDisk { of, log_dir: None }) => write!(f, "frozen disk of {of}"),
+            FaultAction::FrozenDisk(FrozenDisk { of, log_dir: Some(one) }) => {
+                write!(f, "frozen log directory {one} of {of}")
+            }
             FaultAction::Send(producers) => write!(f, "one more record from {producers}"),
         }
     }

@@ -61,6 +61,7 @@ mod failed_syncs;
 mod faults;
 mod features;
 mod fewer_replicas;
+mod frozen_disks;
 mod groups;
 mod handover;
 mod incidents;
@@ -141,6 +142,7 @@ impl Spec {
         streams::add_to(&mut scenario, seed, profile);
         log_dir_moves::add_to(&mut scenario, seed, profile);
         tiering::add_to(&mut scenario, seed, profile);
+        frozen_disks::add_to(&mut scenario, seed, profile);
         scenario
     }
 }

@@ -61,6 +61,7 @@ impl Opened {
 impl host::File for SimFile {
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.disk.check()?;
+        self.0.disk.block_if_frozen(&self.0.path);
         self.0.disk.state.trouble(Operation::Read, &self.0.path, position)?;
         let content = self.0.inode.lock();
         if !content.can_be_read(position, buffer.len()) {
@@ -74,6 +75,7 @@ impl host::File for SimFile {
 
     fn write_at(&self, position: u64, bytes: &[u8]) -> io::Result<()> {
         self.0.disk.step(Step::Write { path: &self.0.path })?;
+        self.0.disk.block_if_frozen(&self.0.path);
         self.0.disk.state.trouble(Operation::Write, &self.0.path, position)?;
         let state = &mut *self.0.disk.state.0.state.lock();
         state.note_write();

@@ -1,7 +1,7 @@
 //! Faults of disks, done and undone.
 
 use evidence::{Excuse, Harm};
-use scenarios::{Atlas, DeadDisk, DiskError, DiskFault, Lies, LogDir, Operation, Sectors, SlowDisk, Wiped};
+use scenarios::{Atlas, DeadDisk, DiskError, DiskFault, FrozenDisk, Lies, LogDir, Operation, Sectors, SlowDisk, Wiped};
 use sim::{DiskState, Scope};
 
 use super::damage_limits::{self, Decision};
@@ -13,6 +13,8 @@ pub(super) enum Undo {
     Free(Vec<usize>),
     StopFailing(sim::Operation, Vec<usize>),
     Resume(Vec<usize>),
+    /// Nodes and directories.
+    Thaw(Vec<(usize, String)>),
     RestoreSpeed(Vec<usize>),
     /// What is hurt stays so, but an operator takes care of the nodes that gave up.
     RestartIfFailed(Vec<usize>),
@@ -63,8 +65,7 @@ pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injecte
         }
         DiskFault::Dead(DeadDisk { log_dir, .. }) => {
             for &member in &members {
-                let all = || context.nodes.log_dirs(member);
-                let dying = log_dir.as_ref().map_or_else(all, |one| vec![context.nodes.log_dir(member, one)]);
+                let dying = directories(log_dir.as_ref(), member, context.nodes);
                 dying.iter().for_each(|directory| disk(member, &context).die(directory));
             }
             Undo::Reattach(members.clone())
@@ -121,6 +122,21 @@ pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injecte
     Injected { targets: context.names(&members), undo: super::Undo::Disk(undo) }
 }
 
+pub(super) fn freeze(FrozenDisk { of, log_dir, .. }: &FrozenDisk, mut context: FaultContext<'_>) -> Injected {
+    let (members, mut frozen) = (context.choose(of), Vec::new());
+    for &member in &members {
+        for directory in directories(log_dir.as_ref(), member, context.nodes) {
+            context.nodes.node(member).disk().freeze(&directory);
+            frozen.push((member, directory));
+        }
+    }
+    Injected { targets: context.names(&members), undo: super::Undo::Disk(Undo::Thaw(frozen)) }
+}
+
+fn directories(only: Option<&LogDir>, member: usize, nodes: &Nodes) -> Vec<String> {
+    only.map_or_else(|| nodes.log_dirs(member), |one| vec![nodes.log_dir(member, one)])
+}
+
 fn corrupt_writes(lies: &Lies, harm: Harm, members: &[usize], context: &mut FaultContext<'_>) {
     for &member in members {
         let scope = scope(lies.atlas, member, context);
@@ -168,6 +184,10 @@ impl Undo {
             Undo::Resume(members) => {
                 each(&members, &DiskState::go_on);
                 members
+            }
+            Undo::Thaw(frozen) => {
+                frozen.iter().for_each(|(member, directory)| nodes.node(*member).disk().thaw(directory));
+                return None;
             }
             Undo::RestoreSpeed(members) => {
                 each(&members, &|disk| disk.set_slowness(1));

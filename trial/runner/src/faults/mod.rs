@@ -524,6 +524,7 @@ impl Faults {
                 job = Some(Job { id: self.next_id, fault: fault.clone(), members, lasts, stream });
                 Injected { targets, undo: Undo::Nothing }
             }
+            FaultAction::FrozenDisk(fault) => disk::freeze(fault, context),
             FaultAction::DamagedFile(fault) => damaged_file::begin(fault, context),
             FaultAction::LateRequests(fault) => network::delay_requests(fault, context),
             FaultAction::ObjectStore(fault) => object_store::begin(*fault, &context.nodes.world),
@@ -548,7 +549,9 @@ impl Faults {
         match &kind {
             FaultAction::Scale(_) => effects::announce(id, Effect::Process, &targets, nodes),
             FaultAction::Send(_) => effects::announce(id, Effect::Process, &[], nodes),
-            FaultAction::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
+            FaultAction::FrozenDisk(_) | FaultAction::DamagedFile(_) => {
+                effects::announce(id, Effect::Disk, &targets, nodes)
+            }
             // It excuses no server: writes and local reads must go on.
             FaultAction::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),
             other => effects::announce(id, other.base().map_or(Effect::Unknown, effects::of), &targets, nodes),

@@ -1,0 +1,90 @@
+//! A frozen disk: every call waits, not only syncs.
+//!
+//! Fault model. A real call would block its task. The simulator cannot stop in the middle of a poll, so the call takes
+//! effect, and the task is blocked from its next `await` until the disk thaws. Once the disk counts as stalled, so is a
+//! task that takes the lock of a log there, which a blocked call might hold.
+
+use std::future::poll_fn;
+use std::task::{Poll, Waker};
+
+use host::STALLED_AFTER;
+use model::Time;
+
+use super::{DiskState, Scope, SimDisk};
+use crate::digest::{Kind, fingerprint};
+use crate::tasks::Blocked;
+
+#[derive(Default)]
+pub(super) struct Frozen(Vec<Directory>);
+
+struct Directory {
+    path: String,
+    /// Faults may overlap.
+    faults: usize,
+    first_call: Option<Time>,
+    blocked: Vec<Blocked>,
+    syncs: Vec<Waker>,
+}
+
+impl Frozen {
+    fn of(&mut self, path: &str) -> Option<&mut Directory> {
+        self.0.iter_mut().find(|directory| Scope::is_in(path, &directory.path))
+    }
+
+    /// The process has ended, and its calls with it.
+    pub(super) fn forget_calls(&mut self) {
+        self.0.iter_mut().for_each(|directory| directory.first_call = None);
+    }
+}
+
+impl DiskState {
+    /// Every call for this directory waits until [`DiskState::thaw`].
+    pub fn freeze(&self, path: &str) {
+        self.charge(Kind::DiskStalled, 4, fingerprint(path));
+        let frozen = &mut self.0.state.lock().frozen;
+        match frozen.of(path) {
+            Some(directory) => directory.faults += 1,
+            None => {
+                let (path, blocked, syncs) = (path.to_owned(), Vec::new(), Vec::new());
+                frozen.0.push(Directory { path, faults: 1, first_call: None, blocked, syncs });
+            }
+        }
+    }
+
+    /// Undoes one [`DiskState::freeze`].
+    pub fn thaw(&self, path: &str) {
+        self.charge(Kind::DiskStalled, 5, fingerprint(path));
+        let frozen = &mut self.0.state.lock().frozen;
+        if let Some(directory) = frozen.of(path) {
+            directory.faults -= 1;
+        }
+        for directory in frozen.0.extract_if(.., |directory| directory.faults == 0) {
+            directory.blocked.into_iter().for_each(Blocked::release);
+            directory.syncs.into_iter().for_each(Waker::wake);
+        }
+    }
+
+    pub(super) fn is_stalled(&self, path: &str) -> bool {
+        let first_call = self.0.state.lock().frozen.of(path).and_then(|directory| directory.first_call);
+        first_call.is_some_and(|first| first + STALLED_AFTER <= self.0.seam.lock().clock.now())
+    }
+
+    pub(super) async fn until_thawed(&self, path: &str) {
+        poll_fn(|context| {
+            let frozen = &mut self.0.state.lock().frozen;
+            let Some(directory) = frozen.of(path) else { return Poll::Ready(()) };
+            directory.syncs.push(context.waker().clone());
+            Poll::Pending
+        })
+        .await;
+    }
+}
+
+impl SimDisk {
+    pub(super) fn block_if_frozen(&self, path: &str) {
+        if let Some(directory) = self.state.0.state.lock().frozen.of(path).filter(|_| !self.is_observer) {
+            directory.first_call.get_or_insert_with(|| self.state.0.seam.lock().clock.now());
+            directory.blocked.extend(Blocked::current_task());
+        }
+    }
+}
