@@ -1,4 +1,4 @@
-<!-- Apache Kafka's jars, for `bench/run`: the broker that ours is compared with, and its load generators. -->
+<!-- Apache Kafka's jars: the broker that ours is compared with, and its tools. `bench/run` selects a newer version. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>bench</groupId>
