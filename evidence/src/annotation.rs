@@ -67,6 +67,8 @@ pub enum Effect {
     Clock,
     /// Any server may be held up, as by a partial partition or an operator's procedure.
     Unknown,
+    /// The disk of its metadata log may be frozen, which blocks its part in the quorum.
+    FrozenMetadata,
 }
 
 impl From<Annotation> for What {

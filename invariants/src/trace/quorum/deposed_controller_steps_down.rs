@@ -2,12 +2,12 @@
 //!
 //! Violated if a quorum leader still leads [`PATIENCE`] fetch timeouts after a later epoch has a leader. It has lost
 //! its majority, and must notice that however it is isolated. A stopped or paused node cannot, so the time restarts on
-//! resume.
+//! resume. The same holds while the disk of its metadata log is frozen.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Effect, Entry, What};
 use model::{Event, LeaderEpoch, Time};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -72,8 +72,12 @@ impl Invariant for DeposedControllerStepsDown {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        let is_frozen = |node: NodeId| before.faults.is_active(Effect::FrozenMetadata, node);
         if self.next.is_some_and(|next| next < entry.time) {
-            let late = self.leaders.iter().find(|(_, leader)| leader.until.is_some_and(|until| until < entry.time));
+            let late = self
+                .leaders
+                .iter()
+                .find(|(node, leader)| !is_frozen(**node) && leader.until.is_some_and(|until| until < entry.time));
             if let Some((late, leader)) = late {
                 return Err(format!(
                     "{} still leads quorum epoch {}, {} fetch timeouts after a later epoch began",
@@ -99,6 +103,11 @@ impl Invariant for DeposedControllerStepsDown {
                 if let Some(leader) = self.leaders.get_mut(&node) {
                     leader.is_paused = true;
                     leader.until = None;
+                }
+            }
+            What::FaultEnded { .. } => {
+                for (_, leader) in self.leaders.iter_mut().filter(|(node, _)| is_frozen(**node)) {
+                    leader.until = leader.until.map(|_| entry.time + self.fetch_timeout * PATIENCE);
                 }
             }
             What::NodeResumed => self.woke(node, entry.time),

@@ -14,7 +14,8 @@ use model::{Event, Offset, PartitionId, Time, Timestamp};
 use crate::trace::world::Replica;
 use crate::trace::{NodeId, World};
 
-const LOCAL_EFFECTS: [Effect; 4] = [Effect::Process, Effect::Disk, Effect::DiskFailure, Effect::Clock];
+const LOCAL_EFFECTS: [Effect; 5] =
+    [Effect::FrozenMetadata, Effect::Process, Effect::Disk, Effect::DiskFailure, Effect::Clock];
 
 #[derive(Clone, Default)]
 pub(super) struct Backlog {

@@ -549,6 +549,9 @@ impl Faults {
         match &kind {
             FaultAction::Scale(_) => effects::announce(id, Effect::Process, &targets, nodes),
             FaultAction::Send(_) => effects::announce(id, Effect::Process, &[], nodes),
+            FaultAction::FrozenDisk(fault) if !matches!(fault.log_dir, Some(scenarios::LogDir::Number(2..))) => {
+                effects::announce(id, Effect::FrozenMetadata, &targets, nodes)
+            }
             FaultAction::FrozenDisk(_) | FaultAction::DamagedFile(_) => {
                 effects::announce(id, Effect::Disk, &targets, nodes)
             }
