@@ -1,5 +1,5 @@
-//! `broker bench` against delays that a proxy introduces. The tests assert no speed: only that a delay is found where it
-//! is, and not elsewhere.
+//! `broker bench` against delays that a proxy introduces. The tests assert no speed: only that a delay is found where
+//! it is, and not elsewhere.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};

@@ -4,6 +4,9 @@ use crate::measurements::{Better, Figure, Measurements, System};
 use crate::noise::{Difference, chance_allowed, difference, median};
 use crate::numbers::ratio;
 
+/// A smaller difference gets no verdict. Two clusters that both hold a fixed rate may show one in every round.
+const SHARE_MIN: f64 = 0.005;
+
 /// Figures under one heading.
 pub(crate) struct Section<'a> {
     pub(crate) name: &'a str,
@@ -121,7 +124,8 @@ impl<'a> Panels<'a> {
         Some(format!(
             "Values are medians, with the minimum and maximum over the rounds. A difference is reported if p ≤ 0.05 \
              in an exact two-sided Mann-Whitney rank-sum test, or if p ≤ 0.1 where there are too few rounds to reach \
-             0.05. If the systems were equal, about {by_chance:.1} of the {count} comparisons could show a difference \
+             0.05, and if it is at least 0.5%. \
+             If the systems were equal, about {by_chance:.1} of the {count} comparisons could show a difference \
              by chance."
         ))
     }
@@ -153,8 +157,7 @@ impl Comparison {
         let verdict = match (difference, better) {
             (Difference::Noise, _) => Verdict::Noise,
             (Difference::TooFewRounds, _) => Verdict::TooFewRounds,
-            // At a fixed rate, throughputs differ in the fifth digit, and may do so in every round.
-            _ if (median(one) - median(other)).abs() < 0.0005 * median(other).abs() => Verdict::Noise,
+            _ if (median(one) - median(other)).abs() < SHARE_MIN * median(other).abs() => Verdict::Noise,
             (Difference::Less | Difference::More, None) => Verdict::Differs,
             (Difference::Less, Some(Better::Less)) | (Difference::More, Some(Better::More)) => Verdict::Better,
             (Difference::Less, Some(Better::More)) | (Difference::More, Some(Better::Less)) => Verdict::Worse,
@@ -253,4 +256,15 @@ pub(crate) fn found_or<T>(all: &mut Vec<T>, is_it: impl Fn(&T) -> bool, make: im
         all.len() - 1
     });
     &mut all[place]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_negligible_difference_gets_no_verdict_even_if_every_round_has_it() {
+        let verdict = |other| Comparison::of(&[100.0; 5], &[other; 5], Some(Better::More)).verdict;
+        assert_eq!([100.2, 101.0].map(verdict), [Verdict::Noise, Verdict::Worse]);
+    }
 }
