@@ -21,6 +21,8 @@ use crate::logging;
 
 /// Threads that serve, at least: one that is held up is not all.
 const WORKERS_MIN: usize = 2;
+/// Until a stalled disk is detected, each connection that needs it blocks a thread. At the limit, all others stop too.
+const BLOCKED_THREADS_MAX: usize = 8_192;
 
 /// How long a node that is broken may take to say why.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(3);
@@ -99,6 +101,7 @@ impl Serve {
 pub(crate) fn runtime(workers: usize) -> Result<Runtime, Failure> {
     Builder::new_multi_thread()
         .worker_threads(workers)
+        .max_blocking_threads(BLOCKED_THREADS_MAX)
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start threads: {error}")))
