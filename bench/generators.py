@@ -16,6 +16,8 @@ from rows import IN_FLIGHT, MIB, RECORD_BYTES, Row
 
 RAMP_SECONDS = 0.5
 """The start of a load, which is not counted. `broker bench` has its own, as long as the window."""
+BURST_RAMP_RECORDS = 2000
+"""Not counted, so that a burst does not include the time to connect."""
 LINGER_MS = 5
 BUFFER_BYTES = 16 * MIB
 """The most that `broker bench` buffers."""
@@ -50,7 +52,8 @@ def producer_settings(row: Row) -> list[str]:
 def broker_bench(client: Client, topic: str, row: Row, seconds: int) -> Transfer:
     # The ramp-up is as long as the window.
     seconds = row.seconds // 2 if row.seconds else seconds
-    options = ["--size", str(RECORD_BYTES), "--seconds", str(seconds), "--batch-bytes", str(row.batch_bytes), "--linger-ms", str(LINGER_MS)]
+    length = ["--records", str(row.records), "--warmup", str(BURST_RAMP_RECORDS)] if row.records else ["--seconds", str(seconds)]
+    options = ["--size", str(RECORD_BYTES), *length, "--batch-bytes", str(row.batch_bytes), "--linger-ms", str(LINGER_MS)]
     if row.producers == 1 and not row.seconds:
         figures = client.bench("produce", topic, *options)
         return Transfer.of(figures["records_per_second"], figures["records"] + figures["warmup_records"])

@@ -64,6 +64,8 @@ class Row:
     """Records per second of a latency row. None: half of Kafka's peak."""
     seconds: int | None = None
     """The length of a load that counts as a whole. None: the run's window, after a ramp-up."""
+    records: int | None = None
+    """The size of a burst, which replaces the window."""
     topic_configs: tuple[str, ...] = ()
 
     @property
@@ -101,6 +103,7 @@ ROWS = (
     produce_row(1000),
     Row("big-batches", "1 partition, 1 MiB batches", batch_bytes=MIB),
     Row("producers-32", "32 producers, 32 partitions", partitions=32, producers=32),
+    Row("burst", "10 partitions, a burst of 50 MB", partitions=10, records=48_828),
     Row("retention", "10 partitions, one minute under retention", partitions=10, seconds=60, topic_configs=RETENTION),
     Row("java-p1", "kafka-producer-perf-test, 1 partition", client=JAVA),
     Row("java-p100", "kafka-producer-perf-test, 100 partitions", client=JAVA, partitions=100),
