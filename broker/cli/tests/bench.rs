@@ -98,6 +98,14 @@ fn batches_grow_while_they_wait_for_a_slow_broker() {
 }
 
 #[test]
+fn the_page_warns_of_a_cluster_that_did_not_keep_up() {
+    let folder = tempfile::tempdir().unwrap();
+    measure(PRODUCE, &format!("--rate 6 --records 6 --batch-bytes 1 --rounds 1 --report {}", folder.path().display()));
+    let page = std::fs::read_to_string(folder.path().join("bench.html")).unwrap();
+    assert!(page.contains("did not keep up with the offered load in 1 of 1 rounds"), "{page}");
+}
+
+#[test]
 fn a_report_has_curves_for_each_system_and_warns_of_another_workload() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().display();
@@ -106,6 +114,9 @@ fn a_report_has_curves_for_each_system_and_warns_of_another_workload() {
     let bench =
         |more: &str| command(&address, &format!("bench produce t --records 20 --rate 400,200 --rounds 1 {more}"));
     assert!(refused(bench("--end-to-end --size 15"), 2).contains("--size 16"));
+    let (_other, without_topic) = single(&format!("{path}/other"));
+    let said = String::from_utf8(bench(&format!("--other {without_topic}")).stderr).unwrap();
+    assert!(said.contains("in the cluster of --other"), "{said}");
     printed(bench(&format!("--report {path}/a")));
     assert!(!printed(bench(&format!("--against {path}/a/bench.json"))).contains("workloads differ"));
     let said = printed(bench(&format!("--against {path}/a/bench.json --size 7 --report {path}/b")));

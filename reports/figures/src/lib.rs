@@ -27,7 +27,9 @@ pub use criterion::criterion;
 pub use html::html;
 pub use machine::{date, machine};
 pub use markdown::markdown;
-pub use measurements::{Better, Figure, FiguresError, Measurements, ROUNDS_MAX, System};
+pub use measurements::{
+    ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, Figure, FiguresError, Measurements, ROUNDS_MAX, System,
+};
 pub use noise::{Difference, difference, median};
 pub use report::{Curve, Over, Report};
 pub use text::text;

@@ -11,6 +11,11 @@ use crate::Report;
 /// Rounds of one figure: the exact test for differences takes time with the cube of them.
 pub const ROUNDS_MAX: usize = 50;
 
+/// The name of a figure in percent. Below [`ACHIEVED_PERCENT_MIN`], a report warns about the latencies of its section.
+pub const ACHIEVED_LOAD: &str = "achieved share of the offered load";
+/// With less, the latencies are those of a growing queue.
+pub const ACHIEVED_PERCENT_MIN: f64 = 90.0;
+
 /// What one report shows. The first system is compared with each of the others.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Measurements {

@@ -1,6 +1,6 @@
 //! What both pages show: figures of all systems side by side, and what the differences say.
 
-use crate::measurements::{Better, Figure, Measurements, System};
+use crate::measurements::{ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, Figure, Measurements, System};
 use crate::noise::{Difference, chance_allowed, difference, median};
 use crate::numbers::ratio;
 
@@ -205,10 +205,28 @@ pub(crate) fn workload_warnings(measurements: &Measurements) -> Vec<String> {
     different.map(warning).collect()
 }
 
-/// What differs between the runs apart from the systems: workloads, machines, times.
+fn backlog_warnings(measurements: &Measurements) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (system, name) in measurements.systems.iter().zip(names(measurements)) {
+        for figure in system.figures.iter().filter(|figure| figure.name == ACHIEVED_LOAD) {
+            let behind = figure.rounds.iter().filter(|percent| **percent < ACHIEVED_PERCENT_MIN).count();
+            if 0 < behind {
+                let load = if figure.section.is_empty() { "the offered load" } else { &figure.section };
+                warnings.push(format!(
+                    "{name} did not keep up with {load} in {behind} of {} rounds, so those latencies may include a \
+                     growing backlog.",
+                    figure.rounds.len()
+                ));
+            }
+        }
+    }
+    warnings
+}
+
+/// What may make the figures misleading: a backlog, or runs with different workloads, machines or times.
 pub(crate) fn warnings(measurements: &Measurements) -> Vec<String> {
     let [one, others @ ..] = measurements.systems.as_slice() else { return Vec::new() };
-    let mut warnings = workload_warnings(measurements);
+    let mut warnings = [backlog_warnings(measurements), workload_warnings(measurements)].concat();
     if others.iter().any(|other| other.machine != one.machine) {
         warnings.push("The systems were measured on different machines.".into());
     }

@@ -47,6 +47,11 @@ impl Counted {
         self.records as f64 / self.seconds()
     }
 
+    /// Of the offered `rate`. None for less than a second's records, where the last response alone would lower it much.
+    pub(super) fn achieved_percent(&self, rate: u32) -> Option<f64> {
+        (u64::from(rate) <= self.records).then(|| 100.0 * self.records_per_second() / f64::from(rate))
+    }
+
     pub(super) fn megabytes_per_second(&self) -> f64 {
         self.bytes() as f64 / MEGABYTE / self.seconds()
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::{Admin, ClientConfig, TopicInfo};
-use figures::{FiguresError, Measurements, ROUNDS_MAX, Report, System};
+use figures::{ACHIEVED_PERCENT_MIN, FiguresError, Measurements, ROUNDS_MAX, Report, System};
 use host::Host;
 use host::real::RealHost;
 use model::Endpoint;
@@ -20,8 +20,6 @@ const ROUNDS: usize = 5;
 
 /// A run that takes at least this many seconds says so at its start.
 const LONG_SECONDS: f64 = 15.0;
-/// Below this share of the offered load, the latencies are those of a growing queue.
-const ACHIEVED_MIN: f64 = 0.9;
 
 #[derive(Args)]
 pub(super) struct Rounds {
@@ -94,7 +92,8 @@ impl Rounds {
             let mut clusters = vec![Cluster::find(&load, self.name, &host, config.clone()).await?];
             if !self.other.is_empty() {
                 let config = ClientConfig { bootstrap: self.other, ..config };
-                let mut other = Cluster::find(&load, self.other_name, &host, config).await?;
+                let other = Cluster::find(&load, self.other_name, &host, config).await;
+                let mut other = other.map_err(|failure| in_cluster("of --other", &failure))?;
                 other.system.date.clone_from(&clusters[0].system.date);
                 clusters.push(other);
             }
@@ -121,6 +120,10 @@ impl Rounds {
     }
 }
 
+fn in_cluster(name: &str, failure: &Failure) -> Failure {
+    Failure { message: format!("{}\nin the cluster {name}", failure.message), code: failure.code }
+}
+
 fn announce_length(load: &impl Load, rounds: usize) {
     let seconds = load.rates().into_iter().filter_map(|rate| load.seconds(rate)).sum::<f64>() * rounds as f64;
     if LONG_SECONDS <= seconds {
@@ -133,7 +136,8 @@ async fn measure(load: &impl Load, rounds: usize, host: &RealHost, clusters: &mu
     for round in 1..=rounds {
         for (step, rate) in load.rates().into_iter().enumerate() {
             for cluster in &mut *clusters {
-                let counted = cluster.round(load, rate, host).await?;
+                let counted = cluster.round(load, rate, host).await;
+                let counted = counted.map_err(|failure| in_cluster(&cluster.system.name, &failure))?;
                 let offered =
                     rate.filter(|_| 1 < cluster.steps.len()).map_or(String::new(), |rate| format!(" at {rate}/s"));
                 eprintln!("round {round} of {rounds}, {}{offered}: {}", cluster.system.name, counted.line());
@@ -154,11 +158,10 @@ struct Cluster {
 impl Cluster {
     async fn round(&self, load: &impl Load, rate: Option<u32>, host: &RealHost) -> Result<Counted, Failure> {
         let counted = load.round(rate, host, &self.config, &self.topic).await?;
-        let achieved = counted.records_per_second();
-        // In a round of less than a second, the last response alone would lower the rate that much.
-        if let Some(rate) =
-            rate.filter(|&rate| u64::from(rate) <= counted.records && achieved < ACHIEVED_MIN * f64::from(rate))
+        if let Some(rate) = rate
+            && counted.achieved_percent(rate).is_some_and(|percent| percent < ACHIEVED_PERCENT_MIN)
         {
+            let achieved = counted.records_per_second();
             eprintln!("warning: only {achieved:.0} of {rate} records/s; the latencies may include a growing backlog");
         }
         Ok(counted)

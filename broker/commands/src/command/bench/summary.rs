@@ -1,6 +1,6 @@
 //! The figures and curves of one cluster's rounds.
 
-use figures::{Better, Curve, Figure, Over, median};
+use figures::{ACHIEVED_LOAD, Better, Curve, Figure, Over, median};
 
 use super::counted::Counted;
 use super::latencies::{Latencies, PERCENTILES, PLOTTED};
@@ -38,6 +38,8 @@ impl Step {
                 ..Figure::new(name, "ms", Some(Better::Less), self.values(|round| select(round).millis(percentile)))
             }));
         }
+        let achieved: Option<Vec<f64>> = self.rounds.iter().map(|round| round.achieved_percent(self.rate?)).collect();
+        figures.extend(achieved.map(|rounds| Figure::new(ACHIEVED_LOAD, "%", Some(Better::More), rounds)));
         figures
     }
 
