@@ -27,7 +27,7 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
         for directory in &node.directories {
             let place = format!("log directory {} of node {id}", directory.path);
             if !directory.is_online {
-                let problem = format!("{place} is offline, and so are the replicas in it");
+                let problem = format!("{place} is offline or stalled, and so are the replicas in it");
                 let fix = "if the node's log says that the disk does not respond, wait or unfreeze it. Otherwise \
                            repair or mount the disk, or remove it from log.dirs; then restart the node";
                 findings.push(Finding::critical("offline-log-directory", problem, fix));
