@@ -2,7 +2,7 @@
 //! counts on, who controls. Each is shown to fail on a bad trace, and to hold on its legal twin.
 
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, outcome};
-use evidence::{Entry, Harm, History, NodeName, What};
+use evidence::{Annotation, Effect, Entry, Harm, History, NodeName, What};
 use invariants::{Outcome, Watch};
 use model::{
     BrokerEpoch, BrokerId, Event, LeaderEpoch, LogStartReason, MetadataVersion, MetadataVersions, Offset,
@@ -305,6 +305,14 @@ fn a_controller_that_was_deposed_notices() {
         ]),
         None
     );
+    let frozen = |node: &str, until| {
+        let fault = Annotation::Fault { id: 1, effects: vec![(Effect::FrozenMetadata, NodeName(node.into()))] };
+        let (began, ended) = (What::FaultBegan { id: 1, text: String::new() }, What::FaultEnded { id: 1 });
+        with(&[(600, 3, began), (600, 3, fault.into()), (9000, 3, ended), (until, 3, later.clone())])
+    };
+    assert_eq!(frozen("broker-1", 12_999), None);
+    assert_eq!(frozen("broker-1", 13_001), Some(INVARIANT));
+    assert_eq!(frozen("broker-2", 9001), Some(INVARIANT));
     assert_eq!(with(&[(600, 1, What::NodeCrashed), (9000, 3, later)]), None);
 }
 
