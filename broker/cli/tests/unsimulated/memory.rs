@@ -119,6 +119,21 @@ fn simultaneous_large_requests_wait_and_idle_connections_keep_nothing() {
 }
 
 #[test]
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+fn threads_share_one_arena_for_each_cpu() {
+    let broker = Broker::with_budget(4 << 20);
+    let maps = std::fs::read_to_string(format!("/proc/{}/maps", broker.process.id())).unwrap();
+    // Each arena but the first reserves an aligned block of 64 MiB, of which this broker uses less than half.
+    let is_reserve = |line: &&str| {
+        let mut addresses = line.split(['-', ' ']).map(|address| u64::from_str_radix(address, 16).unwrap());
+        let (start, end) = (addresses.next().unwrap(), addresses.next().unwrap());
+        line.contains(" ---p ") && 32 << 20 < end - start
+    };
+    let arenas = 1 + maps.lines().filter(is_reserve).count();
+    assert!(arenas <= std::thread::available_parallelism().unwrap().get().max(2), "{arenas} arenas");
+}
+
+#[test]
 fn consumers_that_do_not_read_hold_little_and_get_everything_later() {
     let (broker, request) = (Broker::with_budget(4 << 20), produce(500_000, None));
     (0..20).for_each(|_| assert_eq!(broker.produce(&request), NO_ERROR));

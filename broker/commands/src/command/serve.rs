@@ -71,6 +71,8 @@ impl Serve {
 
         // As many as the machine, or what a container has of it, can run at once.
         let workers = available_parallelism().map_or(WORKERS_MIN, |count| count.get().max(WORKERS_MIN));
+        #[cfg(all(target_os = "linux", target_env = "gnu"))]
+        limit_arenas(workers);
         let runtime = runtime(workers)?;
         let result = runtime.block_on(async {
             // Its roots are the data directories themselves, so that nothing the node does can leave them.
@@ -94,6 +96,21 @@ impl Serve {
         runtime.shutdown_background();
         logging::end();
         result
+    }
+}
+
+/// A worker moves to another thread at a disk call, so over time it uses each of glibc's eight arenas for every CPU.
+/// Each arena would keep the memory of its own peak.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[allow(unsafe_code, reason = "mallopt(3) takes no pointer")]
+fn limit_arenas(workers: usize) {
+    use std::ffi::c_int;
+    const M_ARENA_MAX: c_int = -8;
+    unsafe extern "C" {
+        safe fn mallopt(parameter: c_int, value: c_int) -> c_int;
+    }
+    if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
+        mallopt(M_ARENA_MAX, c_int::try_from(workers).unwrap_or(c_int::MAX));
     }
 }
 
