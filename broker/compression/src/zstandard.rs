@@ -1,10 +1,12 @@
 //! Zstd with reused contexts: creating one clears a megabyte of tables, which takes longer than most batches do.
 //!
-//! A thread keeps one context of each kind, and makes another only while that is in use. What a context did before does
-//! not show in the bytes of the levels that people use, and never between threads.
+//! Each thread keeps a context for compression. Earlier use does not change its output at the usual levels, and
+//! simulations on different threads must not affect each other at any level. Contexts for decompression are shared,
+//! because a broker validates batches on many more threads than run at once.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, ErrorKind, Read};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use zstd::stream::raw::{InBuffer, Operation, OutBuffer, WriteBuf};
 use zstd::stream::zio::Reader;
@@ -12,10 +14,16 @@ use zstd::zstd_safe::{self, CCtx, CParameter, DCtx, ResetDirective, SafeResult};
 
 /// A larger one is not kept: high levels, and windows that others chose, take hundreds of megabytes.
 const KEPT_BYTES_MAX: usize = 8 << 20;
+const IDLE_MAX: usize = 16;
 
 thread_local! {
     static COMPRESSING: Cell<Option<CCtx<'static>>> = const { Cell::new(None) };
-    static DECOMPRESSING: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
+}
+
+/// The decompression contexts that are not in use.
+fn idle() -> MutexGuard<'static, Vec<DCtx<'static>>> {
+    static IDLE: Mutex<Vec<DCtx<'static>>> = Mutex::new(Vec::new());
+    IDLE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Appends `plain` to `out`, compressed. Level zero stands for the usual one.
@@ -47,10 +55,10 @@ fn write_on(out: &mut Vec<u8>, write: impl FnOnce(&mut OutBuffer<'_, Vec<u8>>) -
 
 /// What `bytes` were before they were compressed, as it is read.
 pub(crate) fn plain(bytes: impl BufRead) -> impl Read {
-    Reader::new(bytes, Decompressing(Some(DECOMPRESSING.take().unwrap_or_default())))
+    Reader::new(bytes, Decompressing(idle().pop()))
 }
 
-/// A context for as long as somebody reads from it; none once that is over.
+/// The context of one reader. If none was idle, the first read creates one.
 struct Decompressing(Option<DCtx<'static>>);
 
 impl Decompressing {
@@ -64,7 +72,10 @@ impl Drop for Decompressing {
         if let Some(mut context) = self.0.take_if(|context| context.sizeof() <= KEPT_BYTES_MAX)
             && context.reset(ResetDirective::SessionOnly).is_ok()
         {
-            DECOMPRESSING.set(Some(context));
+            let mut idle = idle();
+            if idle.len() < IDLE_MAX {
+                idle.push(context);
+            }
         }
     }
 }
