@@ -24,7 +24,7 @@ jobs:
           - { platform: macos-arm64, runner: macos-15 }
           - { platform: macos-x86_64, runner: macos-15-intel }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 180
     # Do not set RUSTFLAGS, or use an action that does: it replaces the `--cfg madsim` of .cargo/config.toml.
     env:
       RUSTUP_TOOLCHAIN: "1.95"
@@ -40,8 +40,9 @@ jobs:
           python-version: "3.11"
       - name: Build the binaries
         run: |
-          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          cargo build --profile dist --locked -p broker -p trial
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component llvm-tools
+          cargo build --profile dist --locked -p broker
+          packaging/pgo
       - name: Check that the tag is the version of the workspace
         run: diff <(echo "trial ${GITHUB_REF_NAME#v}") <(target/dist/trial --version | cut -d' ' -f1,2)
       - name: Test the wheel

@@ -3,7 +3,7 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --profile dist --locked -p trial --features object-store
+RUN rustup component add llvm-tools && packaging/pgo --features object-store
 
 FROM debian:bookworm-slim
 # For the TLS of object stores.
