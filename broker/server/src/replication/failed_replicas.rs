@@ -368,7 +368,7 @@ impl<H: Host> ReplicaManager<H> {
         image: &Image,
     ) -> Result<bool, PartitionError> {
         if let Some(partition) = self.partition(id) {
-            if self.close_damaged(&partition).await.is_none() {
+            if !self.close_damaged(&partition).await {
                 return Ok(false);
             }
             // It may have moved since the damage was found.

@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, on_disk};
-use model::{Offset, PartitionId, Producers};
+use model::PartitionId;
 use roles::controller::{self, Image, Topic};
 use storage::StorageError;
-use storage::repair::Survey;
+use storage::repair::{LogState, Survey};
 
 use super::ReplicaManager;
 use super::opening::Origin;
@@ -75,12 +75,14 @@ impl<H: Host> ReplicaManager<H> {
     ) -> Result<(), PartitionError> {
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
         if let Some(partition) = self.partition(id) {
-            let Some(end) = self.close_damaged(&partition).await else { return Ok(()) };
+            if !self.close_damaged(&partition).await {
+                return Ok(());
+            }
             // It may have moved since the damage was found.
             directory = partition.directory();
             // Even if this fails, the log is opened again and serves what it can.
             if let Err(error) = self
-                .repair(self.closed_log(directory, id, &topic.name), state, Some((end, partition.producers())))
+                .repair(self.closed_log(directory, id, &topic.name), state, Some(partition.state_for_repair()))
                 .await
             {
                 self.resume(self.open(directory, id, &topic.name, settings, Origin::Disk).await?, image, settings)?;
@@ -102,7 +104,7 @@ impl<H: Host> ReplicaManager<H> {
         &self,
         log: ClosedLog<H::Disk>,
         state: &controller::Partition,
-        closed: Option<(Offset, Producers)>,
+        closed: Option<LogState>,
     ) -> Result<(), StorageError> {
         let planted = self.host.planted();
         let (replicas, log_directory) = (state.replicas.len(), log.log_directory.clone());
@@ -116,16 +118,16 @@ impl<H: Host> ReplicaManager<H> {
         Ok(())
     }
 
-    /// Closes a damaged log and returns its end. None if a change of its start offset must finish first.
-    pub(super) async fn close_damaged(&self, partition: &Arc<Partition<H>>) -> Option<Offset> {
+    /// Closes a damaged log. False if a change of its start offset must finish first.
+    pub(super) async fn close_damaged(&self, partition: &Arc<Partition<H>>) -> bool {
         partition.abandon();
         if partition.is_changing_log_start() {
             model::reached!("a damaged log was about to begin elsewhere when it was given up");
-            return None;
+            return false;
         }
         self.remove_partition(partition.id);
         partition.remove().await;
-        Some(partition.log_status().end)
+        true
     }
 
     /// Puts a log that was reset or repaired back into service.

@@ -17,6 +17,8 @@ pub(super) struct Extent {
     pub(super) recovery_point: Option<RecoveryPoint>,
     /// Accurate below the recovery point.
     pub(super) epochs: Option<Epochs>,
+    /// True if `epochs` are those of the open log, and so are accurate above the recovery point too.
+    pub(super) has_all_epochs: bool,
     pub(super) marker: Option<SyncMarker>,
     /// How far the log was synced.
     pub(super) durable: Option<RecoveryPoint>,
@@ -64,7 +66,17 @@ impl Extent {
         let is_in_last = bases.last().copied() <= durable_segment.max(Some(start));
         let snapshots = names.iter().filter_map(|name| producer_snapshot::offset_of(name));
         let end_min = snapshots.chain(durable_offset.filter(|_| is_in_last)).max().unwrap_or_default();
-        Ok(Extent { start, bases, recovery_point, epochs, marker, durable, durable_offset, end_min })
+        Ok(Extent {
+            start,
+            bases,
+            recovery_point,
+            epochs,
+            has_all_epochs: false,
+            marker,
+            durable,
+            durable_offset,
+            end_min,
+        })
     }
 
     /// How many bytes of a segment were synced.

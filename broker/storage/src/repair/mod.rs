@@ -6,6 +6,7 @@
 //! atomically, and an interrupted repair can be repeated.
 
 mod extent;
+mod misplaced;
 mod reader;
 mod survey;
 mod transactions;
@@ -14,8 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
+use bytes::{Bytes, BytesMut};
 use host::{Disk, File};
-use model::{EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers, Timestamp, patch_batch};
+use model::{BatchHeader, EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers, Timestamp, patch_batch};
 
 use self::extent::Extent;
 use self::reader::{Reader, append};
@@ -26,7 +28,7 @@ use crate::compaction::{self, Placeholder};
 use crate::recovery::{numbered, segment_path};
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::sync_marker::SyncMarker;
-use crate::{StorageError, epoch_checkpoint, files, index_file, journal, log_start, withheld};
+use crate::{Log, StorageError, epoch_checkpoint, files, index_file, journal, log_start, withheld};
 
 /// What to do about a read error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +52,21 @@ pub struct Loss {
     pub is_undecided: bool,
 }
 
+/// What a broker knew of a log when it closed it for a repair.
+#[non_exhaustive]
+pub struct LogState {
+    pub end: Offset,
+    pub producers: Producers,
+    pub epochs: Epochs,
+}
+
+impl<D: Disk> Log<D> {
+    /// For [`Survey::with_state`].
+    pub fn state_for_repair(&self) -> LogState {
+        LogState { end: self.end(), producers: self.producers().clone(), epochs: self.epochs().clone() }
+    }
+}
+
 /// What is left of a log that is not open.
 pub struct Survey<D> {
     disk: D,
@@ -66,9 +83,11 @@ pub struct Survey<D> {
     markers: BTreeMap<Offset, Marker>,
     /// The first offsets of lost spans that are intact, but whose transaction has no known outcome.
     undecided: BTreeSet<Offset>,
+    /// The leader epochs that are known to begin inside a lost span, by their first offset.
+    lost_epochs: BTreeMap<Offset, LeaderEpoch>,
 }
 
-/// Adjacent batches of one leader epoch in one segment.
+/// Adjacent batches of one segment. Intact ones have one leader epoch; for lost ones, `epoch` is that of the first.
 #[derive(Clone)]
 struct Span {
     segment: Offset,
@@ -98,6 +117,23 @@ impl fmt::Display for Loss {
             write!(formatter, "any records from offset {start} on are lost, and their offsets will be reused")
         }
     }
+}
+
+/// Fits fetched batches to a follower's log whose last leader epoch is `last`. A repair has to guess the epoch of lost
+/// batches if no checkpoint has it, and recovery would take an epoch that decreases for damage.
+pub fn raise_guessed_epochs(batches: Bytes, last: LeaderEpoch) -> Bytes {
+    let is_too_low =
+        |header: &BatchHeader| header.leader_epoch < last && (header.is_placeholder() || is_restored_marker(header));
+    let low: Vec<_> = model::batches(&batches).map_while(|batch| Some(batch.ok()?.0).filter(is_too_low)).collect();
+    if low.is_empty() {
+        return batches;
+    }
+    let (mut raised, mut position) = (BytesMut::from(batches), 0);
+    for header in low {
+        patch_batch(&mut raised[position..], header.base_offset, last);
+        position += header.size;
+    }
+    raised.freeze()
 }
 
 /// The intact batches that recovery is about to cut with a torn write. Damage that follows a power loss can look like
@@ -135,23 +171,28 @@ impl<D: Disk> Survey<D> {
     /// # Errors
     /// Disk errors.
     pub fn of(disk: &D, directory: &str, end_min: Offset, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
-        let mut survey = Survey::of_batches(disk, directory, end_min, bad_sectors)?;
+        let mut survey = Survey::unread(disk, directory, bad_sectors)?;
+        survey.read_all(end_min)?;
         survey.settle_transactions(None)?;
         Ok(survey)
     }
 
-    /// The same for a running broker. `closed` are the end and the producer state of the log, if it was open.
+    /// The same for a running broker. `closed` is the state of the log, if it was open.
     ///
     /// # Errors
     /// Disk errors.
     pub fn with_state(
         disk: &D,
         directory: &str,
-        closed: Option<(Offset, Producers)>,
+        closed: Option<LogState>,
         planted: Planted,
     ) -> Result<Survey<D>, StorageError> {
-        let end_min = closed.as_ref().map_or(Offset::ZERO, |(end, _)| *end);
-        let mut survey = Survey::of_batches(disk, directory, end_min, BadSectors::Fail)?;
+        let mut survey = Survey::unread(disk, directory, BadSectors::Fail)?;
+        let closed = closed.map(|LogState { end, producers, epochs }| {
+            (survey.extent.epochs, survey.extent.has_all_epochs) = (Some(epochs), true);
+            (end, producers)
+        });
+        survey.read_all(closed.as_ref().map_or(Offset::ZERO, |(end, _)| *end))?;
         if !model::planted!(planted, "lost-marker-commits",
             missing: "A repair restores a lost transaction marker, or gives up the records that it would have ended.",
             had: "Trial's broker", breaks: "read_committed consumers get aborted records")
@@ -161,23 +202,16 @@ impl<D: Disk> Survey<D> {
         Ok(survey)
     }
 
-    fn of_batches(
-        disk: &D,
-        directory: &str,
-        end_min: Offset,
-        bad_sectors: BadSectors,
-    ) -> Result<Survey<D>, StorageError> {
-        let mut survey = Survey::unread(disk, directory, bad_sectors)?;
-        survey.extent.end_min = survey.extent.end_min.max(end_min);
-        survey.read_from(Offset::ZERO, 0, Offset::ZERO)?;
-        Ok(survey)
+    fn read_all(&mut self, end_min: Offset) -> Result<(), StorageError> {
+        self.extent.end_min = self.extent.end_min.max(end_min);
+        self.read_from(Offset::ZERO, 0, Offset::ZERO)
     }
 
     fn unread(disk: &D, directory: &str, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
         let (extent, disk, directory) =
             (Extent::read(disk, directory, bad_sectors)?, disk.clone(), directory.to_owned());
-        let (spans, tail, markers, undecided) = Default::default();
-        Ok(Survey { disk, directory, bad_sectors, extent, spans, torn_segment: None, tail, markers, undecided })
+        let (spans, torn_segment, tail, markers, undecided, lost_epochs) = Default::default();
+        Ok(Survey { disk, directory, bad_sectors, extent, spans, torn_segment, tail, markers, undecided, lost_epochs })
     }
 
     pub fn losses(&self) -> Vec<Loss> {
@@ -266,8 +300,9 @@ impl<D: Disk> Survey<D> {
             point.position = self.repair_segment(base).await?;
         }
         let spans = self.spans.iter().filter(|span| !span.offsets.is_empty());
-        let epochs =
-            Epochs::from_entries(spans.map(|span| EpochStart { epoch: span.epoch, start: span.offsets.start }));
+        let mut starts = self.lost_epochs.clone();
+        starts.extend(spans.map(|span| (span.offsets.start, span.epoch)));
+        let epochs = Epochs::from_entries(starts.into_iter().map(|(start, epoch)| EpochStart { epoch, start }));
         let checkpoints = [
             (log_start::FILE_NAME, log_start::to_text(extent.start)),
             (epoch_checkpoint::FILE_NAME, epoch_checkpoint::to_text(&epochs)),
@@ -321,16 +356,19 @@ impl<D: Disk> Survey<D> {
 
     /// The batch that stands for the lost offsets of `span` from `base` on, and its end.
     fn replacement(&self, span: &Span, base: Offset) -> (Offset, Vec<u8>) {
+        let epoch =
+            self.lost_epochs.range(span.offsets.start..=base).next_back().map_or(span.epoch, |(_, epoch)| *epoch);
+        let epoch_end = self.lost_epochs.range(base.plus(1)..).next().map_or(span.offsets.end, |(start, _)| *start);
         let end = match self.markers.range(base..span.offsets.end).next() {
             Some((&offset, marker)) if offset == base => {
                 let mut batch = marker.encode(RESTORED_MARKER_TIME);
-                patch_batch(&mut batch, base, span.epoch);
+                patch_batch(&mut batch, base, epoch);
                 return (base.plus(1), batch);
             }
             next => next.map_or(span.offsets.end, |(&offset, _)| offset),
         };
-        let end = end.min(Offset(base.0.saturating_add(i32::MAX.into())));
-        (end, Placeholder { base, end, epoch: span.epoch, latest: span.latest }.encode())
+        let end = end.min(epoch_end).min(Offset(base.0.saturating_add(i32::MAX.into())));
+        (end, Placeholder { base, end, epoch, latest: span.latest }.encode())
     }
 
     /// True if the whole segment lies below the recovery point.

@@ -1,8 +1,9 @@
 //! Divides the segments of a log into intact batches, lost ones and a torn tail.
 
 use host::{Disk, File};
-use model::{BatchHeader, LeaderEpoch, Offset, Timestamp};
+use model::{BatchHeader, EpochStart, Epochs, LeaderEpoch, Offset, Timestamp};
 
+use super::misplaced::Misplaced;
 use super::reader::Reader;
 use super::{Span, Survey};
 use crate::StorageError;
@@ -51,14 +52,17 @@ impl<D: Disk> Survey<D> {
     ) -> Result<(), StorageError> {
         let (mut position, mut expected) = (part.position, part.offset);
         let end = part.next_segment.unwrap_or(Offset(i64::MAX));
+        let mut misplaced = None;
         while expected < end {
             let gap = |header: &BatchHeader| header.base_offset.0.saturating_sub(expected.0);
             let is_within =
                 |header: &BatchHeader| header.base_offset.0.saturating_add(header.last_offset_delta.into()) < end.0;
             let found = match reader.batch(position, |header| gap(header) == 0 && is_within(header))? {
                 Some(header) => Some((position, header)),
-                None => reader
-                    .search(position, |header| (1..GAP_OFFSETS_MAX).contains(&gap(header)) && is_within(header))?,
+                None => {
+                    let fits = |header: &BatchHeader| (1..GAP_OFFSETS_MAX).contains(&gap(header)) && is_within(header);
+                    search_in_order(reader, position, fits, &mut misplaced)?
+                }
             };
             let Some((at, header)) = found else { break };
             (position, expected) = (at + header.size as u64, header.end_offset());
@@ -98,6 +102,12 @@ impl<D: Disk> Survey<D> {
                 let epoch = self.checkpointed_epoch(offset).max(before.map(|span| span.epoch)).unwrap_or_default();
                 let epoch = epoch.max(self.claimed_epoch(segment, position, after)?.unwrap_or(epoch));
                 let epoch = after.map_or(epoch, |span| span.epoch.min(epoch));
+                let fits = |entry: &&EpochStart| {
+                    (offset < entry.start && entry.start < end)
+                        && (epoch < entry.epoch && after.is_none_or(|span| entry.epoch <= span.epoch))
+                };
+                let begun = self.extent.epochs.iter().flat_map(Epochs::entries).filter(fits);
+                self.lost_epochs.extend(begun.map(|entry| (entry.start, entry.epoch)));
                 let latest = before.or(after).map_or(Timestamp(-1), |span| span.latest);
                 self.spans.push(Span { segment, bytes, offsets: offset..end, epoch, latest, batches: 0 });
             }
@@ -116,9 +126,8 @@ impl<D: Disk> Survey<D> {
         position: u64,
         after: Option<&Span>,
     ) -> Result<Option<LeaderEpoch>, StorageError> {
-        if self.extent.epochs.is_some()
-            && self.extent.recovery_point.is_some_and(|point| position < point.synced_bytes(segment))
-        {
+        let is_checkpointed = self.extent.recovery_point.is_some_and(|point| position < point.synced_bytes(segment));
+        if self.extent.epochs.is_some() && (is_checkpointed || self.extent.has_all_epochs) {
             return Ok(None);
         }
         let most = after.map(|span| span.epoch).or(self.extent.marker.map(|marker| marker.epoch));
@@ -132,6 +141,26 @@ impl<D: Disk> Survey<D> {
     fn checkpointed_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.extent.epochs.as_ref()?.epoch_at(offset)
     }
+}
+
+/// The first batch after a damaged one that `fits` and is not misplaced. The first search of a segment sets `misplaced`.
+fn search_in_order(
+    reader: &mut Reader<impl File>,
+    mut damaged: u64,
+    fits: impl Fn(&BatchHeader) -> bool,
+    misplaced: &mut Option<Misplaced>,
+) -> Result<Option<(u64, BatchHeader)>, StorageError> {
+    while let Some(found @ (position, _)) = reader.search(damaged, &fits)? {
+        if misplaced.is_none() {
+            *misplaced = Some(Misplaced::find(reader, found, &fits)?);
+        }
+        let Some(end) = misplaced.as_ref().and_then(|misplaced| misplaced.end_at(position)) else {
+            return Ok(Some(found));
+        };
+        model::reached!("a repair passed over a misplaced batch");
+        damaged = end - 1;
+    }
+    Ok(None)
 }
 
 /// A leader epoch has no checksum. If it decreases, this batch is damaged, or the previous one stands out and is.

@@ -261,7 +261,7 @@ fn a_repair_never_commits_the_transaction_of_a_lost_marker() {
         let mut log = try_open(&disk, config).unwrap().0;
         log.append(&everything(&three_transactions(&MemoryDisk::default()))).unwrap();
         sync(&mut log);
-        let (state, path) = ((log.end(), log.producers().clone()), format!("{DIRECTORY}/{:020}.log", 0));
+        let (state, path) = (log.state_for_repair(), format!("{DIRECTORY}/{:020}.log", 0));
         drop(log);
         let mut bytes = disk.content(&path);
         let sizes: Vec<usize> = batches(&bytes).map(|batch| batch.unwrap().0.size).collect();

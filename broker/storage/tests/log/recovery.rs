@@ -1,8 +1,8 @@
 //! Recovery cuts a torn tail, and nothing else.
 
 use futures_util::FutureExt;
-use model::{Bug, Offset, Planted, ProducerId};
-use storage::repair::{BadSectors, Survey, TornTail};
+use model::{Bug, LeaderEpoch, Offset, Planted, ProducerId};
+use storage::repair::{BadSectors, Survey, TornTail, raise_guessed_epochs};
 use storage::{Log, LogConfig, StorageError};
 
 use crate::batch::{NO_PRODUCER, Recipe, batch, batch_of};
@@ -413,6 +413,78 @@ fn a_placeholder_keeps_the_epoch_that_its_batch_began() {
         let all = everything(&try_open(&disk, large()).unwrap().0);
         assert_eq!(model::batches(&all).map(|one| one.unwrap().0.leader_epoch.0).collect::<Vec<_>>(), epochs);
     }
+}
+
+#[test]
+fn a_misdirected_write_costs_only_the_batches_that_it_overwrote_or_missed() {
+    let batches: Vec<Vec<u8>> = (0..12).map(|at| batch(2 * at, 1, 2, 10)).collect();
+    let size = batches[0].len();
+    let places = (0..12).flat_map(|from| (0..11).map(move |to| (from, to)));
+    // Next to its own place, a batch is as much in order as the one that it would displace.
+    for (from, to) in places.filter(|&(from, to): &(usize, usize)| 4 <= from.abs_diff(to)) {
+        let disk = MemoryDisk::default();
+        try_open(&disk, large()).unwrap().0.append(&batches.concat()).unwrap();
+        close(&disk);
+        let mut bytes = batches.concat();
+        bytes[from * size..][..size].fill(0);
+        bytes[to * size + 20..][..size].copy_from_slice(&batches[from]);
+        disk.overwrite(FIRST_SEGMENT, bytes);
+        let kept = (0..12).filter(|at| ![from, to, to + 1].contains(at)).flat_map(|at| batches[at].clone());
+        assert!(repaired(&disk) == Ok((Offset(24), kept.collect())), "batch {from} was written over batch {to}");
+    }
+}
+
+/// The first offset and the leader epoch of each batch.
+fn epochs_of(bytes: &[u8]) -> Vec<(i64, i32)> {
+    model::batches(bytes)
+        .map(|one| one.unwrap().0)
+        .map(|header| (header.base_offset.0, header.leader_epoch.0))
+        .collect()
+}
+
+#[test]
+fn placeholders_keep_the_epochs_that_began_in_lost_batches() {
+    // The epochs come from the checkpoint, or from the open log.
+    for is_closed in [true, false] {
+        let disk = MemoryDisk::default();
+        let (mut log, _) = try_open(&disk, large()).unwrap();
+        for (offset, epoch) in (0..).zip([1, 1, 2, 2, 4, 4]) {
+            log.append(&batch(offset, epoch, 1, 10)).unwrap();
+        }
+        sync(&mut log);
+        let state = (!is_closed).then(|| log.state_for_repair());
+        drop(log);
+        if is_closed {
+            close(&disk);
+        }
+        let (mut bytes, size) = (disk.content(FIRST_SEGMENT), batch(0, 1, 1, 10).len());
+        bytes[size..5 * size].fill(0);
+        disk.overwrite(FIRST_SEGMENT, bytes);
+        let survey = Survey::with_state(&disk, DIRECTORY, state, large().planted).unwrap();
+        survey.repair().now_or_never().unwrap().unwrap();
+        let log = try_open(&disk, large()).unwrap().0;
+        assert_eq!(epochs_of(&everything(&log)), [(0, 1), (1, 1), (2, 2), (4, 4), (5, 4)]);
+        assert_eq!(log.epochs().end_of(LeaderEpoch(2), log.end()), Some((LeaderEpoch(2), Offset(4))));
+    }
+}
+
+#[test]
+fn a_follower_appends_no_placeholder_with_an_earlier_epoch_than_its_own() {
+    let disk = MemoryDisk::default();
+    let (mut log, _) = try_open(&disk, large()).unwrap();
+    for (offset, epoch) in (0..).zip([1, 1, 3, 3, 3]) {
+        log.append(&batch(offset, epoch, 1, 10)).unwrap();
+    }
+    sync(&mut log);
+    let (mut bytes, size) = (disk.content(FIRST_SEGMENT), batch(0, 1, 1, 10).len());
+    bytes[size..4 * size].fill(0);
+    disk.overwrite(FIRST_SEGMENT, bytes);
+    repaired(&disk).unwrap();
+    // The follower has the offsets up to 3.
+    let fetched = try_open(&disk, large()).unwrap().0.read(Offset(3), Offset(5), 1 << 20).unwrap();
+    let fetched = storage::fit_to_end(fetched, Offset(3));
+    assert_eq!(epochs_of(&fetched), [(3, 1), (4, 3)], "nothing told the repair where epoch 3 began");
+    assert_eq!(epochs_of(&raise_guessed_epochs(fetched, LeaderEpoch(3))), [(3, 3), (4, 3)]);
 }
 
 #[test]

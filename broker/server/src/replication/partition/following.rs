@@ -66,6 +66,8 @@ impl<H: Host> Partition<H> {
         }
         if !fetched.records.is_empty() {
             let records = storage::fit_to_end(fetched.records.clone(), state.log.end());
+            let last_epoch = state.log.epochs().last().unwrap_or(LeaderEpoch::NONE);
+            let records = storage::repair::raise_guessed_epochs(records, last_epoch);
             self.append(&mut state, &records)?;
             self.traffic.replication_bytes_in.add(records.len() as u64);
             if self.host.planted().has(Bug::FollowersIgnoreProducers) {

@@ -34,6 +34,10 @@ pub(crate) enum ResetStepDone {
 }
 
 impl<H: Host> Partition<H> {
+    pub(crate) fn state_for_repair(&self) -> storage::repair::LogState {
+        self.lock().log.state_for_repair()
+    }
+
     /// Starts a reset, unless the log start offset is already changing. The leader's next response then triggers it
     /// again.
     pub(super) fn begin_reset(&self, state: &mut State<H>, to: Offset) {
