@@ -176,8 +176,9 @@ excuses! {
         Quota = "quota", covers: "the delay of reads while the quota is set";
         /// A producer retried a record for longer than `producer.id.expiration.ms`, and a replica forgot a producer
         /// meanwhile. Or it retried its first batch after that was deleted, at a replica that had reset its log
-        /// since.
-        ExpiredProducer = "expired-producer", covers: "one more copy of that record for each retry";
+        /// since. Or a leader expired a producer, and then got a marker for it.
+        ExpiredProducer = "expired-producer",
+            covers: "one more copy of that record for each retry; after the marker, that the leader expects sequence 0";
         /// `trial serve` keeps no traffic after it has resumed from its disks, without a trace, or past its limits.
         UnrecordedTraffic = "unrecorded-traffic",
             covers: "the client history of a topic that an external client writes to in such a session";

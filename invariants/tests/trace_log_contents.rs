@@ -1,7 +1,8 @@
 //! The trace invariants about retention, compaction and producer state, each on a legal and an illegal trace.
 
-use crate::trace_builder::{P, TraceBuilder};
+use crate::trace_builder::{P, TraceBuilder, outcome};
 use evidence::{Harm, What};
+use invariants::Outcome;
 use model::{Event, LeaderEpoch, LogStartReason, Offset, ProducerId, Timestamp};
 
 #[test]
@@ -207,6 +208,16 @@ fn producer_state_must_equal_its_rebuild_from_the_log() {
     acked().questions(2, 4).refuses(2).keeps();
     acked().questions(2, 2).refuses(2).breaks(INVARIANT);
     acked().questions(2, 2).keeps();
+    // Only the node that has expired the producer since may have lost its sequence, and then it expects zero.
+    let expires =
+        |builder: TraceBuilder, n| builder.says(n, Event::ProducerForgotten { partition: P, producer: ProducerId(7) });
+    let excused = expires(acked(), 1).questions(1, 0).refuses(1).keeps();
+    assert_eq!(outcome(&excused, INVARIANT), Outcome::Allowed);
+    expires(acked(), 1).questions(1, 2).refuses(1).breaks(INVARIANT);
+    expires(acked(), 2).questions(1, 0).refuses(1).breaks(INVARIANT);
+    let rewritten =
+        expires(acked(), 1).appends(1, 1, 4, 12).numbers(1, 4, 4).syncs(1, 6).appends(2, 1, 4, 12).syncs(2, 6);
+    rewritten.commits(1, 1, 6).acks(1, 1, 4, -1).questions(1, 0).refuses(1).breaks(INVARIANT);
     acked().questions(2, 2).crashes(2).questions(2, 4).refuses(2).keeps();
     acked().hurts(2, Harm::Lost, "orders-0").questions(2, 2).refuses(2).keeps();
     // By the time of the answer more may be acknowledged, of the same leader.

@@ -10,14 +10,16 @@
 //! (`truncateFullyAndStartAt`). The next marker of a producer is then the first that it knows of that producer.
 //!
 //! Also violated if a leader rejects a batch for a sequence gap although the batches in the gap were acknowledged. A
-//! deposed leader's state is stale, so it must not reject on that basis.
+//! deposed leader's state is stale, so it must not reject on that basis. A leader that has expired the producer
+//! since may: a marker then gives the producer a state without a sequence, as in Kafka (`ProducerAppendInfo`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Excuse, Harm, OperatorStep, What};
 use model::remote::RemoteEvent;
 use model::{
-    Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, ProducerSummary, Producers, Timestamp,
+    Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, ProducerSummary, Producers, Time,
+    Timestamp,
 };
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -28,8 +30,8 @@ pub(crate) struct ProducerStateIsItsRebuild {
     logs: BTreeMap<(PartitionId, NodeId), Log>,
     /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
     acknowledged: BTreeMap<(PartitionId, ProducerId, i16), Acknowledged>,
-    /// By pending sequence check: the sequence that the leader expects, and the last one acknowledged by then.
-    questions: BTreeMap<(PartitionId, NodeId, u64), (i32, Acknowledged)>,
+    /// By pending sequence check: the producer, the sequence that the leader expects, and the last one acknowledged by then.
+    questions: BTreeMap<(PartitionId, NodeId, u64), (ProducerId, i32, Acknowledged)>,
     /// The logs on each node's disk when the operator last saved it.
     saved: BTreeMap<(PartitionId, NodeId), Log>,
     /// The producers behind the digest that is about to be reported.
@@ -78,6 +80,8 @@ struct Log {
     /// favour of later, now truncated ones, and the first marker of a producer in `maybe_forgotten`.
     faded: BTreeSet<Offset>,
     has_forgotten: bool,
+    /// When each producer last expired, and where the log ended then.
+    expired: BTreeMap<ProducerId, (Time, Offset)>,
     /// Part of the log predates the trace, a power loss may have undone a truncation, or an untraced replay may have
     /// restored an expired producer.
     is_in_doubt: bool,
@@ -143,7 +147,8 @@ impl Log {
         }
     }
 
-    fn forgets(&mut self, producer: ProducerId) {
+    fn forgets(&mut self, producer: ProducerId, at: Time, end: Offset) {
+        self.expired.insert(producer, (at, end));
         self.batches.retain(|(written, _, _)| written.producer() != producer);
         self.epochs.remove(&producer);
         self.epochs_below.remove(&producer);
@@ -268,15 +273,19 @@ impl Invariant for ProducerStateIsItsRebuild {
                 // Ids are reused after a restart.
                 self.questions.remove(&(partition, node, question));
                 if let Some(&last) = known {
-                    self.questions.insert((partition, node, question), (expected, last));
+                    self.questions.insert((partition, node, question), (producer, expected, last));
                 }
             }
             Event::SequenceRefused { partition, question } => {
-                let Some((expected, (last, base))) = self.questions.remove(&(partition, node, question)) else {
+                let Some((producer, expected, (last, base))) = self.questions.remove(&(partition, node, question))
+                else {
                     return Ok(());
                 };
                 self.judged += 1;
+                let expired = self.log(partition, node).expired.get(&producer);
+                let expired_at = expired.filter(|(_, end)| expected == 0 && base < *end).map(|(at, _)| *at);
                 if !comes_before(last, expected)
+                    && !before.excuses_since(Excuse::ExpiredProducer, Some(node), Some(partition), expired_at)
                     && !before.excuses(Excuse::DamagedLog, node, partition)
                     && !before.excuses_loss_after(node, partition, base)
                 {
@@ -287,7 +296,10 @@ impl Invariant for ProducerStateIsItsRebuild {
                     ));
                 }
             }
-            Event::ProducerForgotten { partition, producer } => self.log(partition, node).forgets(producer),
+            Event::ProducerForgotten { partition, producer } => {
+                let end = before.replica(partition, node).map_or(Offset::ZERO, |replica| replica.end);
+                self.log(partition, node).forgets(producer, entry.time, end);
+            }
             Event::Truncated { partition, to, .. } => {
                 self.log(partition, node).ends_at(to, |base| is_faded(before, partition, node, base));
             }
