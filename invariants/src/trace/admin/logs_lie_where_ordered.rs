@@ -3,7 +3,8 @@
 //! Compares the disks at the end, after healing, with confirmed admin requests. Violated if (a) an assigned broker has
 //! no log; (b) a broker has a log that is not assigned to it, or whose topic was deleted; (c) a requested partition is
 //! on fewer brokers than its replication factor; (d) a removed replica's files outlast `file.delete.delay.ms`
-//! plus [`SLACK`]. Not checked if several requests may have been last, or one got no response.
+//! plus [`SLACK`]. That delay begins with a rename, which waits for a stalled disk. Not checked if several requests
+//! may have been last, or one got no response.
 //!
 //! Not checked for a replica whose disk failed or filled up, or whose log was lost. Nor for a topic deleted while the
 //! broker was down: if it was the last topic, the broker cannot tell deletion from lost metadata.
@@ -146,7 +147,8 @@ impl Invariant for LogsLieWhereOrdered {
                 world.orders.setting(&left.name, "file.delete.delay.ms").filter(|(_, since)| *since <= given_up);
             let delay = setting.into_iter().flat_map(|(delays, _)| delays).filter_map(|delay| delay.parse().ok()).max();
             let Some(delay) = delay.map(Duration::from_millis) else { continue };
-            if delay + SLACK < world.now.since(given_up) && world.runs_since(left.node, given_up) {
+            let renamed = given_up.max(world.faults.disk_resumed_at(left.node).unwrap_or(given_up));
+            if delay + SLACK < world.now.since(renamed) && world.runs_since(left.node, given_up) {
                 let why = format!(
                     "{}/{}: {} removed its replica {} s ago, but the files still exist",
                     left.name,

@@ -19,6 +19,8 @@ pub(crate) struct Faults {
     damaged_disks: BTreeMap<NodeId, Time>,
     /// The nodes whose clocks each fault has changed, and for which time.
     clocks: BTreeMap<(u32, NodeId), Range<Time>>,
+    /// When a fault that can delay calls to a node's disk last ended.
+    disks_resumed: BTreeMap<NodeId, Time>,
     /// Servers that are stopped or paused.
     down: BTreeSet<NodeId>,
     /// When a server last stopped or started, or a fault that can hold servers up began or ended.
@@ -49,6 +51,10 @@ impl Faults {
 
     pub(crate) fn wrong_clocks(&self) -> Vec<Range<Time>> {
         self.clocks.values().cloned().collect()
+    }
+
+    pub(crate) fn disk_resumed_at(&self, node: NodeId) -> Option<Time> {
+        self.disks_resumed.get(&node).copied()
     }
 
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
@@ -84,7 +90,13 @@ impl World {
                     .iter_mut()
                     .filter(|((of, _), _)| *of == id)
                     .for_each(|(_, period)| period.end = entry.time);
-                faults.active.remove(&id).is_some()
+                let ended = faults.active.remove(&id);
+                let is_of_disk =
+                    |(effect, _): &&(Effect, NodeId)| matches!(effect, Effect::Disk | Effect::FrozenMetadata);
+                faults
+                    .disks_resumed
+                    .extend(ended.iter().flatten().filter(is_of_disk).map(|(_, node)| (*node, entry.time)));
+                ended.is_some()
             }
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
                 is_server && faults.down.insert(node)
