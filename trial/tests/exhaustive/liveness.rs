@@ -5,7 +5,7 @@ use std::time::Duration;
 use evidence::Action;
 use invariants::Outcome;
 use runner::Runner;
-use scenarios::{Spec, catalogue};
+use scenarios::{Reach, Spec, catalogue};
 
 #[test]
 fn a_broker_that_never_returns_does_not_block_recovery_from_a_full_outage() {
@@ -39,4 +39,56 @@ fn a_member_gets_its_offsets_without_waiting_for_the_fetches_of_idle_followers()
     }
     // The first run also waits for the internal topic.
     assert!(3 <= waits.len() && waits[1..].iter().all(|wait| *wait < Duration::from_millis(500)), "{waits:?}");
+}
+
+#[test]
+fn producers_leave_a_controller_whose_metadata_disk_is_frozen() {
+    let producer = |partition| format!("{{ topic = 'orders', partition = {partition}, acks = '1', rate = '10/s' }}");
+    let text = format!(
+        "title = 'The metadata disk of the active controller freezes'
+        teaches = 'Its broker is fenced and cannot learn that, so it stops serving its other disk too.'
+        cluster = {{ log_dirs = 2, duration = '50s' }}
+        topics = [{{ name = 'orders', partitions = 6 }}]
+        producers = [{}]
+        faults = [{{ at = '3s', frozen_disk = {{ of = 'controller', log_dir = '1' }}, for = '45s' }}]",
+        (0..6).map(producer).collect::<Vec<_>>().join(", ")
+    );
+    let finished = Runner::new(&Spec::parse("frozen.toml", &text).unwrap()).run(1);
+    assert!(finished.is_as_expected(), "{:?}", finished.reasons());
+    // With acks=1, the broker may lose what it acknowledges until its session has expired.
+    let lost = finished.records().gone.len();
+    assert!(lost < 120, "{lost} records are lost");
+}
+
+#[test]
+fn followers_stay_in_sync_when_the_disk_of_their_leader_thaws() {
+    let text = r#"
+        title = "A leader's disk freezes for longer than replica.lag.time.max.ms"
+        teaches = "The followers do not lag because the leader refuses their fetches."
+        cluster = { controllers = 1, log_dirs = 2, config = { "replica.lag.time.max.ms" = 4000 } }
+        topics = [{ name = "orders" }]
+        producers = [{ topic = "orders", rate = "20/s", for = "20s" }]
+        faults = [{ at = "2s", frozen_disk = { of = "leader of orders/0", log_dir = "of orders/0" }, for = "12s" }]
+        expect = { reach = ["a log directory was stalled"] }
+    "#;
+    for seed in 1..=4 {
+        let finished = Runner::new(&Spec::parse("thaw.toml", text).unwrap()).run(seed);
+        assert!(finished.is_as_expected(), "seed {seed}: {:?}", finished.reasons());
+        assert!(!finished.run.reached.contains(&Reach::InSyncSetShrank), "seed {seed}");
+    }
+}
+
+#[test]
+fn the_deletion_delay_of_a_topic_begins_when_its_disk_thaws() {
+    let text = r#"
+        title = "A topic is deleted while its disk is frozen"
+        teaches = "Its files stay for file.delete.delay.ms after the freeze."
+        cluster = { log_dirs = 2, duration = "70s" }
+        topics = [{ name = "orders" }, { name = "drafts" }]
+        producers = [{ topic = "orders", rate = "2/s" }]
+        faults = [{ at = "3s", frozen_disk = { of = "broker 1", log_dir = "of drafts/0" }, for = "15s" }]
+        changes = [{ at = "7s", delete_topic = "drafts" }]
+    "#;
+    let finished = Runner::new(&Spec::parse("deleted.toml", text).unwrap()).run(1);
+    assert!(finished.is_as_expected(), "{:?}", finished.reasons());
 }

@@ -63,6 +63,12 @@ impl Lag {
 }
 
 impl Replica {
+    /// The leader has refused fetches until now, so its followers get a full `replica.lag.time.max.ms` to catch up.
+    pub fn restart_lag(&mut self, now: Time, log_end: Offset) {
+        let Some(leader) = self.leader_state() else { return };
+        leader.followers.values_mut().for_each(|progress| progress.lag = Lag::new(now, log_end));
+    }
+
     /// True while an in-sync follower has a backlog that could take it out of the set. Producers should wait.
     pub fn is_too_far_ahead(&self, now: Time) -> bool {
         let Role::Leader(leader) = &self.role else { return false };

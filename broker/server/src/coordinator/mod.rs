@@ -19,10 +19,12 @@ pub(crate) mod transaction;
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::Config;
-use host::Host;
+use host::{Host, timeout};
 use model::PartitionId;
 use parking_lot::Mutex;
 use roles::controller::Image;
@@ -39,6 +41,9 @@ pub(crate) use self::role::{InternalTopic, Kind};
 use self::shard::{Outcome, Precondition, Shard};
 use crate::cluster::Cluster;
 use crate::replication::ReplicaManager;
+
+/// How often a request to all shards checks whether it waits for one whose disk is stalled.
+const STALL_POLL: Duration = Duration::from_millis(500);
 
 macro_rules! register {
     ($($role:ty),+) => {
@@ -134,11 +139,14 @@ impl<H: Host> Coordinators<H> {
         request: R::Request,
         precondition: Option<Precondition>,
     ) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
+        let is_stalled = partition.is_some_and(|partition| self.replicas.is_replica_stalled(partition));
         let shards = self.shards::<R>().map(|shards| shards.0.lock());
         let shard = shards.as_ref().zip(partition).and_then(|(shards, partition)| shards.get(&partition));
         let (leadership, needs_confirmation) =
             (partition.zip(shard.map(Shard::epoch)), R::needs_confirmation(&request));
-        let queued = shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| shard.send(request, precondition));
+        let queued = shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| {
+            if is_stalled { Err(CoordinatorError::Unavailable) } else { shard.send(request, precondition) }
+        });
         let replicas = self.replicas.clone();
         async move {
             let outcome = outcome::<R>(queued).await;
@@ -156,17 +164,16 @@ impl<H: Host> Coordinators<H> {
         }
     }
 
-    /// Queues a request for every shard of one kind on this broker.
+    /// Queues a request for every shard of one kind on this broker. One whose disk is stalled is unavailable.
     pub(crate) fn send_to_all<R: Role<Request: Clone>>(
         &self,
         request: &R::Request,
     ) -> Vec<impl Future<Output = Outcome<R>> + Send + use<H, R>> {
         let shards = self.shards::<R>().map(|shards| shards.0.lock());
-        shards
-            .iter()
-            .flat_map(|shards| shards.values())
-            .map(|shard| outcome::<R>(shard.send(request.clone(), None)))
-            .collect()
+        let send = |(&partition, shard): (&PartitionId, &Shard<R>)| {
+            outcome_unless_stalled::<H, R>(self.replicas.clone(), partition, shard.send(request.clone(), None))
+        };
+        shards.iter().flat_map(|shards| shards.iter()).map(send).collect()
     }
 
     fn shards<R: Role>(&self) -> Option<&Shards<R>> {
@@ -178,6 +185,21 @@ impl<H: Host> Coordinators<H> {
 /// If the shard stops before it responds, the client must find the next coordinator.
 async fn outcome<R: Role>(queued: Result<oneshot::Receiver<Outcome<R>>, CoordinatorError<R::Error>>) -> Outcome<R> {
     queued?.await.unwrap_or(Err(CoordinatorError::NotCoordinator))
+}
+
+async fn outcome_unless_stalled<H: Host, R: Role>(
+    replicas: Arc<ReplicaManager<H>>,
+    partition: PartitionId,
+    queued: Result<oneshot::Receiver<Outcome<R>>, CoordinatorError<R::Error>>,
+) -> Outcome<R> {
+    let mut outcome = pin!(outcome::<R>(queued));
+    loop {
+        match timeout(&replicas.host, STALL_POLL, &mut outcome).await {
+            Ok(outcome) => return outcome,
+            Err(_) if replicas.is_replica_stalled(partition) => return Err(CoordinatorError::Unavailable),
+            Err(_) => {}
+        }
+    }
 }
 
 /// The shards of one kind.

@@ -141,6 +141,9 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
     if replicas.are_all_stalled() {
         return Err("the disks of all log directories are stalled".into());
     }
+    if replicas.has_stale_metadata() {
+        return Err("the disk of the metadata log is stalled, and this broker may be fenced".into());
+    }
     if let Some(space) = replicas.free_space.iter().find(|space| space.is_full()) {
         return Err(format!(
             "the disk of {} is full; writes to it are rejected until space is freed",

@@ -34,7 +34,7 @@ pub(super) async fn collect<H: Host>(services: &Services<H>) -> GroupOffsets {
         match base(response) {
             Ok(Answer::Readers(readers)) => groups.extend(readers),
             Ok(Answer::Listed(all)) => listed.extend(all.into_iter().filter(|group| group.kind == Kind::Share)),
-            // It is not the coordinator any more, or not yet.
+            // It is not the coordinator any more, or not yet, or its disk is stalled.
             _ => {}
         }
     }

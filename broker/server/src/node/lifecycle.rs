@@ -178,6 +178,9 @@ async fn send_heartbeats<H: Host>(
                         BrokerState::Serving
                     };
                     broker_state.send_replace(now);
+                    if !response.is_fenced {
+                        replicas.confirm_session();
+                    }
                     let is_settled = now == BrokerState::Serving && !wants_to_stop;
                     interval =
                         if is_settled { replicas.config.broker_heartbeat_interval } else { FAST_HEARTBEAT_INTERVAL };

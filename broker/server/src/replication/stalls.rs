@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use host::{Disk, Host};
-use model::{PartitionId, TopicId};
+use model::{PartitionId, Time, TopicId};
 use parking_lot::Mutex;
 
 use super::ReplicaManager;
@@ -21,6 +21,10 @@ pub(super) struct Stalls {
     reported: Mutex<BTreeSet<usize>>,
     /// The topics that have outdated or unopened partitions, each with the directory that those wait for.
     outdated: Mutex<BTreeSet<(TopicId, usize)>>,
+    /// When a heartbeat response last said that the broker is not fenced.
+    confirmed_at: Mutex<Option<Time>>,
+    /// See [`ReplicaManager::has_stale_metadata`].
+    has_stale_metadata: AtomicBool,
 }
 
 impl Stalls {
@@ -47,15 +51,36 @@ impl<H: Host> ReplicaManager<H> {
         !online.is_empty() && online.into_iter().all(|directory| self.is_stalled(directory))
     }
 
+    /// True if the metadata log's disk is stalled and the broker's session may have expired. Other brokers may lead
+    /// its partitions by now, and it cannot learn that.
+    pub(crate) fn has_stale_metadata(&self) -> bool {
+        self.stalls.has_stale_metadata.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn confirm_session(&self) {
+        *self.stalls.confirmed_at.lock() = Some(self.host.now());
+    }
+
     /// True if requests for the partition must be refused.
     pub(super) fn is_suspended(&self, partition: &Partition<H>) -> bool {
-        self.is_stalled(partition.directory()) || partition.is_outdated.load(Ordering::Acquire)
+        self.is_stalled(partition.directory())
+            || partition.is_outdated.load(Ordering::Acquire)
+            || self.has_stale_metadata()
+    }
+
+    /// True if this broker has the replica, and its disk is stalled.
+    pub(crate) fn is_replica_stalled(&self, id: PartitionId) -> bool {
+        self.partition(id).is_some_and(|partition| self.is_stalled(partition.directory()))
     }
 
     /// False if a call of `partition` would wait for a stalled disk. At the start of a stall, this waits to find out.
     pub(crate) fn is_responsive(&self, partition: &Partition<H>) -> bool {
         let is_stalled = || self.is_stalled(partition.directory());
-        !is_stalled() && partition.wait_until_unlocked(is_stalled)
+        let is_responsive = !is_stalled() && partition.wait_until_unlocked(is_stalled);
+        if !is_responsive {
+            partition.was_stalled.store(true, Ordering::Relaxed);
+        }
+        is_responsive
     }
 
     pub(crate) fn responsive_partitions(&self) -> impl Iterator<Item = Arc<Partition<H>>> {
@@ -87,6 +112,7 @@ impl<H: Host> ReplicaManager<H> {
 
     /// Logs the start and the end of stalls, and has deferred metadata applied.
     pub(super) fn report_stalls(&self) {
+        self.check_metadata_disk();
         let mut reported = self.stalls.reported.lock();
         for number in 0..self.config.log_directories.len() {
             let (directory, is_stalled) = (self.directories.path(number), self.is_stalled(number));
@@ -102,6 +128,23 @@ impl<H: Host> ReplicaManager<H> {
         }
         if self.stalls.outdated.lock().iter().any(|(_, directory)| !reported.contains(directory)) {
             self.failed.needs_repair.notify_one();
+        }
+    }
+
+    fn check_metadata_disk(&self) {
+        let directory = self.config.metadata_directory();
+        let has_expired = |at: Time| at + self.config.broker_session_timeout <= self.host.now();
+        let is_stale = self.host.disk().is_stalled(directory)
+            && self.stalls.confirmed_at.lock().is_some_and(has_expired)
+            && 1 < self.cluster.image().brokers.len();
+        let was_stale = self.stalls.has_stale_metadata.swap(is_stale, Ordering::Relaxed);
+        if is_stale && !was_stale {
+            model::reached!("a broker lost its session while its metadata disk was stalled");
+            tracing::warn!(
+                directory,
+                "the disk of the metadata log does not respond, and this broker may be fenced; refusing requests for \
+                 all partitions until it does"
+            );
         }
     }
 }

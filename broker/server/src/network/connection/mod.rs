@@ -55,7 +55,7 @@ pub(super) enum CloseReason {
     ProduceFailed,
     #[error("idle, stalled, or replaced by a new connection")]
     Evicted,
-    #[error("all log directories are stalled")]
+    #[error("all log directories are stalled, or the metadata log is")]
     DisksStalled,
     #[error("{0}")]
     Unauthenticated(String),
@@ -187,7 +187,7 @@ pub(super) async fn serve<H: Host>(
             let accepted = accepted?;
             // Its metadata may be stalled too, and would keep sending clients to this broker.
             if [ApiKey::Metadata as i16, ApiKey::FindCoordinator as i16].contains(&accepted.header.api_key)
-                && services.replicas.are_all_stalled()
+                && (services.replicas.are_all_stalled() || services.replicas.has_stale_metadata())
             {
                 return Err(CloseReason::DisksStalled);
             }

@@ -131,6 +131,8 @@ pub(crate) struct Partition<H: Host> {
     directory: AtomicUsize,
     /// It has missed metadata while its disk was stalled.
     pub(super) is_outdated: AtomicBool,
+    /// Its disk has been stalled since the last step of its role.
+    pub(super) was_stalled: AtomicBool,
     host: H,
     flush_policy: FlushPolicy,
     background: Queues,
@@ -253,6 +255,7 @@ impl<H: Host> Partition<H> {
             id,
             directory,
             is_outdated: AtomicBool::new(false),
+            was_stalled: AtomicBool::new(false),
             host,
             flush_policy,
             background,
@@ -578,6 +581,9 @@ impl<H: Host> Partition<H> {
         let epochs = if let Input::Fetch(fetch) = &mut input { state.epochs_for_handover(fetch) } else { None };
         let log = view(&state.log, self.flush_policy);
         let log = LogView { epochs: epochs.as_ref().unwrap_or(log.epochs), ..log };
+        if self.was_stalled.swap(false, Ordering::Relaxed) {
+            state.replica.restart_lag(self.host.now(), log.end);
+        }
         state.replica.step(self.host.now(), log, input, &mut outputs);
         let mut refused = None;
         for output in outputs.drain(..) {
