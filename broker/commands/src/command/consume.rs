@@ -245,21 +245,32 @@ pub(super) async fn ends(
     config: &ConsumerConfig,
     partitions: &[TopicPartition],
 ) -> Result<BTreeMap<TopicPartition, Offset>, Failure> {
+    let known = available_ends(host, config, partitions, PATIENCE).await?;
+    if known.len() < partitions.len() { Err(no_answer()) } else { Ok(known) }
+}
+
+/// The same for those partitions whose leader reports the end within `timeout`.
+pub(super) async fn available_ends(
+    host: &RealHost,
+    config: &ConsumerConfig,
+    partitions: &[TopicPartition],
+    timeout: Duration,
+) -> Result<BTreeMap<TopicPartition, Offset>, Failure> {
     let mut consumer = Consumer::new(host.clone(), config.clone());
     consumer.assign(partitions.iter().map(|partition| (partition.clone(), Position::Latest)));
-    let deadline = host.now() + PATIENCE;
+    let deadline = host.now() + timeout;
+    let mut known = BTreeMap::new();
     loop {
-        let known: BTreeMap<_, _> = partitions
-            .iter()
-            .filter_map(|partition| Some((partition.clone(), consumer.position(partition)?)))
-            .collect();
-        if known.len() == partitions.len() {
+        for partition in partitions {
+            // A position moves on with the records that arrive while another partition is awaited.
+            if let Some(end) = consumer.position(partition) {
+                known.entry(partition.clone()).or_insert(end);
+                consumer.pause(partition);
+            }
+        }
+        if known.len() == partitions.len() || deadline <= host.now() {
             return Ok(known);
         }
-        if deadline <= host.now() {
-            return Err(no_answer());
-        }
-        // Only the positions matter; what arrives meanwhile lies beyond the end.
         consumer.poll(Duration::from_millis(20)).await.map_err(failed)?;
     }
 }

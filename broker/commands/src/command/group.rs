@@ -13,7 +13,7 @@ use model::Offset;
 use protocol::ErrorCode;
 
 use super::cluster_access::{ClusterAccess, find_topic, refused};
-use super::consume::{Begin, ends};
+use super::consume::{Begin, available_ends};
 use crate::failure::Failure;
 
 /// List, describe and delete consumer groups and share groups, and change their offsets and settings.
@@ -118,23 +118,32 @@ async fn describe(host: RealHost, config: ClientConfig, name: String) -> Result<
     let mut partitions: BTreeSet<TopicPartition> = offsets.keys().cloned().collect();
     partitions.extend(group.members.iter().flat_map(|member| member.partitions.iter().cloned()));
     let partitions: Vec<_> = partitions.into_iter().collect();
-    let ends = ends(&host, &ConsumerConfig::new(config), &partitions).await?;
+    let timeout = config.operation_timeout;
+    let ends = available_ends(&host, &ConsumerConfig::new(config), &partitions, timeout).await?;
     let mut rows = vec![["PARTITION", "COMMITTED", "LOG END", "LAG", "MEMBER"].map(str::to_owned)];
     for partition in &partitions {
         let read = offsets.get(partition).map(|read| read.offset);
-        let end = ends.get(partition).copied().unwrap_or(Offset::ZERO);
+        let end = ends.get(partition);
         let member = group.members.iter().find(|member| member.partitions.contains(partition));
         rows.push([
             partition.to_string(),
             read.map_or("-".into(), |read| read.to_string()),
-            end.to_string(),
-            read.map_or("-".into(), |read| (end.0 - read.0).max(0).to_string()),
+            end.map_or("-".into(), Offset::to_string),
+            read.zip(end).map_or("-".into(), |(read, end)| (end.0 - read.0).max(0).to_string()),
             member.map_or("-".into(), |member| format!("{} {}", member.member, member.host)),
         ]);
     }
     let assignor = if group.assignor.is_empty() { String::new() } else { format!(", {}", group.assignor) };
     let members = group.members.len();
-    super::print(&format!("{name}  {}, {members} member(s){assignor}\n{}", group.state, table(&rows)))
+    super::print(&format!("{name}  {}, {members} member(s){assignor}\n{}", group.state, table(&rows)))?;
+    match partitions.len() - ends.len() {
+        0 => Ok(()),
+        missing => Err(Failure::failed(format!(
+            "the log end and lag of {missing} partition(s) are unknown, because no leader reported them within {} s: \
+             `broker doctor` says why",
+            timeout.as_secs()
+        ))),
+    }
 }
 
 /// Numbers to the right, words to the left.

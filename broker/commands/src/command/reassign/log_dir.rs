@@ -159,12 +159,27 @@ async fn request(
     }
 }
 
-/// The moves on all brokers that respond.
+/// The moves on all brokers. Warns of the brokers and directories that do not report theirs.
 pub(super) async fn moves(admin: &Admin<RealHost>) -> Result<Vec<Move>, Failure> {
-    let mut moves = Vec::new();
+    let (moves, warnings) = find_moves(admin).await?;
+    eprint!("{warnings}");
+    Ok(moves)
+}
+
+async fn find_moves(admin: &Admin<RealHost>) -> Result<(Vec<Move>, String), Failure> {
+    let (mut moves, mut warnings) = (Vec::new(), String::new());
     for (broker, endpoint) in live_brokers(admin).await? {
-        let directories = admin.log_dirs(&endpoint).await.unwrap_or_default();
+        let directories = admin.log_dirs(&endpoint).await.unwrap_or_else(|error| {
+            warnings +=
+                &format!("warning: moves between the log directories of broker {broker} are unknown: {error}\n");
+            Vec::new()
+        });
         for to in &directories {
+            if !to.is_online {
+                let path = &to.path;
+                warnings +=
+                    &format!("warning: {path} on broker {broker} is offline or stalled; its moves are unknown\n");
+            }
             for (partition, copy) in to.logs.iter().filter(|(_, log)| log.is_future) {
                 let mut logs = directories.iter().filter_map(|from| Some((from, from.logs.get(partition)?)));
                 let Some((from, log)) = logs.find(|(_, log)| !log.is_future) else { continue };
@@ -174,7 +189,7 @@ pub(super) async fn moves(admin: &Admin<RealHost>) -> Result<Vec<Move>, Failure>
             }
         }
     }
-    Ok(moves)
+    Ok((moves, warnings))
 }
 
 /// Prints the progress of the chosen moves whenever it changes, until none is left.
@@ -185,8 +200,12 @@ pub(super) async fn wait(
 ) -> Result<(), Failure> {
     let mut printed = String::new();
     loop {
-        let percents: Vec<u64> = moves(admin).await?.into_iter().filter(&is_chosen).map(|one| one.percent).collect();
-        let Some(mean) = percents.iter().sum::<u64>().checked_div(percents.len() as u64) else { return Ok(()) };
+        let (moves, warnings) = find_moves(admin).await?;
+        let percents: Vec<u64> = moves.into_iter().filter(&is_chosen).map(|one| one.percent).collect();
+        let Some(mean) = percents.iter().sum::<u64>().checked_div(percents.len() as u64) else {
+            eprint!("{warnings}");
+            return Ok(());
+        };
         let now = format!("{} replica(s) still moving to another log directory, {mean} % copied\n", percents.len());
         if printed != now {
             print(&now)?;
