@@ -135,3 +135,37 @@ fn a_report_has_curves_for_each_system_and_warns_of_another_workload() {
         };
     }
 }
+
+#[test]
+fn reads_of_topics_with_different_sizes_are_different_workloads() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let (_node, address) = single(&format!("{path}/data"));
+    for (topic, records) in [("small", 200), ("alike", 201), ("large", 800)] {
+        printed(command(&address, &format!("topic create {topic}")));
+        printed(command(&address, &format!("bench produce {topic} --records {records} --size 100")));
+    }
+    let read = |more: &str| printed(command(&address, &format!("bench consume --rounds 1 {more}")));
+    read(&format!("small --report {path}/a"));
+    assert!(!read(&format!("alike --against {path}/a/bench.json")).contains("workloads differ"));
+    let said = read(&format!("large --against {path}/a/bench.json"));
+    assert!(said.contains("workloads differ") && said.contains("about 800 records of about 100 bytes"), "{said}");
+}
+
+#[test]
+fn records_that_the_broker_drops_with_acks_0_are_reported() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let (_node, address) = single(&format!("{path}/data"));
+    printed(command(&address, "topic create t --config max.message.bytes=500"));
+    let write = |size: u32| {
+        let load = format!("--acks 0 --records 5 --batch-bytes 1 --size {size} --rounds 1 --report {path}/a");
+        let output = command(&address, &format!("bench produce t {load}"));
+        (String::from_utf8(output.stderr).unwrap(), std::fs::read_to_string(format!("{path}/a/bench.html")).unwrap())
+    };
+    let (said, page) = write(1000);
+    assert!(said.contains("5 of 5 records did not reach the log"), "{said}");
+    assert!(page.contains("5 records that did not reach the log"));
+    let (said, page) = write(100);
+    assert!(!said.contains("did not reach") && !page.contains("did not reach"), "{said}");
+}

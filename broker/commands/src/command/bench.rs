@@ -3,6 +3,7 @@
 mod batches;
 mod consume;
 mod counted;
+mod delivery;
 mod end_to_end;
 mod latencies;
 mod produce;

@@ -40,6 +40,12 @@ impl Consume {
     }
 }
 
+/// Rounds to two significant digits, so that nearly equal topics count as the same workload.
+fn two_digits(number: u64) -> u64 {
+    let unit = 10_u64.pow(number.max(10).ilog10() - 1);
+    (number + unit / 2) / unit * unit
+}
+
 impl Load for Reading {
     fn topic(&self) -> &str {
         &self.topic
@@ -55,6 +61,12 @@ impl Load for Reading {
             "One consumer reads {records} of the topic from the beginning. After the first round they may be in the \
              brokers' page cache."
         )]
+    }
+
+    fn observed(&self, rounds: &[&Counted]) -> Option<String> {
+        let first = rounds.first()?;
+        let (records, size) = (two_digits(first.records), two_digits(first.bytes() / first.records.max(1)));
+        Some(format!("A round reads about {records} records of about {size} bytes."))
     }
 
     async fn round(

@@ -15,6 +15,8 @@ pub(super) struct Counted {
     pub(super) records: u64,
     /// Records that came first and are in no figure.
     pub(super) warmup: u64,
+    /// Records that were sent with acks=0 and did not reach the log, including those of the warm-up.
+    pub(super) missing: u64,
     pub(super) acknowledged: Latencies,
     pub(super) end_to_end: Latencies,
     /// Until the last record.
@@ -39,7 +41,7 @@ impl Counted {
         self.time.as_secs_f64().max(f64::MIN_POSITIVE)
     }
 
-    fn bytes(&self) -> u64 {
+    pub(super) fn bytes(&self) -> u64 {
         self.bytes_by_second.iter().sum()
     }
 

@@ -1,5 +1,6 @@
 //! `broker bench produce`: records of random bytes, and when each is acknowledged.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use tokio::task::coop::unconstrained;
 
 use super::batches::Batches;
 use super::counted::Counted;
+use super::delivery::LogEnds;
 use super::end_to_end::{self, MARK_BYTES};
 use super::rounds::{Load, Rounds};
 use crate::command::cluster_access::ClusterAccess;
@@ -150,12 +152,19 @@ impl Load for Writing {
         )];
         method.extend(self.partition.map(|partition| format!("It writes only to partition {partition}.")));
         if !self.rate.is_empty() {
-            method.push("Latency runs from a record's scheduled send time until its own response arrives.".into());
+            let end =
+                if self.is_unacknowledged() { "it is sent: there is no response" } else { "its own response arrives" };
+            method.push(format!("Latency runs from a record's scheduled send time until {end}."));
         }
         if self.end_to_end {
             method.push("One consumer reads the records meanwhile.".into());
         }
         method
+    }
+
+    fn observed(&self, rounds: &[&Counted]) -> Option<String> {
+        let missing: u64 = rounds.iter().map(|round| round.missing).sum();
+        (0 < missing).then(|| format!("The figures include {missing} records that did not reach the log."))
     }
 
     fn rates(&self) -> Vec<Option<u32>> {
@@ -189,13 +198,46 @@ impl Load for Writing {
         };
         // Its batches grow while they cannot be sent. Otherwise the round trip time would limit the rate.
         let producer = Producer::like_java(host.clone(), settings, u32::MAX);
+        let partitions = self.partition.map_or(0..count as i32, |only| only..only + 1);
+        let log_ends = if self.is_unacknowledged() {
+            LogEnds::now(host, config, &self.topic, partitions.clone()).await
+        } else {
+            None
+        };
+        let mut counted = self.write(rate, host, config, &producer, partitions).await?;
+        if let Some(before) = log_ends {
+            let sent = counted.warmup + counted.records;
+            counted.missing = before.missing(host, sent).await;
+            if 0 < counted.missing {
+                eprintln!(
+                    "warning: {} of {sent} records did not reach the log, and still count; --acks 1 shows why",
+                    counted.missing
+                );
+            }
+        }
+        Ok(counted)
+    }
+}
+
+impl Writing {
+    fn is_unacknowledged(&self) -> bool {
+        client::Acks::from(self.acks) == client::Acks::None
+    }
+
+    async fn write(
+        &self,
+        rate: Option<u32>,
+        host: &RealHost,
+        config: &ClientConfig,
+        producer: &Producer<RealHost>,
+        partitions: Range<i32>,
+    ) -> Result<Counted, Failure> {
         let topic: Arc<str> = self.topic.as_str().into();
         let value = random_bytes(host, self.size as usize);
-        let partitions = self.partition.map_or(0..count as i32, |only| only..only + 1);
         let (warmup, records) = match (self.seconds, rate) {
             (Some(seconds), None) => {
                 let batches = Batches::new(topic, partitions, value, self.batch_bytes as usize);
-                return unconstrained(self.measure_for(seconds, host, &producer, batches)).await;
+                return unconstrained(self.measure_for(seconds, host, producer, batches)).await;
             }
             (Some(seconds), Some(rate)) => [u64::from(seconds) * u64::from(rate); 2].into(),
             (None, _) => (self.warmup, self.records),
@@ -215,9 +257,7 @@ impl Load for Writing {
         counted.end_to_end = end_to_end;
         Ok(counted)
     }
-}
 
-impl Writing {
     fn pace(&self, unit: &str) -> String {
         let rates: Vec<String> = self.rate.iter().map(u32::to_string).collect();
         if rates.is_empty() { "as fast as possible".into() } else { format!("{} {unit}", rates.join(", ")) }

@@ -58,6 +58,9 @@ pub(super) trait Load {
     /// What a round does, in sentences. Two runs are comparable if these are equal.
     fn method(&self) -> Vec<String>;
 
+    /// A further sentence of the method, which is known only after the rounds.
+    fn observed(&self, rounds: &[&Counted]) -> Option<String>;
+
     /// The offered loads, in records per second. None stands for full speed.
     fn rates(&self) -> Vec<Option<u32>> {
         vec![None]
@@ -104,13 +107,15 @@ impl Rounds {
             let systems = clusters.iter().map(|cluster| cluster.system.clone()).collect();
             let report = Report::from(Measurements { title: load.title(), systems });
             let mut report = earlier.into_iter().fold(report, Report::beside);
-            report.workload_warnings().iter().for_each(|warning| eprintln!("warning: {warning}"));
             measure(&load, rounds, &host, &mut clusters).await?;
             for (index, cluster) in clusters.iter().enumerate() {
                 let (figures, curves) = summarize(index, &cluster.steps);
                 report.measurements.systems[index].figures = figures;
                 report.curves.extend(curves);
+                let rounds: Vec<&Counted> = cluster.steps.iter().flat_map(|step| &step.rounds).collect();
+                report.measurements.systems[index].method.extend(load.observed(&rounds));
             }
+            report.workload_warnings().iter().for_each(|warning| eprintln!("warning: {warning}"));
             print(&if as_json { report.to_json() + "\n" } else { figures::text(&report.measurements) })?;
             if let Some(folder) = &self.report {
                 eprintln!("report: {}", report.write(folder)?.display());
