@@ -143,7 +143,7 @@ impl<D: Disk> Survey<D> {
     }
 }
 
-/// The first batch after a damaged one that `fits` and is not misplaced. The first search of a segment sets `misplaced`.
+/// The first batch after a damaged one that `fits` and is not misplaced. A segment's first search sets `misplaced`.
 fn search_in_order(
     reader: &mut Reader<impl File>,
     mut damaged: u64,

@@ -30,7 +30,7 @@ pub(crate) struct ProducerStateIsItsRebuild {
     logs: BTreeMap<(PartitionId, NodeId), Log>,
     /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
     acknowledged: BTreeMap<(PartitionId, ProducerId, i16), Acknowledged>,
-    /// By pending sequence check: the producer, the sequence that the leader expects, and the last one acknowledged by then.
+    /// By pending sequence check: the producer, the expected sequence, and the last one acknowledged by then.
     questions: BTreeMap<(PartitionId, NodeId, u64), (ProducerId, i32, Acknowledged)>,
     /// The logs on each node's disk when the operator last saved it.
     saved: BTreeMap<(PartitionId, NodeId), Log>,
