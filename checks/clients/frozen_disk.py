@@ -12,10 +12,9 @@ import tempfile
 import time
 import urllib.request
 
+from cluster import Cluster, free_ports
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-
-from cluster import Cluster, free_ports
 
 STALLED = "kafka_log_logmanager_stalledlogdirectorycount"
 
