@@ -139,6 +139,14 @@ fn an_ack_waits_for_commit_and_disks_and_names_its_batch() {
     // The follower left the in-sync set: it need not have it.
     let left = || TraceBuilder::replicated().state(3, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]);
     left().commits(1, 1, 4).acks(1, 1, 2, -1).keeps();
+    // The leader has not learned that the follower, whose disk was replaced, has left the set.
+    let wiped = |synced| {
+        let builder = TraceBuilder::replicated().syncs(2, synced).commits(1, 1, 4).crashes(2);
+        builder.hurts(2, Harm::Wiped, "").recovers(2, 0)
+    };
+    wiped(4).state(3, 1, 1, 1, &[1]).acks(1, 1, 2, -1).keeps();
+    wiped(2).state(3, 1, 1, 1, &[1]).acks(1, 1, 2, -1).breaks(INVARIANT);
+    wiped(4).acks(1, 1, 2, -1).breaks(INVARIANT);
     // Then too few are left. The minimum is said when the replica is placed; whoever did not hear it asks for nothing.
     let two = TraceBuilder::begin().places(1, &[1, 2], 2).replicate().syncs(2, 4).commits(1, 1, 4);
     two.state(1, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]).acks(1, 1, 2, -1).breaks(INVARIANT);

@@ -68,9 +68,15 @@ impl AcksAreHonest {
             return Ok(());
         }
         for &broker in &replica.in_sync_at_most {
-            let on_disk = world.replica_of(partition, broker).and_then(|replica| replica.on_disk);
-            // A replica that has left the set may reset its log before the leader learns of that.
-            if let Some(on_disk) = on_disk.filter(|&on_disk| on_disk < end && !world.has_let_go(partition, broker)) {
+            let Some(follower) = world.replica_of(partition, broker) else { continue };
+            // A replica that has left the set may reset its log, or lose what it had synced to a disk fault, before the
+            // leader learns that it has left.
+            let has_left = || {
+                let was_destroyed = follower.damaged_at.is_some() && end <= follower.reached_safely;
+                world.has_let_go(partition, broker)
+                    || was_destroyed && state.newest().is_some_and(|newest| !newest.members.contains(&broker))
+            };
+            if let Some(on_disk) = follower.on_disk.filter(|&on_disk| on_disk < end && !has_left()) {
                 return Err(format!(
                     "{partition}: {base}..{end} is acknowledged, but in-sync broker {broker} has synced only up to \
                      {on_disk}"
