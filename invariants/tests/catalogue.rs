@@ -651,3 +651,20 @@ fn damage_may_go_unreported_only_in_a_log_not_opened_since_a_power_loss() {
     assert_eq!(outcome(restarted()), Outcome::Allowed);
     assert_eq!(outcome(restarted().recovers(1, 4)), Outcome::Broken);
 }
+
+#[test]
+fn a_log_may_recover_without_the_records_that_it_had_uploaded() {
+    let recovers_without = |uploads: &str| {
+        let applied =
+            |text| Annotation::Remote(RemoteEvent::Applied { partition: P, log: RemoteLog::parse(text).unwrap() });
+        let begun = TraceBuilder::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10);
+        let found = inspected(begun.syncs(1, 2).commits(1, 1, 2).acks(1, 1, 0, -1), &[1]);
+        let recovered = Event::Recovered { partition: P, log_start: Offset(2), log_end: Offset(2), cut_bytes: 0 };
+        let reopened = found.what(1, object(0, true)).what(1, applied(uploads).into()).says(1, recovered);
+        let disabled = reopened.what(1, applied("1 3 false 0 0 0 0 0").into());
+        inspected(disabled, &[]).violation.map(|violation| violation.promise)
+    };
+    assert_eq!(recovers_without("1 2 true 0 2 0 0 0 1@0"), None);
+    let never_uploaded = recovers_without("1 2 true 0 0 0 0 0");
+    assert_eq!(never_uploaded, Some("acknowledged records are never deleted without an order"));
+}

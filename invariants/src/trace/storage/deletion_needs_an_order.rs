@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Excuse, FoundLog, Harm, OperatorStep, What};
+use model::remote::RemoteEvent;
 use model::{Event, Offset, PartitionId, Time};
 
 use crate::Clue;
@@ -26,6 +27,8 @@ pub(crate) struct DeletionNeedsAnOrder {
     acknowledged: BTreeMap<PartitionId, Acknowledged>,
     /// The highest log start offset that any replica has had.
     starts: BTreeMap<PartitionId, Offset>,
+    /// The highest end that the remote log has had.
+    uploaded: BTreeMap<PartitionId, Offset>,
     /// Since the last inspection: from which offset a log was not synced when its power failed, and when.
     unsynced: BTreeMap<(PartitionId, NodeId), (Offset, Time)>,
     clue: Option<Clue>,
@@ -125,6 +128,21 @@ impl Invariant for DeletionNeedsAnOrder {
             What::Witnessed(Event::LogStartAdvanced { partition, to, .. }) => {
                 let start = self.starts.entry(*partition).or_default();
                 *start = (*start).max(*to);
+            }
+            // A log that fails or crashes while it drops its copy of uploaded records does not report its new start.
+            What::Witnessed(Event::Recovered { partition, log_start, .. }) => {
+                if let Some(&uploaded) = self.uploaded.get(partition) {
+                    let start = self.starts.entry(*partition).or_default();
+                    *start = (*start).max(uploaded.min(*log_start));
+                }
+            }
+            What::Note { .. } => {
+                if let Some(RemoteEvent::Applied { partition, log }) = before.remote_event()
+                    && log.is_enabled
+                {
+                    let uploaded = self.uploaded.entry(partition).or_default();
+                    *uploaded = (*uploaded).max(log.end);
+                }
             }
             _ => {}
         }
