@@ -11,6 +11,7 @@ mod frequent;
 mod groups;
 mod holdup;
 mod quorum;
+mod replaced_disks;
 mod replication;
 mod requests;
 mod security;

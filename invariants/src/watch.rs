@@ -198,6 +198,14 @@ impl Watch {
         self.world.orphaned_transactions().into_iter().map(|(id, first)| (self.world.words(id), first)).collect()
     }
 
+    /// The offline partitions that have never committed a record, and whose last in-sync replica lost its disk: topic
+    /// and index.
+    #[doc(hidden)]
+    pub fn empty_partitions_on_replaced_disks(&self) -> Vec<(String, i32)> {
+        let partitions = self.convergence.invariant.empty_on_replaced_disks(&self.world);
+        partitions.filter_map(|id| Some((self.world.topic_names().get(&id.topic)?.clone(), id.index))).collect()
+    }
+
     /// A client uses weaker `acks` than the scenario's own producers.
     pub fn lower_acks(&mut self, acks: Acks) {
         if self.expectations.claims.acks == Acks::All {

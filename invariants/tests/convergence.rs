@@ -1,8 +1,10 @@
 //! The cluster converges after healing: each kind of stall violates it, its twin does not, and an excuse needs proof.
 
-use evidence::{Annotation, Claims, Effect, Entry, History, NodeName, What};
+use evidence::{Annotation, Claims, Effect, Entry, Harm, History, NodeName, What};
 use invariants::{Expectations, Outcome, Verdict, Watch};
-use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
+use model::{
+    BrokerEpoch, BrokerId, Event, LeaderEpoch, MetadataVersions, Offset, PartitionEpoch, PartitionId, Time, TopicId,
+};
 
 const P: PartitionId = PartitionId { topic: TopicId(7), index: 0 };
 
@@ -204,6 +206,40 @@ fn a_partition_whose_only_eligible_replica_is_left_broken_may_stall() {
     let why = "orders/0 has no healthy leader: the only eligible replicas of orders/0 are broker 3, which is left \
          broken; excused by no-complete-replica (orders/0, 0.0 s to 0.0 s)";
     assert_eq!((verdict.outcome, verdict.detail.as_str()), (Outcome::Allowed, why));
+}
+
+fn wipe() -> What {
+    What::DiskHurt { harm: Harm::Wiped, file: String::new(), position: 0, length: 0 }
+}
+
+#[test]
+fn a_stall_names_the_replaced_disk_of_the_last_in_sync_replica() {
+    let leaderless = |builder: TraceBuilder| builder.state(1, 9, None, 9, &[2]).state(2, 9, None, 9, &[2]);
+    let offline = leaderless(served().what(2, wipe()));
+    assert_eq!(offline.watch.empty_partitions_on_replaced_disks(), []);
+    broken(
+        offline,
+        "orders/0 has no leader: only broker 2 was in sync, and its disk was replaced; `elect_unclean` gives up what \
+         that disk held",
+    );
+    let rejoined = served().what(2, wipe()).state(1, 3, Some(1), 1, &[1]).state(1, 4, Some(1), 1, &[1, 2]);
+    assert!(leaderless(rejoined).verdict().detail.ends_with("elected no leader)"));
+}
+
+#[test]
+fn a_new_partition_is_on_a_replaced_disk_only_until_its_broker_registers() {
+    let created_after = |broker_epoch| {
+        let versions = MetadataVersions::default();
+        let registered = |epoch| Event::BrokerRegistered { broker: BrokerId(2), epoch: BrokerEpoch(epoch), versions };
+        let (partition, in_sync) = (PartitionId { index: 1, ..P }, vec![BrokerId(2)]);
+        let (leader_epoch, partition_epoch) = (LeaderEpoch(1), PartitionEpoch(1));
+        let created = Event::PartitionChanged { partition, leader: None, leader_epoch, partition_epoch, in_sync };
+        let wiped = served().says(1, registered(4)).what(2, wipe()).says(1, registered(broker_epoch));
+        wiped.says(1, created).watch.empty_partitions_on_replaced_disks()
+    };
+    // A node that replays the metadata log reports the old registration again.
+    assert_eq!(created_after(4), [("orders".to_owned(), 1)]);
+    assert_eq!(created_after(5), []);
 }
 
 #[test]

@@ -14,6 +14,7 @@ use std::time::Duration;
 use evidence::{Effect, Entry, Excuse, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
+use super::replaced_disks::ReplacedDisks;
 use super::{Frequent, Invariant, NodeId, World, holdup};
 use crate::Clue;
 
@@ -34,6 +35,7 @@ pub(crate) struct ConvergesAfterHealing {
     gave_up: BTreeMap<NodeId, (Time, String)>,
     /// Replicas in a failed or full log directory.
     lost: BTreeSet<(NodeId, PartitionId)>,
+    replaced: ReplacedDisks,
     now: Time,
     quiet: Option<Quiet>,
     allowed: BTreeSet<String>,
@@ -100,6 +102,17 @@ impl ConvergesAfterHealing {
         stalls
     }
 
+    /// The partitions that only an unclean election brings online, although they have never committed a record.
+    pub(crate) fn empty_on_replaced_disks(&self, world: &World) -> impl Iterator<Item = PartitionId> {
+        let offline = self.partitions.iter().filter(|(id, state)| self.is_on_replaced_disks(**id, state));
+        offline.map(|(id, _)| *id).filter(|id| world.high_watermark(*id) == Offset::ZERO)
+    }
+
+    fn is_on_replaced_disks(&self, partition: PartitionId, state: &State) -> bool {
+        let is_replaced = |broker: &BrokerId| self.replaced.holds(partition, *broker);
+        state.leader.is_none() && state.in_sync.len() == 1 && state.in_sync.iter().all(is_replaced)
+    }
+
     fn metadata_stall(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<String> {
         let Some((_, controller)) = self.controller.filter(|(_, node)| whole.contains(node)) else {
             return Some("no healthy node is the active controller".into());
@@ -121,6 +134,13 @@ impl ConvergesAfterHealing {
         let is_here = |broker: &BrokerId| self.is_here(*broker, partition, whole, world);
         let members: BTreeSet<BrokerId> = state.replicas.iter().copied().filter(is_here).collect();
         let Some(leader) = state.leader.filter(|leader| members.contains(leader)) else {
+            if self.is_on_replaced_disks(partition, state) {
+                return Some(format!(
+                    "{name} has no leader: only {} was in sync, and its disk was replaced; `elect_unclean` gives up \
+                     what that disk held",
+                    brokers(&state.in_sync)
+                ));
+            }
             let controller = self.controller.map(|(_, controller)| controller);
             let cause = holdup::of_having_no_leader(&state.in_sync, &members, controller, world).or_else(|| {
                 let complete = members.iter().find(|member| world.is_electable(partition, **member))?;
@@ -262,6 +282,12 @@ impl ConvergesAfterHealing {
                 let state = self.partitions.entry(*partition).or_default();
                 let version = (*leader_epoch, *partition_epoch);
                 if state.in_sync.is_empty() || state.version < version {
+                    let joining = in_sync.iter().copied().filter(|member| !state.in_sync.contains(member));
+                    if state.in_sync.is_empty() {
+                        self.replaced.created(*partition, joining);
+                    } else if leader.is_some() {
+                        joining.for_each(|member| self.replaced.mark_in_use(*partition, member));
+                    }
                     state.version = version;
                     state.leader = *leader;
                     state.in_sync = in_sync.iter().copied().collect();
@@ -288,6 +314,7 @@ impl Invariant for ConvergesAfterHealing {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         self.now = entry.time;
+        self.replaced.observe(&entry.what, node, before);
         match &entry.what {
             What::Witnessed(event) => self.witnessed(node, event),
             What::NodeStarted => {

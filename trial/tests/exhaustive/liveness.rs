@@ -92,3 +92,22 @@ fn the_deletion_delay_of_a_topic_begins_when_its_disk_thaws() {
     let finished = Runner::new(&Spec::parse("deleted.toml", text).unwrap()).run(1);
     assert!(finished.is_as_expected(), "{:?}", finished.reasons());
 }
+
+#[test]
+fn recovery_requests_an_unclean_election_only_for_an_empty_partition() {
+    let wiped_with_writes_to = |topic| {
+        let text = format!(
+            "title = 'The only replica of a partition loses its disk'
+            teaches = 'The controller cannot know whether it was empty, so it waits for an unclean election.'
+            topics = [{{ name = 'orders' }},
+                {{ name = 'drafts', partitions = 3, replicas = 1, min_insync_replicas = 1 }}]
+            producers = [{{ topic = '{topic}', rate = '20/s', for = '5s' }}]
+            faults = [{{ at = '2s', wiped_disk = {{ of = 'broker 3', atlas = 'off' }}, for = '1s' }}]"
+        );
+        Runner::new(&Spec::parse("wiped.toml", &text).unwrap()).run(1)
+    };
+    let empty = wiped_with_writes_to("orders");
+    assert!(empty.is_as_expected(), "{:?}", empty.reasons());
+    let reasons = wiped_with_writes_to("drafts").reasons();
+    assert!(reasons.iter().any(|reason| reason.contains("its disk was replaced")), "{reasons:?}");
+}

@@ -204,6 +204,11 @@ impl Monitor {
             .map_or(Vec::new(), |observations| observations.invariants.orphaned_transactions())
     }
 
+    pub(super) fn empty_partitions_on_replaced_disks(&self) -> Vec<(String, i32)> {
+        let state = self.0.lock();
+        state.observations.iter().flat_map(|all| all.invariants.empty_partitions_on_replaced_disks()).collect()
+    }
+
     /// The current id of each topic.
     pub(super) fn topics(&self) -> BTreeMap<String, TopicId> {
         let state = self.0.lock();

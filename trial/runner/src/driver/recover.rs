@@ -178,6 +178,20 @@ async fn abort_orphaned_transactions(simulation: &Simulation, workload: &Workloa
     }
 }
 
+/// Does what an operator must do for a partition whose only in-sync replica lost its disk before any record was
+/// committed: the controller cannot know that it was empty. This is not recorded as an order, so it excuses no loss.
+async fn elect_in_empty_partitions(simulation: &Simulation, workload: &Workload) {
+    let (partitions, context) = (simulation.monitor.empty_partitions_on_replaced_disks(), workload.context.clone());
+    if partitions.is_empty() {
+        return;
+    }
+    let names: Vec<String> = partitions.iter().map(|(topic, index)| format!("{topic}/{index}")).collect();
+    let text = format!("the operator requests an unclean election of the empty {}", names.join(", "));
+    simulation.world.note(What::Note { text });
+    let elect = move |host| tasks::elect_unclean(host, context.clone(), partitions.clone());
+    tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, elect).await;
+}
+
 /// Has every coordinator compare its state with its log.
 async fn audit_coordinators(simulation: &Simulation) {
     simulation.world.request_audit();
@@ -277,6 +291,7 @@ async fn wait_for_convergence(
         if deadline <= world.now() && !is_committing_backlog() || down == 0 && has_converged() && unread().is_none() {
             break;
         }
+        elect_in_empty_partitions(simulation, workload).await;
         world.sleep(CONVERGENCE_POLL).await;
     }
     prober.crash();

@@ -272,6 +272,13 @@ pub(crate) async fn abort_if_hanging(host: SimHost, context: WorkloadContext, or
     }
 }
 
+/// Requests an unclean election. An invariant reports a partition that stays without a leader.
+pub(crate) async fn elect_unclean(host: SimHost, context: WorkloadContext, partitions: Vec<(String, i32)>) {
+    let admin = Admin::new(host.clone(), context.client(&host));
+    let partitions: Vec<_> = partitions.iter().map(|(topic, index)| TopicPartition::new(topic, *index)).collect();
+    let _refused = admin.elect_leaders(client::Election::Unclean, &partitions).await;
+}
+
 /// The result of [`read_all`].
 pub(crate) struct ReadAll {
     /// The history process that read.

@@ -1,0 +1,55 @@
+//! Replicas that the metadata places on a disk that is gone.
+//!
+//! The controller does not elect such a replica, even as the last in-sync one, because it cannot know what that disk
+//! held. Until the broker registers with its new disk, the controller places new replicas on the old one too.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::{Harm, What};
+use model::{BrokerEpoch, BrokerId, Event, PartitionId};
+
+use super::{NodeId, World};
+
+#[derive(Clone, Default)]
+pub(super) struct ReplacedDisks {
+    replicas: BTreeSet<(PartitionId, BrokerId)>,
+    /// The latest registration of each broker. Nodes that replay the metadata log report older ones.
+    epochs: BTreeMap<BrokerId, BrokerEpoch>,
+    /// Brokers that have not registered since they lost a disk.
+    unregistered: BTreeSet<BrokerId>,
+}
+
+impl ReplacedDisks {
+    pub(super) fn holds(&self, partition: PartitionId, broker: BrokerId) -> bool {
+        self.replicas.contains(&(partition, broker))
+    }
+
+    pub(super) fn created(&mut self, partition: PartitionId, replicas: impl Iterator<Item = BrokerId>) {
+        let misplaced = replicas.filter(|broker| self.unregistered.contains(broker));
+        self.replicas.extend(misplaced.map(|broker| (partition, broker)));
+    }
+
+    /// The replica leads or has joined the in-sync set, so the controller knows its new disk.
+    pub(super) fn mark_in_use(&mut self, partition: PartitionId, broker: BrokerId) {
+        self.replicas.remove(&(partition, broker));
+    }
+
+    pub(super) fn observe(&mut self, what: &What, node: NodeId, world: &World) {
+        match what {
+            What::DiskHurt { harm: harm @ (Harm::Wiped | Harm::MovedAway), file, .. } => {
+                let Some(broker) = world.broker(node) else { return };
+                let is_gone = |id: &PartitionId| *harm == Harm::Wiped || world.partition_of(file) == Some(*id);
+                self.replicas.extend(world.partitions().filter(is_gone).map(|id| (id, broker)));
+                self.unregistered.insert(broker);
+            }
+            What::Witnessed(Event::BrokerRegistered { broker, epoch, .. }) if self.epochs.get(broker) < Some(epoch) => {
+                self.epochs.insert(*broker, *epoch);
+                self.unregistered.remove(broker);
+            }
+            What::Witnessed(Event::BecameLeader { partition, .. }) => {
+                world.broker(node).into_iter().for_each(|broker| self.mark_in_use(*partition, broker));
+            }
+            _ => {}
+        }
+    }
+}
