@@ -1,5 +1,6 @@
 //! Removes replicas from this broker and deletes their directories.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
@@ -23,20 +24,20 @@ pub(super) struct Leftover {
 
 impl<H: Host> ReplicaManager<H> {
     /// Removes these replicas, several at a time.
-    pub(super) async fn remove_all(&self, replicas: impl Iterator<Item = (PartitionId, &str)>) {
+    pub(super) async fn remove_all(self: &Arc<Self>, replicas: impl Iterator<Item = (PartitionId, &str)>) {
         let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(id, topic)).collect();
         stream::iter(removing).buffered(LOGS_REMOVED_AT_ONCE).collect::<()>().await;
     }
 
     /// Removes a replica that is no longer assigned to this broker, and deletes its directory.
-    async fn remove(&self, id: PartitionId, topic: &str) {
+    async fn remove(self: &Arc<Self>, id: PartitionId, topic: &str) {
+        let (replicas, name) = (self.clone(), format!("{topic}-{}", id.index));
         self.directories.forget(id);
         let was_unopened = self.unopened.lock().remove(&id);
         let damaged_in = self.failed.forget(id);
         let Some(partition) = self.remove_partition(id) else {
             if was_unopened {
                 model::reached!("a replica was removed that had not been opened");
-                let name = format!("{topic}-{}", id.index);
                 let anywhere = self.directories.online().into_iter();
                 let leftovers = anywhere.map(|directory| Leftover { directory, name: name.clone(), topic: id.topic });
                 self.leftovers.lock().extend(leftovers);
@@ -45,14 +46,25 @@ impl<H: Host> ReplicaManager<H> {
             if let Some(directory) = damaged_in {
                 model::reached!("a replica was removed whose log could not be opened");
                 self.host.witness(Event::ReplicaRemoved { partition: id });
-                self.delete_directory(directory, &format!("{topic}-{}", id.index), id.topic, Duration::ZERO).await;
+                let removal =
+                    async move { replicas.delete_directory(directory, &name, id.topic, Duration::ZERO).await };
+                self.await_removal(directory, removal).await;
             }
             return;
         };
-        partition.remove().await;
-        self.host.witness(Event::ReplicaRemoved { partition: id });
-        let delay = partition.settings().file_delete_delay;
-        self.delete_directory(partition.directory(), &format!("{topic}-{}", id.index), id.topic, delay).await;
+        // This waits until the partition's lock is free, or its disk counts as stalled.
+        let (directory, is_responsive) = (partition.directory(), self.is_responsive(&partition));
+        let removal = async move {
+            partition.remove().await;
+            replicas.host.witness(Event::ReplicaRemoved { partition: id });
+            let delay = partition.settings().file_delete_delay;
+            replicas.delete_directory(directory, &name, id.topic, delay).await;
+        };
+        if is_responsive {
+            self.await_removal(directory, removal).await;
+        } else {
+            self.defer_removal(directory, removal).await;
+        }
     }
 
     /// Renames a directory now, and deletes it after `delay` (`file.delete.delay.ms`).
@@ -93,6 +105,9 @@ impl<H: Host> ReplicaManager<H> {
         let leftovers = std::mem::take(&mut *self.leftovers.lock());
         for Leftover { directory, name, topic } in leftovers {
             if !self.directories.is_online(directory) || self.is_assigned_here(image, &name, topic) {
+                continue;
+            } else if self.is_stalled(directory) {
+                self.leftovers.lock().push(Leftover { directory, name, topic });
                 continue;
             }
             let log_directory = self.directories.path(directory);

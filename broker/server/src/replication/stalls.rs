@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use host::{Disk, Host};
 use model::{PartitionId, Time, TopicId};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use super::ReplicaManager;
 use super::partition::Partition;
@@ -21,6 +22,10 @@ pub(super) struct Stalls {
     reported: Mutex<BTreeSet<usize>>,
     /// The topics that have outdated or unopened partitions, each with the directory that those wait for.
     outdated: Mutex<BTreeSet<(TopicId, usize)>>,
+    /// The directory of each removal that continues in the background.
+    removals: Mutex<Vec<usize>>,
+    /// Notified on each tick at which a directory is stalled.
+    detected: Notify,
     /// When a heartbeat response last said that the broker is not fenced.
     confirmed_at: Mutex<Option<Time>>,
     /// See [`ReplicaManager::has_stale_metadata`].
@@ -101,13 +106,51 @@ impl<H: Host> ReplicaManager<H> {
     /// True if a new replica is opened only after the stall. It cannot go elsewhere: the controller has chosen its
     /// directory, and would not know of it if another disk were lost.
     pub(super) fn defer_opening(&self, id: PartitionId, directory: usize) -> bool {
-        if !self.is_stalled(directory) {
+        // A removal renames a directory whose name the new replica may have.
+        if !self.is_stalled(directory) && !self.stalls.removals.lock().contains(&directory) {
             return false;
         }
         model::reached!("a new replica waited for a stalled disk");
         self.unopened.lock().insert(id);
         self.stalls.outdated.lock().insert((id.topic, directory));
         true
+    }
+
+    /// Runs the removal of a replica to its end, or until `directory` stalls. Then it continues in the background.
+    pub(super) async fn await_removal(
+        self: &Arc<Self>,
+        directory: usize,
+        removal: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let mut removal = Box::pin(removal);
+        while !self.is_stalled(directory) {
+            tokio::select! {
+                biased;
+                () = &mut removal => return,
+                () = self.stalls.detected.notified() => {}
+            }
+        }
+        self.defer_removal(directory, removal).await;
+    }
+
+    /// Leaves the removal of a replica to the threads of its stalled disk, so that later metadata does not wait for it.
+    pub(super) async fn defer_removal(
+        self: &Arc<Self>,
+        directory: usize,
+        removal: impl Future<Output = ()> + Send + 'static,
+    ) {
+        model::reached!("the removal of a replica waited for a stalled disk");
+        // The log is not closed, so a clean shutdown must wait until it is gone.
+        let (replicas, no_shutdown) = (self.clone(), self.opening.clone().read_owned().await);
+        self.stalls.removals.lock().push(directory);
+        self.host.spawn_on_disk(self.directories.path(directory), async move {
+            removal.await;
+            let mut removals = replicas.stalls.removals.lock();
+            if let Some(at) = removals.iter().rposition(|one| *one == directory) {
+                removals.swap_remove(at);
+            }
+            drop(no_shutdown);
+        });
     }
 
     /// Logs the start and the end of stalls, and has deferred metadata applied.
@@ -125,6 +168,9 @@ impl<H: Host> ReplicaManager<H> {
             } else if !is_stalled && reported.remove(&number) {
                 tracing::info!(directory, "the disk responds again");
             }
+        }
+        if !reported.is_empty() {
+            self.stalls.detected.notify_waiters();
         }
         if self.stalls.outdated.lock().iter().any(|(_, directory)| !reported.contains(directory)) {
             self.failed.needs_repair.notify_one();
