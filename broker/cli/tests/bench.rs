@@ -169,3 +169,17 @@ fn records_that_the_broker_drops_with_acks_0_are_reported() {
     let (said, page) = write(100);
     assert!(!said.contains("did not reach") && !page.contains("did not reach"), "{said}");
 }
+
+#[test]
+fn a_short_run_that_falls_behind_warns_and_acks_0_has_no_ack_latency() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let (_node, address) = single(&format!("{path}/data"));
+    printed(command(&address, "topic create t"));
+    let bench = |more: &str| printed(command(&address, &format!("bench produce t {more}")));
+    // The linger time alone makes the round last longer than a second.
+    let behind = bench(&format!("--records 5 --size 10 --rate 1000 --linger-ms 1100 --rounds 1 --report {path}/a"));
+    assert!(behind.contains("did not keep up"), "{behind}");
+    let unacknowledged = bench("--records 5 --rate 1000 --acks 0");
+    assert!(unacknowledged.contains("send latency") && !unacknowledged.contains("ack latency"), "{unacknowledged}");
+}

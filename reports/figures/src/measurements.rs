@@ -28,7 +28,7 @@ pub struct Measurements {
 #[serde(deny_unknown_fields)]
 pub struct System {
     pub name: String,
-    /// As [`date`](crate::date) writes it, in UTC.
+    /// As [`date`](crate::date) writes it, in UTC. It may have seconds too.
     pub date: String,
     /// As [`machine`](crate::machine) describes it.
     pub machine: String,

@@ -106,6 +106,7 @@ impl<'a> Panels<'a> {
             .collect();
             match verdicts.len() {
                 0 => format!("{one} and {other} have no measurement in common."),
+                1 => format!("{one} vs. {other}, 1 measurement: {}.", parts.join(", ")),
                 count => format!("{one} vs. {other}, {count} measurements: {}.", parts.join(", ")),
             }
         };
@@ -184,8 +185,8 @@ fn names(measurements: &Measurements) -> Vec<String> {
     for system in systems {
         let is_shared = 1 < systems.iter().filter(|other| other.name == system.name).count();
         let name = if is_shared { format!("{} ({})", system.name, system.date) } else { system.name.clone() };
-        let same = names.iter().filter(|other| **other == name).count();
-        names.push(if same == 0 { name } else { format!("{name}, again") });
+        let numbered = (2..).map(|number| format!("{name} #{number}"));
+        names.extend(std::iter::once(name.clone()).chain(numbered).find(|name| !names.contains(name)));
     }
     names
 }

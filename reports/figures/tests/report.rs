@@ -105,3 +105,12 @@ fn a_file_round_trips_and_an_invalid_one_is_refused_with_a_reason() {
     twice.systems[0].figures.push(figure("rate", &[1.0]));
     assert!(refused(&twice.to_json()).contains("\"rate\" appears twice for Trial"));
 }
+
+#[test]
+fn systems_with_the_same_name_and_date_are_numbered() {
+    let systems = vec![system("Trial", vec![figure("rate", &[1.0])]); 3];
+    let markdown = markdown(&Measurements { title: "Rates".into(), systems });
+    for number in [2, 3] {
+        assert!(markdown.replace('\\', "").contains(&format!("03:04) #{number}, 1 measurement:")), "{markdown}");
+    }
+}

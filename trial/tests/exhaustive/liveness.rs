@@ -109,5 +109,5 @@ fn recovery_requests_an_unclean_election_only_for_an_empty_partition() {
     let empty = wiped_with_writes_to("orders");
     assert!(empty.is_as_expected(), "{:?}", empty.reasons());
     let reasons = wiped_with_writes_to("drafts").reasons();
-    assert!(reasons.iter().any(|reason| reason.contains("its disk was replaced")), "{reasons:?}");
+    assert!(reasons.iter().any(|(_, reason)| reason.contains("its disk was replaced")), "{reasons:?}");
 }

@@ -18,6 +18,8 @@ pub(super) struct Counted {
     /// Records that were sent with acks=0 and did not reach the log, including those of the warm-up.
     pub(super) missing: u64,
     pub(super) acknowledged: Latencies,
+    /// With acks=0, in place of `acknowledged`.
+    pub(super) sent: Latencies,
     pub(super) end_to_end: Latencies,
     /// Until the last record.
     time: Duration,
@@ -49,9 +51,9 @@ impl Counted {
         self.records as f64 / self.seconds()
     }
 
-    /// Of the offered `rate`. None for less than a second's records, where the last response alone would lower it much.
+    /// Of the offered `rate`. None for a round under a second, where the last response alone would lower it much.
     pub(super) fn achieved_percent(&self, rate: u32) -> Option<f64> {
-        (u64::from(rate) <= self.records).then(|| 100.0 * self.records_per_second() / f64::from(rate))
+        (1.0 <= self.seconds()).then(|| 100.0 * self.records_per_second() / f64::from(rate))
     }
 
     pub(super) fn megabytes_per_second(&self) -> f64 {
@@ -89,9 +91,11 @@ impl Counted {
             "{records} records in {seconds:.2} s: {record_rate:.0} records/s, {:.1} MB/s\n",
             self.megabytes_per_second()
         );
-        for (key, title, latencies) in
-            [("latency_ms", "ack", &self.acknowledged), ("end_to_end_latency_ms", "end-to-end", &self.end_to_end)]
-        {
+        for (key, title, latencies) in [
+            ("latency_ms", "ack", &self.acknowledged),
+            ("latency_ms", "send", &self.sent),
+            ("end_to_end_latency_ms", "end-to-end", &self.end_to_end),
+        ] {
             if !latencies.is_empty() {
                 let all = PERCENTILES.map(|(name, percentile)| (name, latencies.millis(percentile)));
                 figures[key] = all.into_iter().collect();

@@ -205,6 +205,9 @@ impl Load for Writing {
             None
         };
         let mut counted = self.write(rate, host, config, &producer, partitions).await?;
+        if self.is_unacknowledged() {
+            counted.sent = std::mem::take(&mut counted.acknowledged);
+        }
         if let Some(before) = log_ends {
             let sent = counted.warmup + counted.records;
             counted.missing = before.missing(host, sent).await;

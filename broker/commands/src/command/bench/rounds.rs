@@ -125,6 +125,11 @@ impl Rounds {
     }
 }
 
+/// A report tells runs apart by their dates, and two may start in one minute.
+fn date_with_seconds(seconds: u64) -> String {
+    format!("{}:{:02}", figures::date(seconds), seconds % 60)
+}
+
 fn in_cluster(name: &str, failure: &Failure) -> Failure {
     Failure { message: format!("{}\nin the cluster {name}", failure.message), code: failure.code }
 }
@@ -184,7 +189,7 @@ impl Cluster {
         let count = |count: usize, name: &str| format!("{count} {name}{}", if count == 1 { "" } else { "s" });
         let system = System {
             name: name.unwrap_or_else(|| addresses.join(", ")),
-            date: figures::date(u64::try_from(host.wall_clock().0).unwrap_or(0) / 1_000),
+            date: date_with_seconds(u64::try_from(host.wall_clock().0).unwrap_or(0) / 1_000),
             machine: format!("{} (the client's)", figures::machine()),
             versions: [("broker bench".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into(),
             command: command(),

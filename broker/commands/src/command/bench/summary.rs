@@ -7,8 +7,9 @@ use super::latencies::{Latencies, PERCENTILES, PLOTTED};
 
 type Select = fn(&Counted) -> &Latencies;
 
-const LATENCIES: [(&str, Select); 2] = [
+const LATENCIES: [(&str, Select); 3] = [
     ("time until a record is acknowledged", |round| &round.acknowledged),
+    ("time until a record is sent", |round| &round.sent),
     ("end-to-end latency", |round| &round.end_to_end),
 ];
 

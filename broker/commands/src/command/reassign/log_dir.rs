@@ -128,7 +128,8 @@ impl MoveToLogDir {
         match directories.iter().find(|one| one.path.trim_end_matches('/') == to.trim_end_matches('/')) {
             Some(found) if found.is_online => Ok(found.path.clone()),
             Some(_) => {
-                Err(Failure::failed(format!("{to} is offline on broker {broker}: repair its disk and restart it")))
+                let remedy = "repair its disk, and restart the broker if the directory stays offline";
+                Err(Failure::failed(format!("{to} is offline or stalled on broker {broker}: {remedy}")))
             }
             None => {
                 let known = directories.iter().map(|one| one.path.as_str()).collect::<Vec<_>>().join(", ");
