@@ -98,7 +98,8 @@ impl World {
     }
 
     fn hurt(&mut self, node: NodeId, harm: Harm, file: &str) {
-        let Some(partition) = self.partition_of(file) else { return };
+        let former_log = || self.partition_of_former_log(file).filter(|_| harm == Harm::MovedAway);
+        let Some(partition) = self.partition_of(file).or_else(former_log) else { return };
         let now = self.now;
         let replica = self.replica_mut(partition, node);
         replica.damaged_at = Some(now);
@@ -137,6 +138,13 @@ impl World {
         let (name, index) = directory.rsplit_once('-')?;
         let topic = if name == METADATA_DIRECTORY { TopicId::METADATA } else { *self.directories.get(name)? };
         Some(PartitionId { topic, index: index.parse().ok()? })
+    }
+
+    /// The partition of `data/orders-0.<topic id>.<destination's id>-moved/`. After a crash during a move, that
+    /// directory is the only evidence that the copy has replaced the log.
+    fn partition_of_former_log(&self, directory: &str) -> Option<PartitionId> {
+        let log = directory.strip_suffix("-moved/")?.rsplitn(3, '.').nth(2)?;
+        self.partition_of(&format!("{log}/"))
     }
 
     fn replicas_of(&mut self, node: NodeId) -> impl Iterator<Item = &mut Replica> {
