@@ -98,6 +98,7 @@ impl ElectedLeaderIsComplete {
             self.lost += required.0 - conflict.map_or(log_end, |(ours, _)| ours.base).0;
             return Ok(());
         }
+        let partition = if partition == PartitionId::METADATA { "the quorum".into() } else { partition.to_string() };
         Err(match conflict {
             Some((ours, committed)) => format!(
                 "{} leads {partition} in epoch {epoch} with {ours} where {committed} was committed",
