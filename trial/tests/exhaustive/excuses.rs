@@ -141,6 +141,23 @@ fn the_last_copy_is_spared_outside_the_in_sync_set_too() {
     assert!(finished.branch.excuses.iter().any(|one| one.excuse == Excuse::LastCopySpared));
 }
 
+#[test]
+fn a_copy_that_a_reassignment_will_remove_is_not_a_good_one() {
+    let rot_of = |broker: u32| {
+        let text = format!(
+            "cluster = {{ duration = '10s' }}
+            producers = [{{ topic = 'orders', rate = '50/s', for = '6s' }}]
+            consumers = [{{ topics = ['orders'], starts = '7s' }}]
+            faults = [{{ at = '3s', bit_rot = {{ of = 'broker {broker}', topic = 'orders', sectors = 20 }} }}]
+            changes = [{{ at = '5s', reassign = {{ topic = 'orders', to = [1] }} }}]"
+        );
+        let finished = Runner::new(&scenario(&text)).run(1);
+        assert_eq!(finished.run.disappointments(), Vec::<String>::new());
+        finished.run.reached.contains(&scenarios::Reach::BitRotted)
+    };
+    assert!(!rot_of(1) && rot_of(2));
+}
+
 /// An excuse that nothing needs must be removed.
 #[test]
 fn every_excuse_applies_somewhere() {

@@ -55,6 +55,10 @@ impl Workload {
         let changes = Changes::start(world, scenario, start, &bootstrap, &log);
         log_dir_moves::start(world, scenario, start, &bootstrap, &changes);
         nodes.first_voter_removal = changes.voter_removals.iter().min().copied();
+        nodes.reassignments.extend(scenario.changes.iter().filter_map(|change| match &change.kind {
+            scenarios::ChangeKind::Reassign(reassign) => Some(reassign.clone()),
+            _ => None,
+        }));
         let (monitor, surges) = (monitor.clone(), monitor.surges());
         let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
         let windows = Windows::new(scenario, start, world);

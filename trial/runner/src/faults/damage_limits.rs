@@ -6,6 +6,7 @@
 //! longer be elected. Each limit is counted as an [`Excuse`].
 
 use evidence::Excuse;
+use model::BrokerId;
 use scenarios::PartitionName;
 use sim::Scope;
 
@@ -39,7 +40,9 @@ impl Decision {
 pub(super) fn scope(member: usize, nodes: &Nodes, view: &ClusterView) -> Scope {
     let logs = view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes));
     let (spare, last): (Vec<_>, Vec<_>) = logs.partition(|(name, state)| {
-        is_settled(member, name, nodes, view) && has_good_copy_beside(member, name, state, nodes)
+        is_settled(member, name, nodes, view)
+            && has_good_copy_beside(member, name, state, nodes)
+            && keeps_a_good_copy(member, name, state, nodes)
     });
     if !last.is_empty() {
         avoid(Excuse::LastCopySpared, member, nodes);
@@ -127,6 +130,17 @@ fn is_replica(member: usize, state: &PartitionState, nodes: &Nodes) -> bool {
 /// Is there another replica that is up, in sync and unhurt?
 fn has_good_copy_beside(member: usize, name: &PartitionName, state: &PartitionState, nodes: &Nodes) -> bool {
     others_in_sync(member, name, state, nodes).any(|other| nodes.is_up(other))
+}
+
+/// False if a reassignment that only removes replicas would keep `member` and no good copy. No broker reads the logs
+/// that stay, so their damage would go unnoticed until the others are gone.
+fn keeps_a_good_copy(member: usize, name: &PartitionName, state: &PartitionState, nodes: &Nodes) -> bool {
+    nodes.reassignments.iter().filter(|reassign| reassign.topic == name.topic).all(|reassign| {
+        let stays = |id: &BrokerId| reassign.to.contains(&id.0.cast_unsigned());
+        let is_kept = |member| nodes.broker(member).is_some_and(|id| stays(&id));
+        let only_removes = state.replicas.iter().filter(|id| stays(id)).count() == reassign.to.len();
+        !only_removes || !is_kept(member) || others_in_sync(member, name, state, nodes).any(is_kept)
+    })
 }
 
 /// Other replicas that are in sync and unhurt. The metadata can list a wiped replica as in sync before it has caught

@@ -62,6 +62,8 @@ pub struct Nodes {
     voter_without_state: Option<(usize, Time)>,
     /// When an administrator first asks to remove a voter.
     pub(crate) first_voter_removal: Option<Time>,
+    /// The reassignments of the scenario, whether or not they have begun.
+    pub(crate) reassignments: Vec<scenarios::Reassign>,
     /// None if the servers are simulated.
     pub(crate) real: Option<RealCluster>,
 }
@@ -152,6 +154,7 @@ impl Nodes {
             reset_logs: Arc::default(),
             voter_without_state: None,
             first_voter_removal: None,
+            reassignments: Vec::new(),
             real: None,
         }
     }
