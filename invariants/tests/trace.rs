@@ -403,7 +403,9 @@ fn recovery_is_excused_only_for_data_that_a_disk_fault_destroyed() {
     let former_log_of = |name| format!("{name}.{:032x}.{:032x}-moved", 7, 8);
     let loses = |harm, name| {
         let hurt = What::DiskHurt { harm, file: format!("data/{}/", former_log_of(name)), position: 0, length: 0 };
-        TraceBuilder::replicated().crashes(1).what(1, hurt).recovers(1, 0)
+        let mut builder = TraceBuilder::replicated();
+        builder.watch.name_topic("orders", P.topic);
+        builder.crashes(1).what(1, hurt).recovers(1, 0)
     };
     loses(Harm::MovedAway, "orders-0").keeps();
     loses(Harm::MovedAway, "orders-1").breaks(INVARIANT);
