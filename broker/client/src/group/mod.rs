@@ -261,6 +261,7 @@ impl<H: Host> GroupConsumer<H> {
                 Ok(()) = self.guidance.changed() => Vec::new(),
                 polled = self.consumer.poll(wait) => polled?,
             };
+            self.note_topic_ids();
             if !polled.is_empty() {
                 polled.iter().for_each(|batch| self.note_read(batch));
                 return Ok(polled);
@@ -406,6 +407,17 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
+    /// A topic's metadata may arrive only after its partitions were assigned. Without its id, nothing is committed.
+    fn note_topic_ids(&mut self) {
+        for partition in self.consumer.assignment() {
+            if !self.topics.contains_key(&partition.topic)
+                && let Some(id) = self.consumer.cluster().topic_id(&partition.topic)
+            {
+                self.topics.insert(partition.topic.clone(), id);
+            }
+        }
+    }
+
     /// Resets the positions in topics that were deleted and recreated.
     fn reset_recreated_topics(&mut self) {
         let cluster = self.consumer.cluster();
@@ -482,12 +494,8 @@ impl<H: Host> GroupConsumer<H> {
             let cluster = self.consumer.cluster().clone();
             learn_topics(&cluster, &new).await;
             committed.iter().for_each(|(partition, known)| cluster.expect_epoch(partition, known.leader_epoch));
-            for partition in &new {
-                if let Some(id) = cluster.topic_id(&partition.topic) {
-                    self.topics.entry(partition.topic.clone()).or_insert(id);
-                }
-            }
             self.consumer.change(&[], places);
+            self.note_topic_ids();
             for (partition, known) in committed.iter().filter(|_| cluster.is_like_java()) {
                 self.consumer.validate_position(partition, known.leader_epoch);
             }
