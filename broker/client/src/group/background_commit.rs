@@ -25,7 +25,7 @@ impl<H: Host> GroupConsumer<H> {
                 coordinator
             }
             Some(Err(_)) => return,
-            None => Coordinator::new(self.consumer.cluster().clone(), &self.config.group),
+            None => self.coordinator.sibling(),
         };
         let (mut offsets, member, instance) = (self.uncommitted(), self.member(), self.config.instance.clone());
         let (sender, outcome) = oneshot::channel();

@@ -10,18 +10,20 @@ use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use protocol::messages::{
-    DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
-    group_id, string,
+    AnyRequest, DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest,
+    SyncGroupRequest, group_id, string,
 };
 
 use super::assignor::Assignor;
 use super::coordinator::is_out;
 use super::membership::{Fate, Membership, as_set, by_topic};
-use crate::{ClientError, TopicPartition};
+use crate::{CallError, ClientError, TopicPartition};
 
 const PROTOCOL_TYPE: &str = "consumer";
 /// Added to the rebalance timeout, since the coordinator responds only after the rebalance ends.
 const MEETING_MARGIN: Duration = Duration::from_secs(5);
+/// The shortest wait for that response. Commits also fail for a moment in a healthy rebalance.
+const RESEND_AFTER: Duration = Duration::from_secs(3);
 
 impl<H: Host> Membership<H> {
     /// Alternates between rebalances and heartbeats until the membership ends.
@@ -168,8 +170,7 @@ impl<H: Host> Membership<H> {
             .with_group_instance_id(self.config.instance.as_deref().map(string))
             .with_protocol_type(string(PROTOCOL_TYPE))
             .with_protocols(assignors.iter().map(protocol).collect());
-        let wait_max = self.config.poll_interval_max + MEETING_MARGIN;
-        let answer = self.coordinator.ask(|_version| request.clone(), wait_max).await?;
+        let answer = self.send_in_rebalance(request).await?;
         if !answer.member_id.is_empty() {
             self.standing.member = answer.member_id.to_string();
         }
@@ -190,10 +191,30 @@ impl<H: Host> Membership<H> {
             .with_protocol_type(Some(string(PROTOCOL_TYPE)))
             .with_protocol_name(joined.protocol_name.clone())
             .with_assignments(assignments);
-        let wait_max = self.config.poll_interval_max + MEETING_MARGIN;
-        let answer = self.coordinator.ask(|_version| request.clone(), wait_max).await?;
+        let answer = self.send_in_rebalance(request).await?;
         self.coordinator.check(answer.error_code)?;
         decode_assignment(&answer.assignment).map(|partitions| as_set(&partitions)).ok_or(ClientError::Missing)
+    }
+
+    /// Sends JoinGroup or SyncGroup, whose response comes only when the other members are ready.
+    ///
+    /// A coordinator that has lost power never closes the connection. Java notices that at its next commit, which uses
+    /// the same connection. Ours have their own, so a commit that fails ends a long wait.
+    async fn send_in_rebalance<R: AnyRequest + Clone + Sync>(
+        &mut self,
+        request: R,
+    ) -> Result<R::Response, ClientError> {
+        let (sent_at, wait_max) = (self.host.now(), self.config.poll_interval_max + MEETING_MARGIN);
+        let failed_commits = self.coordinator.failed_commits.clone();
+        let is_given_up = async {
+            failed_commits.notified().await;
+            self.host.sleep(RESEND_AFTER.saturating_sub(self.host.now().since(sent_at))).await;
+        };
+        tokio::select! {
+            biased;
+            response = self.coordinator.ask(|_version| request.clone(), wait_max) => response,
+            () = is_given_up => Err(CallError::Timeout.into()),
+        }
     }
 
     /// The partition counts of all topics that the group subscribes to; zero for unknown topics.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use protocol::messages::{
     AnyRequest, ApiKey, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest, group_id, string, topic_name,
 };
+use tokio::sync::Notify;
 
 use super::GroupOffset;
 use super::membership::Standing;
@@ -55,6 +57,8 @@ pub(crate) struct Coordinator<H: Host> {
     has_lost_requests: bool,
     /// `LikeJava::coordinator_failures` before the last request.
     failures_seen: Option<u64>,
+    /// Notified when an attempt to commit fails. The connections of one member share it.
+    pub(super) failed_commits: Arc<Notify>,
 }
 
 impl<H: Host> Coordinator<H> {
@@ -70,6 +74,15 @@ impl<H: Host> Coordinator<H> {
             request: "",
             has_lost_requests: false,
             failures_seen: None,
+            failed_commits: Arc::default(),
+        }
+    }
+
+    /// Another connection of the same member.
+    pub(super) fn sibling(&self) -> Coordinator<H> {
+        Coordinator {
+            failed_commits: self.failed_commits.clone(),
+            ..Coordinator::new(self.cluster.clone(), &self.group)
         }
     }
 
@@ -218,8 +231,10 @@ impl<H: Host> Coordinator<H> {
             .with_group_instance_id(instance.map(string))
             .with_topics(topics.into_iter().map(topic).collect());
         let wait_max = self.cluster.config().request_timeout;
-        let answer = self.ask(|_version| request.clone(), wait_max).await?;
-        self.check_all(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        let result = self.ask(|_version| request.clone(), wait_max).await.and_then(|answer| {
+            self.check_all(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        });
+        result.inspect_err(|_| self.failed_commits.notify_waiters())
     }
 
     /// The group's committed offsets for these partitions, or for all; partitions without one are omitted. For named

@@ -191,10 +191,10 @@ impl<H: Host> GroupConsumer<H> {
         let cluster = consumer.cluster().clone();
         let (guide, guidance) = watch::channel(Guidance::default());
         let (holding, held) = watch::channel(Holding { polled_at: host.now(), ..Holding::default() });
-        let membership = Membership::new(cluster.clone(), config.clone(), topics, guide, held);
+        let membership = Membership::new(cluster, config.clone(), topics, guide, held);
         GroupConsumer {
+            coordinator: membership.coordinator.sibling(),
             membership: Some(spawn(&host, membership.run(thread))),
-            coordinator: Coordinator::new(cluster, &config.group),
             commit_at: host.now() + config.auto_commit.unwrap_or_default(),
             host,
             config,
@@ -367,6 +367,7 @@ impl<H: Host> GroupConsumer<H> {
 
     /// Seeks back to the committed offsets, after an aborted transaction.
     pub fn rewind(&mut self) {
+        self.coordinator.failed_commits.notify_waiters();
         for partition in self.uncommitted().into_keys() {
             let committed = self.committed.get(&partition).map(|known| Position::Offset(known.offset));
             self.seek(&partition, committed.unwrap_or(self.begin));
