@@ -12,8 +12,8 @@ BEGIN_TLS = "<!-- figures: bench/run --tls --write -->\n"
 NOISE, GENERATOR_BOUND, NOT_LEVEL = "≈", "†", "‡"
 LEGEND = (
     f"Ratios are Trial's median divided by Kafka's; **bold** marks a loss for Trial. {NOISE} Within noise (tested with four or more rounds). "
-    f"{GENERATOR_BOUND} The load generator was the limit. {NOT_LEVEL} The system's rate was not level at the end of its warm-up. "
-    "Disk and loopback are [the machine's limits](#the-machines-limits)."
+    f"{GENERATOR_BOUND} The load generator was the limit. {NOT_LEVEL} The system's rate was not level at the end of its warm-up, "
+    "so the row has no ratio. Disk and loopback are [the machine's limits](#the-machines-limits)."
 )
 STARVED = "The brokers and the load generator share one machine. Three JVMs on a few cores starve each other, so these ratios favour Trial."
 
@@ -65,7 +65,8 @@ def comparison(results: Results, nodes: int, pair: Pair) -> str:
         label = f"{row.label} ({rate:,.0f} records/s)" if rate else row.label
         limits = [results.median(nodes, MACHINE, row, name) for name in ("synced" if pair.trial in SYNCING else "unsynced", "loopback")]
         cpu = [results.median(nodes, system, row, "cpu") for system in (pair.trial, pair.kafka) if pair == UNSYNCED]
-        rows.append([label, row.unit, trial, kafka, ratio_cell(ratio(pair, row, "value", results, nodes), row), *map(number, limits + cpu)])
+        figure = None if NOT_LEVEL in trial + kafka else ratio(pair, row, "value", results, nodes)
+        rows.append([label, row.unit, trial, kafka, ratio_cell(figure, row), *map(number, limits + cpu)])
     cpu_columns = ["Trial CPU, s/GB", "Kafka CPU, s/GB"] if pair == UNSYNCED else []
     return table(["", "unit"], ["Trial", "Kafka", "ratio", "disk", "loopback", *cpu_columns], rows)
 

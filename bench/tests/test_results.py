@@ -37,8 +37,9 @@ def test_targets_are_met_or_missed():
 
 def test_noise_a_limiting_generator_and_a_cold_system_are_marked():
     results = measure(Results(), rates=RATES | {KAFKA_SYNCED: 100}, generator_cores=0.9)
+    assert "| 100 † | 100 † | ≈ 1 |" in tables.render(results)
     next(each for each in results.warm_ups if each.system == KAFKA_SYNCED).is_level = False
-    assert "| 100 † | 100 †‡ | ≈ 1 |" in tables.render(results)
+    assert "| 100 † | 100 †‡ |  |" in tables.render(results)
 
 
 def test_only_three_nodes_carry_the_warning_about_starved_jvms():
