@@ -24,11 +24,14 @@ fn proposes_to_be_alone(trace: TraceBuilder, state: i32) -> TraceBuilder {
 
 /// Broker 2 leaves the in-sync set with every committed record. Then the leader crashes, and no other is elected.
 pub(crate) fn outage(is_released: bool) -> TraceBuilder {
+    outage_after(|alone| if is_released { proposes_to_be_alone(alone, 1) } else { alone })
+}
+
+fn outage_after(events: impl FnOnce(TraceBuilder) -> TraceBuilder) -> TraceBuilder {
     let mut trace = TraceBuilder::begin().says(3, Event::LevelFinalized { level: MetadataVersion::NEWEST });
     trace.watch.expect_voters(brokers(&[1, 2, 3]).into_iter().collect());
     let trace = trace.crashes(3).replicate().after(Duration::from_secs(2));
-    let alone = trace.state(1, 1, 1, 1, &[1]).goes_by_in(1, 1, 1, &[1], &[1, 2]);
-    let alone = if is_released { proposes_to_be_alone(alone, 1) } else { alone };
+    let alone = events(trace.state(1, 1, 1, 1, &[1]).goes_by_in(1, 1, 1, &[1], &[1, 2]));
     alone.what(1, What::NodeCrashed).after(Duration::from_secs(60)).what(1, What::NodeStarted)
 }
 
@@ -80,6 +83,15 @@ fn a_verdict_names_an_excuse_only_if_a_check_needed_it() {
         (cut.outcome, &*cut.detail),
         (Outcome::Allowed, "excused by damaged-log (broker-2, orders/0, 0.0 s to 0.0 s)")
     );
+}
+
+#[test]
+fn a_replica_that_reported_an_unreadable_log_need_not_be_elected() {
+    let fails = |trace: TraceBuilder| trace.says(2, Event::StorageFailed { partition: P });
+    outage_after(fails).keeps();
+    let directory = Event::LogDirectoryFailed { directory: "data2".into(), replicas: Vec::new() };
+    outage_after(|trace| fails(trace).at_once().says(2, directory))
+        .breaks("a partition with enough intact replicas takes writes");
 }
 
 #[test]

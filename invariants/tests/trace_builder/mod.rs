@@ -71,6 +71,12 @@ impl TraceBuilder {
         self
     }
 
+    /// The next entry has the time of the last one. Needs an earlier `after`.
+    pub(crate) fn at_once(mut self) -> TraceBuilder {
+        self.later -= Duration::from_micros(1);
+        self
+    }
+
     pub(crate) fn says(self, n: i32, event: Event) -> TraceBuilder {
         self.what(n, What::Witnessed(event))
     }

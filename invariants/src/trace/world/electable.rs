@@ -1,12 +1,13 @@
 //! The replicas that a correct controller can elect, whichever in-sync set this one has chosen.
 //!
 //! An in-sync replica stays electable until a leader with `min.insync.replicas` in sync asks to drop it. After that no
-//! controller can know whether it is complete. Nor can one after the replica may have lost data, until it rejoins.
+//! controller can know whether it is complete. Nor can one after the replica may have lost data, or has reported a damaged
+//! log, until it rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Harm, OperatorStep, What};
-use model::{BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId};
+use model::{BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId, Time};
 
 use super::{NodeId, World};
 
@@ -16,6 +17,8 @@ pub(super) struct Electable {
     members: BTreeMap<BrokerId, PartitionEpoch>,
     /// Replicas that may have lost data.
     suspects: BTreeSet<BrokerId>,
+    /// When each replica found its log damaged or unreadable. It then asks the controller not to elect it.
+    failed: BTreeMap<BrokerId, Time>,
 }
 
 impl World {
@@ -27,6 +30,7 @@ impl World {
         is_remembered
             && state.electable.members.contains_key(&broker)
             && !state.electable.suspects.contains(&broker)
+            && !state.electable.failed.contains_key(&broker)
             && self.is_complete(partition, broker)
     }
 
@@ -45,6 +49,13 @@ impl World {
 
     /// Must see an entry before the rest of the world does.
     pub(super) fn track_electable(&mut self, entry: &Entry, node: NodeId) {
+        if let What::Witnessed(Event::LogDirectoryFailed { .. }) | What::NodeStopped { error: Some(_) } = entry.what {
+            // An error that takes the whole directory offline says nothing about the log's content.
+            let this_error = self.broker(node).map(|broker| (broker, entry.time));
+            for known in &mut self.known {
+                known.partition.electable.failed.retain(|broker, at| Some((*broker, *at)) != this_error);
+            }
+        }
         match &entry.what {
             What::Witnessed(event) => self.track_in_sync(event, node),
             What::DiskHurt { harm: Harm::Wiped, .. } | What::Operator(OperatorStep::DiskPutBack { .. }) => {
@@ -76,6 +87,7 @@ impl World {
                         state.electable.members.clear();
                     }
                     state.electable.suspects.retain(|broker| leader.is_none() || !joins(broker));
+                    state.electable.failed.retain(|broker, _| leader.is_none() || !joins(broker));
                 }
                 state.electable.members.extend(in_sync.iter().map(|&member| (member, partition_epoch)));
             }
@@ -92,6 +104,10 @@ impl World {
                 } else if is_unchanged && leader.in_sync_min <= members.len() {
                     self.keep_electable(partition, partition_epoch, &members);
                 }
+            }
+            Event::StorageFailed { partition } | Event::LogDamaged { partition } => {
+                let (Some(broker), now) = (self.broker(node), self.now) else { return };
+                self.partition_mut(partition).electable.failed.entry(broker).or_insert(now);
             }
             Event::NoRoom { partition } => self.suspect(node, |id| id == partition),
             _ => {}
