@@ -111,3 +111,25 @@ fn recovery_requests_an_unclean_election_only_for_an_empty_partition() {
     let reasons = wiped_with_writes_to("drafts").reasons();
     assert!(reasons.iter().any(|(_, reason)| reason.contains("its disk was replaced")), "{reasons:?}");
 }
+
+#[test]
+fn a_member_that_commits_does_not_wait_for_a_coordinator_that_lost_power() {
+    let text = r#"
+        title = "A coordinator loses power while a JoinGroup is pending"
+        teaches = "The connection stays open, so the member sends the request again when a commit fails."
+        cluster = { duration = "25s" }
+        topics = [{ name = "orders", partitions = 4 }]
+        producers = [{ topic = "orders", rate = "20/s" }]
+        groups = [{ name = "billing", protocol = "cooperative", commits = "after" }]
+        consumers = [
+            { group = "billing", topics = ["orders"] },
+            { group = "billing", topics = ["orders"], sleeps = { at = "3900ms", for = "1500ms" } },
+            { group = "billing", topics = ["orders"], starts = "4s" },
+            { group = "billing", topics = ["orders"], starts = "7s" },
+        ]
+        faults = [{ at = "5s", power_loss = "coordinator of billing", for = "200ms" }]
+    "#;
+    let finished = Runner::new(&Spec::parse("pending.toml", text).unwrap()).run(1);
+    assert!(finished.is_as_expected(), "{:?}", finished.reasons());
+    assert!(!finished.history.operations.iter().any(|operation| matches!(operation.action, Action::Lost(_))));
+}

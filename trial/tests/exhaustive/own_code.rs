@@ -114,6 +114,34 @@ fn a_group_of_applications_reads_what_the_scenario_writes_under_random_faults() 
 }
 
 #[test]
+fn a_member_commits_although_it_had_no_metadata_when_it_got_its_partitions() {
+    // The member's only bootstrap server is down at its first poll. At least two of them are not its coordinator.
+    for broker in 1..=3 {
+        let read = move |context: Context| async move {
+            let mut client = context.client_config();
+            client.bootstrap = vec![client.bootstrap[broker - 1].clone()];
+            let config = ConsumerConfig { out_of_range: client::OutOfRange::Earliest, ..ConsumerConfig::new(client) };
+            let group = GroupConfig { protocol: client::GroupProtocol::Consumer(None), ..GroupConfig::new("readers") };
+            let mut consumer = GroupConsumer::new(context.host().clone(), config, group, &["orders".into()]);
+            consumer.committed(&[client::TopicPartition::new("orders", 0)]).await?;
+            context.sleep(2 * SECOND).await;
+            while consumer.poll(SECOND).await.unwrap_or_default().is_empty() {}
+            context.emit(consumer.uncommitted().len());
+            Ok(())
+        };
+        let has_offset = |run: &Observed| {
+            assert_eq!(run.events().map(|emitted| emitted.event).collect::<Vec<usize>>(), [1]);
+            Ok(())
+        };
+        let text = format!(
+            "producers = [{{ topic = 'orders', rate = '10/s', for = '1s' }}]
+            faults = [{{ at = '1500ms', crash = 'broker {broker}', for = '1500ms' }}]"
+        );
+        simulation(&text).application("billing", read).invariant("it can commit", has_offset).run(1).unwrap();
+    }
+}
+
+#[test]
 fn an_idle_cluster_recovers_before_the_drain_and_gets_no_probe_records() {
     let write_late = |context: Context| async move {
         context.sleep(6 * SECOND).await;
