@@ -166,6 +166,18 @@ impl Watch {
         self.world.has_rare_paths = true;
     }
 
+    /// Lets [`Excuse::RolledBackQuorum`] apply. The caller must end the run once [`Watch::has_quorum_rolled_back`].
+    #[doc(hidden)]
+    pub fn allow_quorum_rollback(&mut self) {
+        self.world.quorum_may_roll_back = true;
+    }
+
+    #[doc(hidden)]
+    pub fn has_quorum_rolled_back(&self) -> bool {
+        let mut excused = self.invariants.iter().flat_map(|watched| &watched.excused);
+        self.world.quorum_may_roll_back && excused.any(|one| one.excuse == Excuse::RolledBackQuorum)
+    }
+
     /// Names the configured voters. Until something may change them, majorities are judged by these and not by reports.
     pub fn expect_voters(&mut self, voters: BTreeSet<BrokerId>) {
         self.world.fixed_voters = Some(voters);

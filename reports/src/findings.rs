@@ -92,6 +92,9 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
         Some(Outcome::Kept) if 0 < run.stats.acknowledged && is_all_checked => {
             format!("All {} acknowledged records survived.", run.stats.acknowledged)
         }
+        _ if run.excuses().contains(&evidence::Excuse::RolledBackQuorum) => {
+            "The quorum lost committed metadata, which ended the run. Records may be lost too.".into()
+        }
         _ => "No invariant was violated.".into(),
     };
     for wait in findings {

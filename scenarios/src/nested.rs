@@ -28,6 +28,7 @@ pub(crate) const ALL: &[Nest] = &[
     ("pipelines", "Pipeline", &["rack", "racks"]),
     ("workers", "Worker", &["rack", "racks"]),
     ("applications", "Application", &["rack", "racks"]),
+    ("expect", "Expect", &["quorum_may_roll_back"]),
 ];
 
 /// Those that a `Scenario` can hold in another form.
@@ -39,6 +40,7 @@ pub(crate) struct Nested {
     pub(crate) cluster: ClusterKeys,
     pub(crate) topics: BTreeMap<usize, TopicKeys>,
     pub(crate) clients: BTreeMap<(&'static str, usize), ClientKeys>,
+    pub(crate) expect: ExpectKeys,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -77,6 +79,14 @@ pub(crate) struct ClientKeys {
     pub(crate) racks: Vec<String>,
 }
 
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ExpectKeys {
+    /// The run ends without failing if voters that lack committed metadata elect a leader, because one has an old disk
+    /// and no intact voter can respond. Nothing after that election is checked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) quorum_may_roll_back: bool,
+}
+
 impl Nested {
     /// Removes the keys of `nests` from a file.
     pub(crate) fn take(file: &mut DeTable<'_>, nests: &[Nest]) -> Result<Nested, toml::de::Error> {
@@ -85,6 +95,8 @@ impl Nested {
             let Some(value) = file.get_mut(list) else { continue };
             if list == "cluster" {
                 nested.cluster = take(value, keys)?.unwrap_or_default();
+            } else if list == "expect" {
+                nested.expect = take(value, keys)?.unwrap_or_default();
             } else if let DeValue::Array(tables) = value.get_mut() {
                 for (place, table) in tables.iter_mut().enumerate() {
                     match list {
@@ -104,6 +116,9 @@ impl Nested {
             }
         }
         put(file.get_mut("cluster"), &self.cluster);
+        if self.expect != ExpectKeys::default() {
+            put(Some(file.entry("expect").or_insert_with(|| Table::new().into())), &self.expect);
+        }
         for (place, keys) in &self.topics {
             put(file.get_mut("topics").and_then(|tables| tables.get_mut(place)), keys);
         }
@@ -161,6 +176,7 @@ pub(crate) fn schemas(generator: &mut SchemaGenerator) -> Vec<(&'static str, &'s
         let all = match list {
             "cluster" => ClusterKeys::json_schema(generator),
             "topics" => TopicKeys::json_schema(generator),
+            "expect" => ExpectKeys::json_schema(generator),
             _ => ClientKeys::json_schema(generator),
         };
         schemas.extend(keys.iter().map(|key| (name, *key, all.as_value()["properties"][key].clone())));

@@ -101,6 +101,12 @@ impl Spec {
         self.nested.topics.get(&topic).map_or(&[], |keys| &keys.assignment)
     }
 
+    /// The key `expect.quorum_may_roll_back`.
+    #[doc(hidden)]
+    pub fn quorum_may_roll_back(&self) -> bool {
+        self.nested.expect.quorum_may_roll_back
+    }
+
     /// Replaces all faults.
     pub fn set_faults(&mut self, faults: impl IntoIterator<Item = FaultSpec>) {
         (self.base.faults, self.slots) = Default::default();

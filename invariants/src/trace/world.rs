@@ -86,6 +86,8 @@ pub(crate) struct World {
     pub(crate) has_programs: bool,
     /// Brokers take rare paths (`buggify`).
     pub(crate) has_rare_paths: bool,
+    /// The scenario has `expect.quorum_may_roll_back`.
+    pub(crate) quorum_may_roll_back: bool,
     /// The voters that the simulator has configured, for as long as nothing may have changed them.
     pub(crate) fixed_voters: Option<BTreeSet<BrokerId>>,
     /// The lowest `metadata.version` that the cluster has had.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Profile;
 use super::dice::Dice;
-use crate::fault::{FaultAction, FaultSpec, FrozenDisk, When};
+use crate::fault::{FaultAction, FaultSpec, FrozenDisk, OperatorFault, When};
 use crate::spec::Spec;
 use crate::words::{LogDir, Range, Selector};
 
@@ -19,4 +19,7 @@ pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
         .map(|millis| Range::exactly(Duration::from_millis(dice.draw(millis))));
     let fault = FaultSpec { lasts: Some(lasts), ..FaultSpec::new(When::At(at), FaultAction::FrozenDisk(frozen)) };
     scenario.set_faults(scenario.all_faults().into_iter().chain([fault]));
+    // The frozen disk may be that of the only voter that can outvote an old one.
+    let has_old_disk = scenario.operator_faults().any(|fault| matches!(fault, OperatorFault::OldDisk(_)));
+    scenario.nested.expect.quorum_may_roll_back = has_old_disk;
 }

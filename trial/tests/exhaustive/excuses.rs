@@ -74,6 +74,38 @@ const FAULTS: &[&str] = &[
     SLEEPS_PAST_RETENTION,
 ];
 
+/// Brokers 1 and 2 return without committed metadata, just after broker 3.
+fn old_voter_returns(fault: &str, may_roll_back: bool) -> Spec {
+    scenario(&format!(
+        "producers = [{{ topic = 'orders', rate = '20/s', for = '20s' }}]
+        expect.quorum_may_roll_back = {may_roll_back}
+        faults = [
+            {{ at = '1s', old_disk = {{ of = 'broker 2', after = '5s', taken = 'running', atlas = 'off' }}, for = '6s' }},
+            {{ at = '2s', crash = 'broker 1', for = '10s' }},
+            {{ at = '6s', crash = 'broker 3', for = '5900ms' }},
+            {fault}
+        ]"
+    ))
+}
+
+const INTACT_VOTER_FREEZES: &str = "{ at = '8s', frozen_disk = { of = 'broker 3' }, for = '10s' }";
+
+#[test]
+fn a_quorum_may_roll_back_only_on_request_and_while_the_intact_voter_is_silent() {
+    let outcomes = |fault: &str, may_roll_back: bool, plant| {
+        let (scenario, options) = (old_voter_returns(fault, may_roll_back), Options { plant, ..Options::default() });
+        let runs = (1..=8).map(|seed| Runner::new(&scenario).options(&options).run(seed));
+        let is_excused =
+            |run: &trial::Finished| run.branch.excuses.iter().any(|one| one.excuse == Excuse::RolledBackQuorum);
+        let runs: Vec<_> = runs.collect();
+        (runs.iter().all(|run| run.is_as_expected()), runs.iter().any(is_excused))
+    };
+    assert_eq!(outcomes(INTACT_VOTER_FREEZES, true, None), (true, true));
+    assert_eq!(outcomes(INTACT_VOTER_FREEZES, false, None), (false, false));
+    assert_eq!(outcomes("", true, None), (true, false));
+    assert_eq!(outcomes("", true, trial::Bug::named("old-disk-outvotes")), (false, false));
+}
+
 const SLEEPS_PAST_RETENTION: &str = r#"
     consumers = [{ group = "billing", topics = ["orders"], sleeps = { at = "8s", for = "70s" } }]
     cluster.duration = "90s"
@@ -164,6 +196,7 @@ fn every_excuse_applies_somewhere() {
     let ((), mut used) = with_exclusions(|| (0..1_200).for_each(|seed| drop(Spec::random(seed, Profile::Standard))));
     let files = catalogue().iter().filter(|file| FILES.contains(&file.name())).map(|file| file.spec().unwrap());
     let producers = r#"producers = [{ topic = "orders", rate = "20/s", for = "5s" }]"#;
+    let files = files.chain([old_voter_returns(INTACT_VOTER_FREEZES, true)]);
     for scenario in files.chain(FAULTS.iter().map(|faults| scenario(&format!("{producers}\n{faults}")))) {
         for seed in 1..=2 {
             let excuses = Runner::new(&scenario).run(seed).branch.excuses;

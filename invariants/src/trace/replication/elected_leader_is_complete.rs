@@ -197,6 +197,8 @@ impl Invariant for ElectedLeaderIsComplete {
                 self.elected(partition, epoch, log_end, node, before)
                     .unless(|| is_unnoticed && before.excuses(Excuse::RolledBackDisk, node, partition))
             }
+            // It may have all that earlier epochs committed, if the voters have forgotten a whole epoch.
+            What::Witnessed(Event::QuorumLeader { .. }) if before.excuses_quorum_leader(node) => Ok(()),
             What::Witnessed(Event::QuorumLeader { epoch, log_end }) => {
                 self.elected(PartitionId::METADATA, epoch, log_end, node, before)
             }

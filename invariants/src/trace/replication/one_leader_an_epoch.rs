@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, PartitionId};
 
-use crate::trace::{Invariant, NodeId, World};
+use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct OneLeaderAnEpoch {
@@ -42,7 +42,9 @@ impl Invariant for OneLeaderAnEpoch {
         let What::Witnessed(event) = &entry.what else { return Ok(()) };
         match *event {
             Event::QuorumLeader { epoch, .. } => match before.broker(node) {
-                Some(broker) => self.leads(PartitionId::METADATA, epoch, broker),
+                Some(broker) => {
+                    self.leads(PartitionId::METADATA, epoch, broker).unless(|| before.excuses_quorum_leader(node))
+                }
                 None => Ok(()),
             },
             Event::BecameLeader { partition, epoch, .. } => match before.broker(node) {

@@ -1,11 +1,16 @@
 //! Decides whether a new leader may lack committed records, from what was ordered and what happened to its replica.
 
-use evidence::{Excuse, Order};
+use std::time::Duration;
+
+use evidence::{Effect, Excuse, Order};
 use model::{BrokerId, LeaderEpoch, PartitionId};
 
 use super::{NodeId, World};
 
 const SETTING: &str = "unclean.leader.election.enable";
+
+/// A voter whose disk resumes this shortly before an election may have missed its requests for votes.
+const ELECTION: Duration = Duration::from_secs(1);
 
 impl World {
     /// True if a setting or a request allows an unclean election of this partition now. A claim alone does not.
@@ -55,6 +60,27 @@ impl World {
             || replica.is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
         let is_allowed = state.may_be_unclean || self.allows_unclean_election(partition);
         (is_allowed && (is_damaged || !state.has_earlier_state)).then_some(Excuse::UncleanElection)
+    }
+
+    /// True if `leader` belongs to a majority of voters that lack committed metadata, one of them because its disk is a
+    /// snapshot of its last run, and no other voter can respond. They cannot tell that from an ordinary outage.
+    pub(crate) fn excuses_quorum_leader(&self, leader: NodeId) -> bool {
+        let metadata = PartitionId::METADATA;
+        let log = |voter: &NodeId| self.replica(metadata, *voter);
+        let is_behind = |voter: &NodeId| log(voter).is_some_and(|log| log.end < self.high_watermark(metadata));
+        if !self.quorum_may_roll_back || !is_behind(&leader) {
+            return false;
+        }
+        let (behind, intact): (Vec<_>, Vec<_>) = self.voters().into_iter().partition(is_behind);
+        let is_silent = |voter: &NodeId| {
+            !self.faults.is_up(*voter)
+                || self.faults.is_active(Effect::FrozenMetadata, *voter)
+                || self.faults.disk_resumed_at(*voter).is_some_and(|at| self.now.since(at) < ELECTION)
+        };
+        intact.len() < behind.len()
+            && behind.iter().filter_map(log).any(|log| log.silent_loss == Some(Excuse::RolledBackDisk))
+            && intact.iter().all(is_silent)
+            && self.excuses_since(Excuse::RolledBackQuorum, Some(leader), None, Some(self.now))
     }
 
     /// The replicas that a controller can know to be complete.

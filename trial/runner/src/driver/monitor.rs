@@ -73,6 +73,9 @@ impl Monitor {
         if let Some(replicas) = scenario.claims.min_insync_replicas {
             invariants.require_in_sync(replicas as usize);
         }
+        if scenario.quorum_may_roll_back() {
+            invariants.allow_quorum_rollback();
+        }
         if scenario.cluster.buggify {
             invariants.expect_rare_paths();
         }
@@ -136,6 +139,8 @@ impl Monitor {
                 observations.violation = Some(violation);
                 ControlFlow::Break(())
             }
+            // The cluster now has two histories, and only an operator can choose between them.
+            _ if observations.invariants.has_quorum_rolled_back() => ControlFlow::Break(()),
             Some(_) | None => ControlFlow::Continue(()),
         }
     }
