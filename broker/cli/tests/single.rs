@@ -330,3 +330,16 @@ fn shell_completions_list_the_commands() {
         assert!(printed(run(&["completion", shell])).contains("consume"));
     }
 }
+
+#[test]
+fn a_group_does_not_commit_records_that_a_closed_pipe_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_node, address) = single(directory.path().to_str().unwrap());
+    printed(run(&["topic", "create", "orders", "--bootstrap", &address]));
+    assert!(run_with(&["produce", "orders", "--bootstrap", &address], "first\nsecond\n").status.success());
+    let consume = ["consume", "orders", "--group", "billing", "--count", "1", "--bootstrap", &address];
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    assert!(crate::support::broker(&consume).stdout(writer).status().unwrap().success());
+    assert_eq!(printed(run(&consume)), "first\n");
+}

@@ -217,7 +217,8 @@ async fn in_group(
                 eprintln!("{what} {}", partitions.join(", "));
             }
         }
-        for batch in polled {
+        let (read_before, mut is_written) = (read, true);
+        for batch in &polled {
             for stored in &batch.records {
                 if left == 0 {
                     // A poll may return more records than requested. Leave the rest for the next consumer.
@@ -225,13 +226,15 @@ async fn in_group(
                     break;
                 }
                 (left, read) = (left - 1, read + 1);
-                if !lines.print(batch.partition.partition, stored)? {
-                    left = 0;
-                }
+                is_written = is_written && lines.print(batch.partition.partition, stored)?;
             }
         }
-        if !lines.flush()? {
-            left = 0;
+        if !is_written || !lines.flush()? {
+            // The pipe is closed, and the output is buffered, so any record of this poll may be missing from it.
+            for (batch, first) in polled.iter().filter_map(|batch| Some((batch, batch.records.first()?))) {
+                consumer.seek(&batch.partition, Position::Offset(first.offset));
+            }
+            (left, read) = (0, read_before);
         }
     }
     eprintln!("{read} records read");
