@@ -196,6 +196,10 @@ impl<H: Host> MetadataTask<H> {
 
     /// What is under way to the disk is left where it is, as by a crash; the log is made safe.
     async fn close(&mut self) -> Result<(), TaskFailure> {
+        // It may have won an election since it resigned, and a stalled data disk can keep the process alive for long.
+        if self.quorum.is_leader() {
+            self.host.witness(Event::QuorumUnattached { epoch: self.quorum.epoch() });
+        }
         (self.syncing, self.persisting, self.snapshotting) = (None, None, None);
         let done = self.log.begin_close().run().await?;
         self.log.finish_sync(done);
