@@ -263,3 +263,16 @@ fn a_second_slow_fault_does_not_make_a_link_faster() {
         ]"#);
     assert!((1..50).contains(&run.stats.acknowledged), "{} records", run.stats.acknowledged);
 }
+
+#[test]
+fn a_frozen_leader_may_count_a_follower_that_synced_and_was_then_rolled_back() {
+    let text = r#"
+        cluster.duration = "13s"
+        producers = [{ topic = "orders", rate = "1/s" }]
+        faults = [
+            { at = "4s", old_disk = { of = "broker 2", after = "8s" }, for = "10ms" },
+            { at = "12s", crash = "broker 2", for = "10ms" },
+            { at = "12s", frozen_disk = { of = "broker 3" }, for = "230ms" },
+        ]"#;
+    assert_eq!(Runner::new(&scenario(text)).run(91).run.disappointments(), Vec::<String>::new());
+}

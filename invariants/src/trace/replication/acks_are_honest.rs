@@ -69,10 +69,11 @@ impl AcksAreHonest {
         }
         for &broker in &replica.in_sync_at_most {
             let Some(follower) = world.replica_of(partition, broker) else { continue };
-            // A replica that has left the set may reset its log, or lose what it had synced to a disk fault, before the
-            // leader learns that it has left.
+            // A replica that has left the set may reset its log, or lose what it had synced to a disk fault or a
+            // rollback, before the leader learns that it has left.
             let has_left = || {
-                let was_destroyed = follower.damaged_at.is_some() && end <= follower.reached_safely;
+                let was_destroyed =
+                    follower.damaged_at.or(follower.rolled_back_at).is_some() && end <= follower.reached_safely;
                 world.has_let_go(partition, broker)
                     || was_destroyed && state.newest().is_some_and(|newest| !newest.members.contains(&broker))
             };
