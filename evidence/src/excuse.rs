@@ -182,8 +182,8 @@ excuses! {
         /// `trial serve` keeps no traffic after it has resumed from its disks, without a trace, or past its limits.
         UnrecordedTraffic = "unrecorded-traffic",
             covers: "the client history of a topic that an external client writes to in such a session";
-        /// With `expect.quorum_may_roll_back`, a voter with a snapshot of its last run has formed a majority that lacks
-        /// committed metadata, while every intact voter was down or had a frozen disk. No quorum can prevent that.
+        /// With `expect.quorum_may_roll_back`, a voter with an old disk has formed a majority that lacks committed
+        /// metadata, while every intact voter was down or had a frozen disk. No quorum can prevent that.
         RolledBackQuorum = "rolled-back-quorum", covers: "that election, which ends the run";
     }
 }

@@ -62,8 +62,8 @@ impl World {
         (is_allowed && (is_damaged || !state.has_earlier_state)).then_some(Excuse::UncleanElection)
     }
 
-    /// True if `leader` belongs to a majority of voters that lack committed metadata, one of them because its disk is a
-    /// snapshot of its last run, and no other voter can respond. They cannot tell that from an ordinary outage.
+    /// True if `leader` belongs to a majority of voters that lack committed metadata, one of them because it has an old
+    /// disk, and no other voter can respond. They cannot tell that from an ordinary outage.
     pub(crate) fn excuses_quorum_leader(&self, leader: NodeId) -> bool {
         let metadata = PartitionId::METADATA;
         let log = |voter: &NodeId| self.replica(metadata, *voter);
@@ -78,7 +78,7 @@ impl World {
                 || self.faults.disk_resumed_at(*voter).is_some_and(|at| self.now.since(at) < ELECTION)
         };
         intact.len() < behind.len()
-            && behind.iter().filter_map(log).any(|log| log.silent_loss == Some(Excuse::RolledBackDisk))
+            && behind.iter().filter_map(log).any(|log| log.rolled_back_at.is_some())
             && intact.iter().all(is_silent)
             && self.excuses_since(Excuse::RolledBackQuorum, Some(leader), None, Some(self.now))
     }
