@@ -242,6 +242,10 @@ fn caveats(run: &Run) -> Vec<String> {
     let is_prediction = cluster.is_like_kafka();
     let caveats = [
         (
+            run.excuses().contains(&evidence::Excuse::RolledBackQuorum),
+            "the rollback of the quorum ended the run, so the figures miss the records that it loses",
+        ),
+        (
             is_prediction && run.excuses().contains(&evidence::Excuse::NotSynced),
             "a power loss here takes all that is not synced; on Linux, expect up to the last 30 s",
         ),

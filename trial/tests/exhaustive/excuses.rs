@@ -78,6 +78,7 @@ const FAULTS: &[&str] = &[
 fn old_voter_returns(fault: &str, may_roll_back: bool) -> Spec {
     scenario(&format!(
         "producers = [{{ topic = 'orders', rate = '20/s', for = '20s' }}]
+        consumers = [{{ topics = ['orders'] }}]
         expect.quorum_may_roll_back = {may_roll_back}
         faults = [
             {{ at = '1s', old_disk = {{ of = 'broker 2', after = '5s', taken = 'running', atlas = 'off' }}, for = '6s' }},
@@ -275,4 +276,17 @@ fn a_frozen_leader_may_count_a_follower_that_synced_and_was_then_rolled_back() {
             { at = "12s", frozen_disk = { of = "broker 3" }, for = "230ms" },
         ]"#;
     assert_eq!(Runner::new(&scenario(text)).run(91).run.disappointments(), Vec::<String>::new());
+}
+
+#[test]
+fn a_run_that_a_rollback_ends_is_judged_only_up_to_there() {
+    let mut scenario = old_voter_returns(INTACT_VOTER_FREEZES, true);
+    scenario.base.expect.failover_at_most = Some(scenarios::Span(std::time::Duration::from_secs(8)));
+    let runs = (1..=4).map(|seed| Runner::new(&scenario).run(seed));
+    let ended =
+        runs.into_iter().find(|run| run.branch.excuses.iter().any(|one| one.excuse == Excuse::RolledBackQuorum));
+    let run = ended.unwrap().run;
+    assert_eq!(run.disappointments(), Vec::<String>::new());
+    let survival = run.verdicts.iter().find(|verdict| verdict.promise == "acknowledged records survive");
+    assert_eq!(survival.unwrap().outcome, invariants::Outcome::Unknown);
 }

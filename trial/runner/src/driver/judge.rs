@@ -102,7 +102,7 @@ pub(super) fn judge(
 
     let sent = figures.acknowledged + figures.unacknowledged;
     if let Some((start, end)) = workload {
-        missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end, sent));
+        missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end.min(outcome.world_time), sent));
     }
     missed.extend(bounds::missed_by_consumers(&scenario.expect, || {
         Records::of(&history, &table.notes, &consumers, last_reader)
@@ -131,6 +131,13 @@ pub(super) fn judge(
     if let Some((verdict, group)) = settles.zip(shared_group) {
         verdict.outcome = Outcome::Unknown;
         verdict.detail = format!("the history lacks the assignments of the applications in group {group}");
+    }
+    if excuses.iter().any(|one| one.excuse == Excuse::RolledBackQuorum) {
+        let is_survival = |one: &&mut Verdict| one.promise == "acknowledged records survive";
+        for verdict in verdicts.iter_mut().filter(is_survival).filter(|one| one.outcome == Outcome::Kept) {
+            verdict.outcome = Outcome::Unknown;
+            verdict.detail = "the rollback of the quorum ended the run before it could lose them".into();
+        }
     }
     if let Clients::Simulated(_, code) = clients {
         verdicts.extend(code.judge(&outcome.entries, records.as_ref()).chain(findings));
