@@ -23,6 +23,8 @@ pub(crate) struct Rebalance {
     /// A member gave up partitions with its assignment, which takes another rebalance in the cooperative protocol.
     needs_second_round: bool,
     is_second_round: bool,
+    /// A member got partitions in it.
+    has_gains: bool,
 }
 
 impl Rebalance {
@@ -162,7 +164,7 @@ impl<'a> Group<'a> {
         }
         let place = *self.by_generation.entry(generation).or_insert(self.all.len());
         if place == self.all.len() {
-            let (causes, is_start, needs_second_round, is_second_round) = Default::default();
+            let (causes, is_start, needs_second_round, is_second_round, has_gains) = Default::default();
             let (from, to, first_assigned) = (now, now, now);
             self.all.push(Rebalance {
                 generation,
@@ -173,6 +175,7 @@ impl<'a> Group<'a> {
                 is_start,
                 needs_second_round,
                 is_second_round,
+                has_gains,
             });
         }
         (member.next, member.exceeded_poll_interval) = (place + 1, false);
@@ -192,6 +195,7 @@ impl<'a> Group<'a> {
         let has_revoked =
             self.causes.last().is_some_and(|last| (last.member, last.what, last.not_before) == (name, None, now));
         rebalance.needs_second_round |= has_revoked;
+        rebalance.has_gains |= 0 < gained;
         if 0 < gained || has_revoked {
             rebalance.to = now;
         }
@@ -210,10 +214,13 @@ impl<'a> Group<'a> {
             }
         }
         for place in 1..self.all.len() {
-            let Rebalance { to, is_start, needs_second_round, .. } = self.all[place - 1];
+            let Rebalance { to, is_start, needs_second_round, has_gains, .. } = self.all[place - 1];
             let next = &mut self.all[place];
             if needs_second_round && next.causes.is_empty() {
                 (next.from, next.is_start, next.is_second_round) = (next.from.min(to), is_start, true);
+            } else if needs_second_round && !has_gains {
+                // It has causes of its own too, but the revoked partitions have waited for it.
+                next.from = next.from.min(to);
             }
         }
     }
