@@ -86,6 +86,21 @@ fn the_same_order_would_violate_the_guarantee_of_an_idempotent_producer() {
 }
 
 #[test]
+fn an_interrupted_second_round_lasts_until_the_revoked_partition_has_an_owner() {
+    let text = "title = 'T'\nteaches = 'T'
+        topics = [{ name = 'orders', partitions = 4 }]
+        producers = [{ topic = 'orders', idempotent = true, rate = '20/s', for = '30s' }]
+        groups = [{ name = 'g', protocol = 'cooperative' }]
+        consumers = [{ topics = ['orders'], group = 'g', count = 2 },
+            { topics = ['orders'], group = 'g', starts = '10s' }]
+        faults = [{ at = '10s..10700ms', power_loss = 'coordinator of g', for = '5s' }]";
+    let Finished { run, history, .. } = Runner::new(&Spec::parse("t", text).unwrap()).run(6);
+    let service = Service::of(&run, &history);
+    let [first, second, ..] = &service.rebalances[..] else { panic!("{service:?}") };
+    assert!(second.at_ms <= first.at_ms + first.length_ms + 1 && 3_000 < second.length_ms, "{service:?}");
+}
+
+#[test]
 fn each_rebalance_has_its_reason() {
     let (restart, scale) = ("restart = 'consumer 1.2', for = '15s'", "scale = { of = 'consumer 1', to = 3 }");
     let (short, is_static) = ("consumers.0.config.session.timeout.ms=8000", "consumers.0.config.group.instance.id=pod");
