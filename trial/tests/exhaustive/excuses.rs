@@ -81,7 +81,8 @@ fn old_voter_returns(fault: &str, may_roll_back: bool) -> Spec {
         consumers = [{{ topics = ['orders'] }}]
         expect.quorum_may_roll_back = {may_roll_back}
         faults = [
-            {{ at = '1s', old_disk = {{ of = 'broker 2', after = '5s', taken = 'running', atlas = 'off' }}, for = '6s' }},
+            {{ at = '1s', old_disk = {{ of = 'broker 2', after = '5s', taken = 'running', atlas = 'off' }},
+                for = '6s' }},
             {{ at = '2s', crash = 'broker 1', for = '10s' }},
             {{ at = '6s', crash = 'broker 3', for = '5900ms' }},
             {fault}

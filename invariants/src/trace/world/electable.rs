@@ -1,8 +1,8 @@
 //! The replicas that a correct controller can elect, whichever in-sync set this one has chosen.
 //!
 //! An in-sync replica stays electable until a leader with `min.insync.replicas` in sync asks to drop it. After that no
-//! controller can know whether it is complete. Nor can one after the replica may have lost data, or has reported a damaged
-//! log, until it rejoins.
+//! controller can know whether it is complete. Nor can one after the replica may have lost data, or has reported a
+//! damaged log, until it rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 
