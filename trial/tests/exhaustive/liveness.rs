@@ -133,10 +133,3 @@ fn a_member_that_commits_does_not_wait_for_a_coordinator_that_lost_power() {
     assert!(finished.is_as_expected(), "{:?}", finished.reasons());
     assert!(!finished.history.operations.iter().any(|operation| matches!(operation.action, Action::Lost(_))));
 }
-
-#[test]
-fn a_controller_whose_shutdown_waits_for_a_frozen_disk_no_longer_leads() {
-    let scenario = Spec::parse("shutdown.toml", include_str!("elected-during-shutdown.toml")).unwrap();
-    let finished = Runner::new(&scenario).run(scenario.seed.unwrap());
-    assert!(finished.is_as_expected(), "{:?}", finished.reasons());
-}

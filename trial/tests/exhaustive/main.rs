@@ -11,6 +11,7 @@ mod determinism;
 mod early_output;
 mod excuses;
 mod file_sequences;
+mod found;
 mod ledger;
 mod liveness;
 mod misuse;

@@ -47,13 +47,16 @@ impl<H: Host> Partition<H> {
         requester: Requester,
         epoch: LeaderEpoch,
     ) -> Result<Found, PartitionError> {
-        let (local, remote, local_start) = {
+        let (local, remote) = {
             let state = self.lock();
             match requester {
                 Requester::Consumer(_) | Requester::Replica => state.replica.admit_lookup(epoch)?,
                 Requester::Debugger => state.replica.admit_lookup_on_any_replica(epoch)?,
             }
-            (self.look_up_locally(&state, lookup, requester, epoch), state.remote_prefix().cloned(), state.log.start())
+            let local = self.look_up_locally(&state, lookup, requester, epoch);
+            let by_time = local.as_ref().ok().filter(|_| matches!(lookup, Lookup::Time(_)));
+            let remote = state.remote_to_search(by_time.map(|found| found.map_or(state.log.end(), |found| found.0)));
+            (local, remote)
         };
         let is_local = model::planted!(
             self.host.planted(),
@@ -62,7 +65,7 @@ impl<H: Host> Partition<H> {
             had: "a risk of tiered storage (KIP-405)",
             breaks: "a consumer that seeks to a time skips the records that have left the disks",
         );
-        let Some(remote) = remote.filter(|_| !is_local) else { return local };
+        let Some((remote, local_start)) = remote.filter(|_| !is_local) else { return local };
         // The remote records come first, so they win if they are at least this late.
         let earliest = match (lookup, &local) {
             (Lookup::Time(at), _) => at,

@@ -102,6 +102,17 @@ impl<H: Host> State<H> {
         self.log.first_gap(offsets.start, offsets.end.min(remote.end), bytes_max)
     }
 
+    /// The remote log, and the offset below which a lookup by time must search it. That is the start of the local log,
+    /// or the end of a gap that a repair has left just before `found`, the local result.
+    pub(super) fn remote_to_search(&self, found: Option<Offset>) -> Option<(Arc<RemoteLog>, Offset)> {
+        let repaired = self.enabled_remote().zip(found).and_then(|(remote, found)| {
+            let end = found.min(remote.end);
+            let is_gap = self.log.start() < end && self.uploaded_gap(end.plus(-1)..end, 1).is_some();
+            is_gap.then(|| (remote.clone(), end))
+        });
+        repaired.or_else(|| Some((self.remote_prefix()?.clone(), self.log.start())))
+    }
+
     /// Calls `decide` with the log as clients see it.
     pub(super) fn with_client_view<T>(&self, view: LogView<'_>, decide: impl FnOnce(LogView<'_>) -> T) -> T {
         let both = |remote: &Arc<RemoteLog>| {
