@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Harm, What};
+use evidence::{Annotation, Effect, Harm, What};
 use model::{BrokerEpoch, BrokerId, Event, PartitionId};
 
 use super::{NodeId, World};
@@ -35,6 +35,12 @@ impl ReplacedDisks {
     }
 
     pub(super) fn observe(&mut self, what: &What, node: NodeId, world: &World) {
+        // The loss of a log directory without partitions harms no file, so only its fault is in the trace.
+        if let Some(Annotation::Fault { effects, .. }) = &world.annotation {
+            let failed = effects.iter().filter(|(effect, _)| *effect == Effect::DiskFailure);
+            let stopped = failed.filter_map(|(_, name)| world.known_node(name)).filter(|one| !world.faults.is_up(*one));
+            self.unregistered.extend(stopped.filter_map(|one| world.broker(one)));
+        }
         match what {
             What::DiskHurt { harm: harm @ (Harm::Wiped | Harm::MovedAway), file, .. } => {
                 let Some(broker) = world.broker(node) else { return };
