@@ -42,13 +42,15 @@ impl Replica {
     }
 
     /// True while an out-of-sync `follower` may neither join the in-sync set nor take over: an in-sync or eligible
-    /// replica, which may have more committed records, has not fetched yet.
+    /// replica, which may have more committed records, has not fetched yet. The wait starts again at the first fetch
+    /// of an out-of-sync follower, because brokers return from an outage at about the same time, in any order.
     pub(super) fn awaits_complete_followers(&self, now: Time, follower: BrokerId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let is_silent = |id| leader.followers.get(&id).is_some_and(|progress| progress.end < Offset::ZERO);
+        let since = leader.out_of_sync_fetched_at.unwrap_or(now).max(leader.eligible_since);
         self.may_lack_records
             && !leader.in_sync_at_most.contains(follower)
-            && now.since(leader.eligible_since) < HANDOVER_SILENCE_MAX
+            && now.since(since) < HANDOVER_SILENCE_MAX
             && leader.in_sync_at_most.iter().any(is_silent)
     }
 

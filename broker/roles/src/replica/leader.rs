@@ -37,6 +37,8 @@ pub(crate) struct Leader {
     pub(crate) has_doubt: bool,
     pub(crate) followers: BTreeMap<BrokerId, Progress>,
     pub(crate) successor: Option<Successor>,
+    /// When a follower that is neither in sync nor eligible first fetched.
+    pub(crate) out_of_sync_fetched_at: Option<Time>,
     waiting_for_leader: VecDeque<Waiting>,
     waiting_for_all: VecDeque<Waiting>,
     pub(super) refusals: Refusals,
@@ -90,6 +92,7 @@ impl Leader {
             has_doubt: false,
             followers: assignment.replicas.iter().filter(|&&id| id != local).map(|&id| (id, unknown)).collect(),
             successor: None,
+            out_of_sync_fetched_at: None,
             waiting_for_leader: VecDeque::new(),
             waiting_for_all: VecDeque::new(),
             refusals: Refusals::default(),
@@ -323,6 +326,9 @@ impl Replica {
     }
 
     pub(super) fn fetch(&mut self, now: Time, log: LogView<'_>, fetch: FollowerFetch, out: &mut Vec<Output>) {
+        if let Some(leader) = self.leader_state().filter(|leader| !leader.in_sync_at_most.contains(fetch.replica)) {
+            leader.out_of_sync_fetched_at.get_or_insert(now);
+        }
         if let Err(refusal) = self.admit_fetch(log, &fetch) {
             let must_wait = matches!(refusal, Refusal::Diverging { .. }) && self.hand_over(now, log, &fetch, out);
             out.push(Output::FetchRefused(if must_wait { Refusal::NotLeaderOrFollower } else { refusal }));

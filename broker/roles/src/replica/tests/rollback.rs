@@ -130,6 +130,19 @@ fn a_handover_blocks_commits_and_ends_when_the_successor_is_silent() {
 }
 
 #[test]
+fn the_wait_for_an_in_sync_follower_starts_when_an_out_of_sync_one_returns() {
+    for end in [2, 4] {
+        let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
+        leader.assign(LEADER, 5, 1, &[LEADER, OTHER]);
+        for (seconds, is_admitted) in [(5, false), (1, false), (1, true)] {
+            leader.now = leader.now + Duration::from_secs(seconds);
+            let proposed = proposals(&leader.fetched_by(FOLLOWER, end, 1));
+            assert_eq!(proposed.iter().any(|in_sync| in_sync.contains(&FOLLOWER)), is_admitted, "{end}: {proposed:?}");
+        }
+    }
+}
+
+#[test]
 fn a_leader_leaves_the_in_sync_set_only_at_a_fetch_of_its_successor() {
     let mut leader = elected(&[1, 1]);
     assert_eq!(proposals(&leader.fetched_by(FOLLOWER, 4, 1)), [[LEADER, FOLLOWER]]);
