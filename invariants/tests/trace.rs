@@ -322,6 +322,16 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_undamaged() {
     };
     flawed_after_damage("log-start-offset-checkpoint.tmp").keeps();
     flawed_after_damage("recovery-point-checkpoint.tmp").breaks(INVARIANT);
+    // So does the copy of a snapshot that a move has made.
+    let snapshot_flawed_after_damage = |file: &str| {
+        let hurt = What::DiskHurt { harm: Harm::Lost, file: file.into(), position: 0, length: 1 };
+        let (file, reason) = ("data/orders-0/02.snapshot".into(), "invalid checksum".into());
+        let repaired = ground().stores(1, 0, &[10, 11]).what(1, hurt).what(1, What::DiskMended);
+        repaired.what(1, What::LogFlawed { file, position: 0, reason, producer: None })
+    };
+    snapshot_flawed_after_damage("data2/orders-0/02.snapshot.9.tmp").keeps();
+    snapshot_flawed_after_damage("data2/orders-0/04.snapshot.9.tmp").breaks(INVARIANT);
+    snapshot_flawed_after_damage("data/orders-0/02.snapshot.9.tmp").breaks(INVARIANT);
     ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(INVARIANT);
     ground().says(1, Event::StorageFailed { partition: P }).recovers(1, 4).flawed(1).breaks(INVARIANT);
     // A producer that was silent for long is in no snapshot, and in the batches still.

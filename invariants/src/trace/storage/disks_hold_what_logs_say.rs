@@ -9,7 +9,8 @@
 //!
 //! Not checked for a log that a fault has damaged, that has failed, or that was not opened since a power loss. A
 //! producer's snapshot entry is not checked after the producer has expired, or after any damage to the log, even if
-//! repaired: producer state is read from batch headers without verifying checksums.
+//! repaired: producer state is read from batch headers without verifying checksums. Nor is the copy, in another log
+//! directory, of a damaged snapshot or index: a move does not verify those, and a repair does not reach the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +28,8 @@ pub(crate) struct DisksHoldWhatLogsSay {
     given_up: BTreeSet<(PartitionId, NodeId)>,
     /// A broker ignores a damaged checkpoint, so it may outlast a reset of its log, until the next one is due.
     damaged_checkpoints: BTreeSet<(NodeId, String)>,
+    /// The log directory in which a fault damaged a producer snapshot or an index, by its path below that directory.
+    damaged_in: BTreeMap<(NodeId, String), String>,
     forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
     /// Nodes whose batch bounds may differ from those reported: a power loss can undo a compaction, a crash hide one.
     with_other_boundaries: BTreeSet<NodeId>,
@@ -54,6 +57,11 @@ impl DisksHoldWhatLogsSay {
     fn is_excused(&self, partition: PartitionId, node: NodeId, world: &World) -> bool {
         world.excuses(Excuse::DamagedLog, node, partition)
             || self.given_up.contains(&(partition, node)) && world.excuses(Excuse::DiskFault, node, partition)
+    }
+
+    fn is_copy_of_damaged_file(&self, file: &str, node: NodeId) -> bool {
+        let Some((log_directory, path)) = file.split_once('/') else { return false };
+        self.damaged_in.get(&(node, path.into())).is_some_and(|damaged| damaged != log_directory)
     }
 
     /// The traced batch at this offset, if the stored one differs from it.
@@ -122,13 +130,19 @@ impl Invariant for DisksHoldWhatLogsSay {
                 self.forgotten.insert((*partition, node, *producer));
             }
             What::PowerLost => _ = self.with_other_boundaries.insert(node),
-            // A checkpoint is written under a longer name, and then renamed.
+            // A checkpoint or a snapshot is written under a longer name, and then renamed.
             What::DiskHurt { file, .. } => {
-                let checkpoint = file.rsplit_once("-checkpoint").map(|(stem, _)| format!("{stem}-checkpoint"));
-                self.damaged_checkpoints.extend(checkpoint.map(|file| (node, file)));
+                let renamed = |suffix: &str| file.rsplit_once(suffix).map(|(stem, _)| format!("{stem}{suffix}"));
+                self.damaged_checkpoints.extend(renamed("-checkpoint").map(|file| (node, file)));
+                let copied = renamed(".snapshot").or_else(|| renamed(".index"));
+                if let Some((log_directory, path)) = copied.as_ref().and_then(|file| file.split_once('/')) {
+                    self.damaged_in.insert((node, path.into()), log_directory.into());
+                }
             }
             What::LogFlawed { file, position, reason, producer } => {
-                let may_outlast_reset = producer.is_some() || self.damaged_checkpoints.contains(&(node, file.clone()));
+                let may_outlast_reset = producer.is_some()
+                    || self.damaged_checkpoints.contains(&(node, file.clone()))
+                    || self.is_copy_of_damaged_file(file, node);
                 let Some((partition, replica)) = self.answerable(file, node, before) else { return Ok(()) };
                 if producer.is_some_and(|producer| self.forgotten.contains(&(partition, node, producer)))
                     || self.is_excused(partition, node, before)
