@@ -44,7 +44,9 @@ impl ReplacedDisks {
         match what {
             What::DiskHurt { harm: harm @ (Harm::Wiped | Harm::MovedAway), file, .. } => {
                 let Some(broker) = world.broker(node) else { return };
-                let is_gone = |id: &PartitionId| *harm == Harm::Wiped || world.partition_of(file) == Some(*id);
+                // The former log of a moved replica stays until the metadata has the new directory.
+                let removed = world.partition_of(file).or_else(|| world.partition_of_former_log(file));
+                let is_gone = |id: &PartitionId| *harm == Harm::Wiped || removed == Some(*id);
                 self.replicas.extend(world.partitions().filter(is_gone).map(|id| (id, broker)));
                 self.unregistered.insert(broker);
             }

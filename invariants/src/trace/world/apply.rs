@@ -142,7 +142,7 @@ impl World {
 
     /// The partition of `data/orders-0.<topic id>.<destination's id>-moved/`. After a crash during a move, that
     /// directory is the only evidence that the copy has replaced the log.
-    fn partition_of_former_log(&self, directory: &str) -> Option<PartitionId> {
+    pub(crate) fn partition_of_former_log(&self, directory: &str) -> Option<PartitionId> {
         let log = directory.strip_suffix("-moved/")?.rsplitn(3, '.').nth(2)?;
         self.partition_of(&format!("{log}/"))
     }
