@@ -22,6 +22,7 @@ use evidence::{Acks, Excuse, Outcome, Process, Table};
 use model::Time;
 
 pub(crate) use self::explain::{Allowance, Subject, partition_of_id};
+pub(crate) use self::figures::workload_records;
 pub use self::figures::{Failure, Figures, Loss, Unread, Wait, totals};
 pub use self::service::{Reading, Service, Writing};
 pub use self::story::{Step, story};
@@ -161,9 +162,9 @@ impl<'a> Ledger<'a> {
     }
 
     /// Probes are always checked, but counted only if nothing else was acknowledged.
-    pub(crate) fn is_counted(&self, row: &Row) -> bool {
+    pub(crate) fn is_counted(&self, row: &Row, is_workload: bool) -> bool {
         let client = self.client(row);
-        !(self.has_workload && client.is_probe || client.is_declared && client.terms.acks == Acks::None)
+        !(self.has_workload && !is_workload || client.is_declared && client.terms.acks == Acks::None)
     }
 
     /// The operation that sent a record.

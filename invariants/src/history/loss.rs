@@ -22,7 +22,7 @@ use evidence::history::{Detail, Kind, Moment, Row, Sent};
 use super::anomaly::{Anomaly, SURVIVE, WHOLE};
 use super::case::Case;
 use super::sessions::{Rest, transactional};
-use crate::ledger::Subject;
+use crate::ledger::{Subject, workload_records};
 
 /// What is known about one key's end offset.
 #[derive(Clone, Default)]
@@ -62,11 +62,11 @@ enum Fate {
 }
 
 pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
-    let ends = ends(case, rests);
+    let (ends, is_workload) = (ends(case, rests), workload_records(case));
     for (operation, row) in (0..).zip(case.table.rows()) {
         match (row.kind, row.outcome) {
             (Kind::Send | Kind::Txn, Outcome::Ok) | (Kind::Send, Outcome::Info) => {
-                acknowledged(case, &ends, operation, row)
+                acknowledged(case, &ends, &is_workload, operation, row)
             }
             (Kind::Txn, Outcome::Info) if case.terms.read_committed => in_doubt(case, &ends, operation, row),
             _ => {}
@@ -205,12 +205,12 @@ fn final_fate(case: &Case<'_>, ends: &[Ends], row: &Row, sent: Sent) -> Option<F
     }
 }
 
-fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
+fn acknowledged(case: &mut Case<'_>, ends: &[Ends], is_workload: &[bool], operation: u32, row: &Row) {
     let (mut seen, mut missing) = (None, Vec::new());
-    let counted = u64::from(case.ledger.is_counted(row));
     // In an indeterminate send, only records that got an offset count.
     let is_ok_or_has_offset = |sent: &&Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
     for &sent in case.table.sends(row).iter().filter(is_ok_or_has_offset) {
+        let counted = u64::from(case.ledger.is_counted(row, is_workload[sent.record as usize]));
         let Some(fate) = final_fate(case, ends, row, sent) else {
             case.judged(&SURVIVE, counted);
             seen = seen.or(case.logs.reader(sent.record));

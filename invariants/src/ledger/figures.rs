@@ -161,6 +161,22 @@ fn in_words(allowance: Option<Allowance>, claim: Option<&'static str>) -> Option
     }
 }
 
+/// By record: false for probes.
+pub(crate) fn workload_records(case: &Case<'_>) -> Vec<bool> {
+    let (table, ledger) = (case.table, &case.ledger);
+    let (mut is_workload, mut has_probed) = (vec![true; table.records.len()], false);
+    for row in table.rows() {
+        for sent in table.sends(row) {
+            // A pipeline also makes results of probes.
+            let input = || input_of(table, sent.record).and_then(|(_, key, offset)| case.logs.of(key).at(offset));
+            if ledger.client(row).is_probe || has_probed && input().is_some_and(|input| !is_workload[input as usize]) {
+                (is_workload[sent.record as usize], has_probed) = (false, true);
+            }
+        }
+    }
+    is_workload
+}
+
 pub(super) struct Counter<'a> {
     pub(super) case: &'a Case<'a>,
     pub(super) table: &'a Table,
@@ -171,20 +187,7 @@ pub(super) struct Counter<'a> {
 
 impl<'a> Counter<'a> {
     pub(super) fn new(case: &'a Case<'a>) -> Counter<'a> {
-        let (table, ledger) = (case.table, &case.ledger);
-        let (mut is_workload, mut has_probed) = (vec![true; table.records.len()], false);
-        for row in table.rows() {
-            for sent in table.sends(row) {
-                // A pipeline also makes results of probes.
-                let input = || input_of(table, sent.record).and_then(|(_, key, offset)| case.logs.of(key).at(offset));
-                if ledger.client(row).is_probe
-                    || has_probed && input().is_some_and(|input| !is_workload[input as usize])
-                {
-                    (is_workload[sent.record as usize], has_probed) = (false, true);
-                }
-            }
-        }
-        Counter { case, table, ledger, is_workload }
+        Counter { case, table: case.table, ledger: &case.ledger, is_workload: workload_records(case) }
     }
 
     fn sends_of(&self, row: &'a Row) -> impl Iterator<Item = Sent> {

@@ -341,3 +341,14 @@ fn a_clock_that_jumps_may_expire_the_offsets_of_an_empty_group() {
         faults = [{ at = '6s', clock = { of = 'all nodes', offset = '+100s' }, for = '2s' }]";
     assert!(has_used(&passes(text), Excuse::WrongClock));
 }
+
+#[test]
+fn the_results_that_a_pipeline_makes_of_probes_are_not_counted() {
+    let text = "topics = [{ name = 'orders' }, { name = 'invoices' }]
+        producers = [{ topic = 'orders', for = '2s' }]
+        pipelines = [{ name = 'billing', from = 'orders', to = 'invoices' }]
+        faults = [{ at = '1s', restart = 'broker 1', for = '1s' }]";
+    let run = passes(text).run;
+    let survival = run.verdicts.iter().find(|verdict| verdict.promise == SURVIVE).unwrap();
+    assert_eq!(survival.detail, format!("{} acknowledged records", run.stats.acknowledged));
+}
