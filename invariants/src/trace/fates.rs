@@ -346,6 +346,9 @@ impl Log {
                 continue;
             }
             let (leader, began, event) = self.leaders[&epoch];
+            if excuse.is_none() && may_hand_over(world, id, leader, batch) {
+                continue;
+            }
             let discarded = all.entry((epoch, excuse)).or_insert_with(|| Discarded {
                 key: key.into(),
                 batches: Vec::new(),
@@ -410,6 +413,12 @@ impl Log {
 fn holds(world: &World, partition: PartitionId, node: NodeId, batch: &Batch) -> Option<bool> {
     let replica = world.replica(partition, node)?;
     if replica.end < batch.end { Some(false) } else { Some(replica.log.holding(batch.base)?.agrees_with(batch)) }
+}
+
+/// Whether a rolled-back `leader` may yet hand over to a replica with `batch`, as in a run that ends early.
+fn may_hand_over(world: &World, partition: PartitionId, leader: NodeId, batch: &Batch) -> bool {
+    world.replica(partition, leader).is_some_and(|log| log.rolled_back_at.is_some() && log.high_watermark <= batch.base)
+        && world.replicas(partition).any(|(node, _)| holds(world, partition, node, batch) == Some(true))
 }
 
 /// Whether `node` still leads an older epoch than the last of `leaders`.
