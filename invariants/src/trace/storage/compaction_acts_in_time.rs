@@ -93,8 +93,7 @@ impl CompactionActsInTime {
             return None;
         }
         let replica = self.backlog.replica(sample.node, log.partition, world)?;
-        let open = replica.transactions.summary()?.open;
-        let stable_end = open.values().map(|(first, _)| *first).fold(replica.high_watermark, Offset::min);
+        let stable_end = replica.transactions.stable_offset(replica.high_watermark);
         let lag = sample.setting::<i64>(log, "min.compaction.lag.ms", world)?.into_iter().max()?;
         let is_old = |latest: Timestamp| lag == 0 || (0..sample.clock.0.saturating_sub(lag)).contains(&latest.0);
         let bytes = log.dirty.iter().rfind(|dirty| dirty.end <= stable_end && is_old(dirty.latest))?.bytes;
