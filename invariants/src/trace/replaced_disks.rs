@@ -17,6 +17,8 @@ pub(super) struct ReplacedDisks {
     epochs: BTreeMap<BrokerId, BrokerEpoch>,
     /// Brokers that have not registered since they lost a disk.
     unregistered: BTreeSet<BrokerId>,
+    /// Replicas whose log has never been opened. No file shows which disk the metadata has them on.
+    unopened: BTreeSet<(PartitionId, BrokerId)>,
 }
 
 impl ReplacedDisks {
@@ -25,8 +27,12 @@ impl ReplacedDisks {
     }
 
     pub(super) fn created(&mut self, partition: PartitionId, replicas: impl Iterator<Item = BrokerId>) {
-        let misplaced = replicas.filter(|broker| self.unregistered.contains(broker));
-        self.replicas.extend(misplaced.map(|broker| (partition, broker)));
+        for broker in replicas {
+            self.unopened.insert((partition, broker));
+            if self.unregistered.contains(&broker) {
+                self.replicas.insert((partition, broker));
+            }
+        }
     }
 
     /// The replica leads or has joined the in-sync set, so the controller knows its new disk.
@@ -39,7 +45,10 @@ impl ReplacedDisks {
         if let Some(Annotation::Fault { effects, .. }) = &world.annotation {
             let failed = effects.iter().filter(|(effect, _)| *effect == Effect::DiskFailure);
             let stopped = failed.filter_map(|(_, name)| world.known_node(name)).filter(|one| !world.faults.is_up(*one));
-            self.unregistered.extend(stopped.filter_map(|one| world.broker(one)));
+            for broker in stopped.filter_map(|one| world.broker(one)) {
+                self.unregistered.insert(broker);
+                self.replicas.extend(self.unopened.iter().filter(|(_, of)| *of == broker));
+            }
         }
         match what {
             What::DiskHurt { harm: harm @ (Harm::Wiped | Harm::MovedAway), file, .. } => {
@@ -53,6 +62,9 @@ impl ReplacedDisks {
             What::Witnessed(Event::BrokerRegistered { broker, epoch, .. }) if self.epochs.get(broker) < Some(epoch) => {
                 self.epochs.insert(*broker, *epoch);
                 self.unregistered.remove(broker);
+            }
+            What::Witnessed(Event::Recovered { partition, .. }) => {
+                world.broker(node).into_iter().for_each(|broker| _ = self.unopened.remove(&(*partition, broker)));
             }
             What::Witnessed(Event::BecameLeader { partition, .. }) => {
                 world.broker(node).into_iter().for_each(|broker| self.mark_in_use(*partition, broker));
