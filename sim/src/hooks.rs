@@ -1,4 +1,4 @@
-//! What a scenario can watch besides the trace: each I/O step, each truncated log, and state that processes publish.
+//! What a scenario can watch besides the trace: I/O steps, truncations, partition changes and published state.
 //!
 //! A hook draws no randomness and takes no time, so a run that is only watched keeps its digest.
 
@@ -47,6 +47,7 @@ pub(crate) type DurabilityHook = Box<dyn FnMut(NodeIndex, DurabilityEvent<'_>) -
 pub(crate) type StepHook = Box<dyn FnMut(NodeIndex, Step<'_>) -> StepResult + Send>;
 pub(crate) type StateHook = Box<dyn FnMut(&NodeName, PartitionId, &dyn Fn() -> StateFields) + Send>;
 pub(crate) type TruncationHook = Box<dyn FnMut(NodeIndex, PartitionId) + Send>;
+pub(crate) type PartitionHook = Box<dyn FnMut(PartitionId) + Send>;
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
@@ -57,6 +58,7 @@ struct Shared {
     step: Confined<Option<StepHook>>,
     state: Confined<Option<StateHook>>,
     truncation: Confined<Option<TruncationHook>>,
+    partition: Confined<Option<PartitionHook>>,
     durability: Confined<Option<DurabilityHook>>,
 }
 
@@ -71,6 +73,10 @@ impl Hooks {
 
     pub(crate) fn set_truncation(&self, hook: TruncationHook) {
         *self.0.truncation.lock() = Some(hook);
+    }
+
+    pub(crate) fn set_partition(&self, hook: PartitionHook) {
+        *self.0.partition.lock() = Some(hook);
     }
 
     pub(crate) fn set_durability(&self, hook: DurabilityHook) {
@@ -105,10 +111,16 @@ impl Hooks {
         }
     }
 
+    pub(crate) fn partition_changed(&self, partition: PartitionId) {
+        if let Some(hook) = &mut *self.0.partition.lock() {
+            hook(partition);
+        }
+    }
+
     /// A hook may hold the world that holds it.
     pub(crate) fn clear(&self) {
         let hooks = (self.0.step.lock().take(), self.0.state.lock().take(), self.0.truncation.lock().take());
-        let durability = self.0.durability.lock().take();
-        drop((hooks, durability));
+        let others = (self.0.partition.lock().take(), self.0.durability.lock().take());
+        drop((hooks, others));
     }
 }

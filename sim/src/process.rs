@@ -147,6 +147,7 @@ impl host::Host for SimHost {
             Event::Recovered { partition, cut_bytes: 1.., .. } => Some(partition),
             _ => None,
         };
+        let changed = if let Event::PartitionChanged { partition, .. } = event { Some(partition) } else { None };
         let finding = self.0.core.hooks.durability(self.0.node, DurabilityEvent::Witnessed(&event));
         self.note(What::Witnessed(event));
         if let Some(finding) = finding {
@@ -154,6 +155,9 @@ impl host::Host for SimHost {
         }
         if let Some(partition) = truncated.filter(|_| self.0.life.is_on()) {
             self.0.core.hooks.truncation(self.0.node, partition);
+        }
+        if let Some(partition) = changed {
+            self.0.core.hooks.partition_changed(partition);
         }
     }
 

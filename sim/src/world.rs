@@ -173,6 +173,11 @@ impl World {
         self.core.hooks.set_truncation(Box::new(hook));
     }
 
+    /// From now on `hook` is called when a process has applied a new leader or in-sync set, before it acts on it.
+    pub fn watch_partition_changes(&self, hook: impl FnMut(PartitionId) + Send + 'static) {
+        self.core.hooks.set_partition(Box::new(hook));
+    }
+
     /// From now on `hook` sees each [`DurabilityEvent`]. What it returns for a sync or a trace event is traced.
     pub fn watch_durability(&self, hook: impl FnMut(NodeIndex, DurabilityEvent<'_>) -> Option<What> + Send + 'static) {
         self.core.hooks.set_durability(Box::new(hook));

@@ -77,6 +77,20 @@ impl DiskState {
         self.0.state.lock().lying = None;
     }
 
+    /// Whether writes may be lost or misdirected.
+    pub fn is_lying(&self) -> bool {
+        self.0.state.lock().lying.is_some()
+    }
+
+    /// Stops losing and misdirecting the writes to one of the directories that [`DiskState::lie`] was given. False if
+    /// it is none of them.
+    pub fn tell_the_truth_in(&self, directory: &str) -> bool {
+        let Some((Scope::Directories(directories), _)) = &mut self.0.state.lock().lying else { return false };
+        let before = directories.len();
+        directories.retain(|lied| lied != directory);
+        directories.len() < before
+    }
+
     /// Evicts clean sectors from the page cache, exposing the device's content.
     pub fn forget_cache(&self) {
         self.charge(Kind::DiskHurt, 0, 0);

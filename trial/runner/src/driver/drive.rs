@@ -44,6 +44,7 @@ impl Workload {
         world.count_points_anew();
         world.note(What::Note { text: WORKLOAD_BEGINS.into() });
         monitor.watch_truncations(&nodes);
+        monitor.watch_in_sync_sets(&nodes);
         durability::watch(&nodes);
         log_samples::start(&nodes, scenario.length());
 

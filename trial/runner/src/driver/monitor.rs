@@ -14,6 +14,7 @@ use sim::Confined;
 use super::{Clients, Options};
 use crate::cluster;
 use crate::cluster::claims;
+use crate::faults::spare_last_copies;
 use crate::nodes::{Nodes, stored_logs};
 use crate::real::RealCluster;
 use crate::results::WORKLOAD_BEGINS;
@@ -153,6 +154,22 @@ impl Monitor {
             let name = monitor.0.lock().view.name(partition);
             if let Some(name) = name {
                 stored_logs::record_truncated(&servers, node, &name);
+            }
+        });
+    }
+
+    /// From now on, a fault that damages writes follows the in-sync sets.
+    pub(super) fn watch_in_sync_sets(&self, nodes: &Nodes) {
+        let (monitor, servers) = (self.clone(), nodes.clone());
+        nodes.world.watch_partition_changes(move |partition| {
+            if !servers.servers().any(|member| servers.node(member).disk().is_lying()) {
+                return;
+            }
+            let view = monitor.view();
+            if let Some(name) = view.name(partition)
+                && let Some(state) = view.partition(&name)
+            {
+                spare_last_copies(&name, state, &servers);
             }
         });
     }

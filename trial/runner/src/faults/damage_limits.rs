@@ -50,6 +50,18 @@ pub(super) fn scope(member: usize, nodes: &Nodes, view: &ClusterView) -> Scope {
     Scope::Directories(spare.iter().map(|(name, _)| nodes.log_directory(member, name)).collect())
 }
 
+/// Ends lost and misdirected writes to a log once the last good copy has left its in-sync set. The records that are
+/// committed from then on would have no intact copy.
+pub(crate) fn spare_last_copies(name: &PartitionName, state: &PartitionState, nodes: &Nodes) {
+    for member in state.in_sync.iter().filter_map(|&id| nodes.member_of(id)) {
+        if others_in_sync(member, name, state, nodes).next().is_none()
+            && nodes.node(member).disk().tell_the_truth_in(&nodes.log_directory(member, name))
+        {
+            avoid(Excuse::LastCopySpared, member, nodes);
+        }
+    }
+}
+
 /// May a member that is down start on its disk as it is?
 pub(super) fn may_start(member: usize, nodes: &Nodes, view: &ClusterView) -> Decision {
     if !nodes.is_protected(member) {
