@@ -6,6 +6,7 @@
 //! longer be elected. Each limit is counted as an [`Excuse`].
 
 use evidence::Excuse;
+use host::Disk;
 use model::BrokerId;
 use scenarios::PartitionName;
 use sim::Scope;
@@ -107,7 +108,9 @@ pub(super) fn may_lose_a_disk(
     for (name, state) in view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
         let is_in_sync = nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id));
         let is_electable = nodes.broker(member).is_some_and(|id| state.electable.contains(&id));
-        if !is_lost(&nodes.log_directory(member, &name)) {
+        if !is_lost(&nodes.log_directory(member, &name))
+            && !former_log(member, &name, nodes).is_some_and(|log| is_lost(&log))
+        {
             continue;
         }
         if (is_in_sync || is_electable) && others_in_sync(member, &name, state, nodes).next().is_none() {
@@ -118,6 +121,18 @@ pub(super) fn may_lose_a_disk(
         reset_logs.push(name);
     }
     (decision.counted(member, nodes), reset_logs)
+}
+
+/// The log that a move has left behind. While it exists, the metadata may still have the replica in its directory.
+fn former_log(member: usize, name: &PartitionName, nodes: &Nodes) -> Option<String> {
+    let (disk, log) = (nodes.node(member).disk().look(), format!("{}-{}", name.topic, name.index));
+    // The form is `orders-0.<topic id>.<destination's id>-moved`.
+    let is_former =
+        |entry: &String| entry.strip_suffix("-moved").and_then(|rest| rest.rsplitn(3, '.').nth(2)) == Some(&log);
+    nodes.log_dirs(member).into_iter().find_map(|root| {
+        let entry = disk.list(&root).ok()?.into_iter().find(is_former)?;
+        Some(format!("{root}/{entry}"))
+    })
 }
 
 /// The same for a whole disk: none while the operator must wait. If it may, the member's logs stop counting as copies.
