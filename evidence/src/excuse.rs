@@ -185,6 +185,9 @@ excuses! {
         /// With `expect.quorum_may_roll_back`, a voter with an old disk has formed a majority that lacks committed
         /// metadata, while every intact voter was down or had a frozen disk. No quorum can prevent that.
         RolledBackQuorum = "rolled-back-quorum", covers: "that election, which ends the run";
+        /// With `expect.end_txn_may_be_late`, a request that a producer of transaction version 1 had given up has ended
+        /// its next transaction. No coordinator can tell (KAFKA-17754).
+        LateEndTxn = "late-end-txn", covers: "that decision, which ends the run";
     }
 }
 
@@ -197,6 +200,12 @@ impl Excuse {
         after.copy_from_slice(Excuse::DECLARED.split_at(before.len() + 1).1);
         all
     };
+
+    /// True if nothing can be checked once it has applied.
+    #[doc(hidden)]
+    pub fn ends_the_run(self) -> bool {
+        matches!(self, Excuse::RolledBackQuorum | Excuse::LateEndTxn)
+    }
 
     /// The excuses that the detail of a verdict names.
     pub fn named_in(detail: &str) -> impl Iterator<Item = Excuse> {

@@ -166,16 +166,22 @@ impl Watch {
         self.world.has_rare_paths = true;
     }
 
-    /// Lets [`Excuse::RolledBackQuorum`] apply. The caller must end the run once [`Watch::has_quorum_rolled_back`].
+    /// Lets [`Excuse::RolledBackQuorum`] apply. The caller must end the run once [`Watch::must_end`].
     #[doc(hidden)]
     pub fn allow_quorum_rollback(&mut self) {
         self.world.quorum_may_roll_back = true;
     }
 
+    /// The same for [`Excuse::LateEndTxn`].
     #[doc(hidden)]
-    pub fn has_quorum_rolled_back(&self) -> bool {
-        let mut excused = self.invariants.iter().flat_map(|watched| &watched.excused);
-        self.world.quorum_may_roll_back && excused.any(|one| one.excuse == Excuse::RolledBackQuorum)
+    pub fn allow_late_end_txn(&mut self) {
+        self.world.end_txn_may_be_late = true;
+    }
+
+    /// True once an excuse has applied after which nothing can be checked.
+    #[doc(hidden)]
+    pub fn must_end(&self) -> bool {
+        self.world.must_end.get()
     }
 
     /// Names the configured voters. Until something may change them, majorities are judged by these and not by reports.

@@ -95,6 +95,9 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
         _ if run.excuses().contains(&evidence::Excuse::RolledBackQuorum) => {
             "The quorum lost committed metadata, which ended the run. Records may be lost too.".into()
         }
+        _ if run.excuses().contains(&evidence::Excuse::LateEndTxn) => {
+            "A late EndTxn decided the next transaction, which ended the run. Records may be lost too.".into()
+        }
         _ => "No invariant was violated.".into(),
     };
     for wait in findings {

@@ -246,6 +246,10 @@ fn caveats(run: &Run) -> Vec<String> {
             "the rollback of the quorum ended the run, so the figures miss the records that it loses",
         ),
         (
+            run.excuses().contains(&evidence::Excuse::LateEndTxn),
+            "a late EndTxn ended the run, so the figures miss the records that it loses",
+        ),
+        (
             is_prediction && run.excuses().contains(&evidence::Excuse::NotSynced),
             "a power loss here takes all that is not synced; on Linux, expect up to the last 30 s",
         ),

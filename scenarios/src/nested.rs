@@ -28,7 +28,7 @@ pub(crate) const ALL: &[Nest] = &[
     ("pipelines", "Pipeline", &["rack", "racks"]),
     ("workers", "Worker", &["rack", "racks"]),
     ("applications", "Application", &["rack", "racks"]),
-    ("expect", "Expect", &["quorum_may_roll_back"]),
+    ("expect", "Expect", &["quorum_may_roll_back", "end_txn_may_be_late"]),
 ];
 
 /// Those that a `Scenario` can hold in another form.
@@ -85,6 +85,10 @@ pub(crate) struct ExpectKeys {
     /// and no intact voter can respond. Nothing after that election is checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) quorum_may_roll_back: bool,
+    /// The run ends without failing if a delayed EndTxn of transaction version 1 ends the producer's next transaction.
+    /// Nothing after that is checked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) end_txn_may_be_late: bool,
 }
 
 impl Nested {

@@ -107,6 +107,12 @@ impl Spec {
         self.nested.expect.quorum_may_roll_back
     }
 
+    /// The key `expect.end_txn_may_be_late`.
+    #[doc(hidden)]
+    pub fn end_txn_may_be_late(&self) -> bool {
+        self.nested.expect.end_txn_may_be_late
+    }
+
     /// Replaces all faults.
     pub fn set_faults(&mut self, faults: impl IntoIterator<Item = FaultSpec>) {
         (self.base.faults, self.slots) = Default::default();

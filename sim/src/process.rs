@@ -12,7 +12,7 @@ use evidence::audit::Audit;
 use evidence::{Annotation, NodeName, What};
 use host::ObjectStore;
 use model::remote::{RemoteEvent, StoreSettings};
-use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp};
+use model::{Endpoint, Event, PartitionId, Planted, ProducerId, StateFields, Time, Timestamp};
 
 use crate::digest::{Kind, NodeIndex};
 use crate::disk::SimDisk;
@@ -178,6 +178,10 @@ impl host::Host for SimHost {
 
     fn witness_coordinator_full(&self, key: &str) {
         self.note(Audit::CoordinatorFull { key: key.into() }.into());
+    }
+
+    fn witness_end_txn(&self, producer: ProducerId, is_done: bool) {
+        self.note(Audit::EndTxn { producer, is_done }.into());
     }
 
     fn audit_requested(&self) -> impl Future<Output = ()> + Send {

@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::remote::{RemoteEvent, StoreSettings};
-use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp, TlsSettings};
+use model::{Endpoint, Event, PartitionId, Planted, ProducerId, StateFields, Time, Timestamp, TlsSettings};
 pub use network::{Connection, Listener, Reader, Writer};
 pub use store::{ObjectStore, StoreRequest};
 pub use task::{Elapsed, Task, on_disk, spawn, timeout, yield_now};
@@ -144,6 +144,10 @@ pub trait Host: Clone + Send + Sync + 'static {
 
     /// Tells a trial that a coordinator has refused a request for `key` at its memory limit.
     fn witness_coordinator_full(&self, _key: &str) {}
+
+    /// Tells a trial that a producer of transaction version 1 begins to end a transaction, or has ended it. Only a
+    /// producer with an unanswered request does so, because that may be an EndTxn which arrives later.
+    fn witness_end_txn(&self, _producer: ProducerId, _is_done: bool) {}
 
     /// Completes when a trial next wants the coordinators to compare their state with their logs. Never on a real host.
     fn audit_requested(&self) -> impl Future<Output = ()> + Send {

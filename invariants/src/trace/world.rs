@@ -88,6 +88,10 @@ pub(crate) struct World {
     pub(crate) has_rare_paths: bool,
     /// The scenario has `expect.quorum_may_roll_back`.
     pub(crate) quorum_may_roll_back: bool,
+    /// The scenario has `expect.end_txn_may_be_late`.
+    pub(crate) end_txn_may_be_late: bool,
+    /// An excuse that ends the run has applied.
+    pub(crate) must_end: Cell<bool>,
     /// The voters that the simulator has configured, for as long as nothing may have changed them.
     pub(crate) fixed_voters: Option<BTreeSet<BrokerId>>,
     /// The lowest `metadata.version` that the cluster has had.

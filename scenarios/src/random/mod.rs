@@ -134,7 +134,7 @@ pub fn random(seed: u64, profile: Profile) -> Scenario {
 impl Spec {
     /// The scenario that campaigns run for a seed: that of [`random`], and what only this type can hold.
     pub fn random(seed: u64, profile: Profile) -> Spec {
-        let mut scenario = random(seed, profile).into();
+        let mut scenario: Spec = random(seed, profile).into();
         damaged_files::add_to(&mut scenario, seed, profile);
         returns::add_to(&mut scenario, seed, profile);
         coordinators::spare_quorum(&mut scenario);
@@ -143,6 +143,11 @@ impl Spec {
         log_dir_moves::add_to(&mut scenario, seed, profile);
         tiering::add_to(&mut scenario, seed, profile);
         frozen_disks::add_to(&mut scenario, seed, profile);
+        // A network fault can deliver a request after its client has given it up.
+        let versions = scenario.pipelines.iter().map(|pipeline| pipeline.transaction_version);
+        let has_version_1 =
+            versions.chain(scenario.jobs.iter().map(|job| job.transaction_version)).any(|version| version == Some(1));
+        scenario.nested.expect.end_txn_may_be_late = has_version_1;
         scenario
     }
 }

@@ -108,6 +108,37 @@ fn a_quorum_may_roll_back_only_on_request_and_while_the_intact_voter_is_silent()
     assert_eq!(outcomes("", true, trial::Bug::named("old-disk-outvotes")), (false, false));
 }
 
+fn end_txn_is_delayed(by: &str, may_be_late: bool) -> Spec {
+    let text = format!(
+        "title = 'A test'
+        teaches = 'Nothing.'
+        topics = [{{ name = 'orders' }}, {{ name = 'invoices' }}]
+        producers = [{{ topic = 'orders', rate = '20/s', for = '25s' }}]
+        consumers = [{{ topics = ['invoices'] }}]
+        pipelines = [{{ name = 'p', from = 'orders', to = 'invoices', works = '1500ms', transaction_version = 1 }}]
+        expect.end_txn_may_be_late = {may_be_late}
+        [[faults]]
+        every = '7s..8s'
+        between = '3s..20s'
+        late_requests = {{ api = 'EndTxn', by = '{by}', from = 'pipeline 1' }}
+        for = '2s'"
+    );
+    Spec::parse("test.toml", &text).unwrap()
+}
+
+#[test]
+fn a_late_end_txn_is_excused_only_on_request_and_if_its_producer_has_given_it_up() {
+    let outcomes = |by: &str, may_be_late: bool| {
+        let scenario = end_txn_is_delayed(by, may_be_late);
+        let runs: Vec<_> = (1..=3).map(|seed| Runner::new(&scenario).run(seed)).collect();
+        let mut excuses = runs.iter().flat_map(|run| &run.branch.excuses);
+        (runs.iter().all(|run| run.is_as_expected()), excuses.any(|one| one.excuse == Excuse::LateEndTxn))
+    };
+    assert_eq!(outcomes("3500ms", true), (true, true));
+    assert_eq!(outcomes("3500ms", false), (false, false));
+    assert_eq!(outcomes("500ms", true), (true, false));
+}
+
 const SLEEPS_PAST_RETENTION: &str = r#"
     consumers = [{ group = "billing", topics = ["orders"], sleeps = { at = "8s", for = "70s" } }]
     cluster.duration = "90s"
@@ -198,7 +229,7 @@ fn every_excuse_applies_somewhere() {
     let ((), mut used) = with_exclusions(|| (0..1_200).for_each(|seed| drop(Spec::random(seed, Profile::Standard))));
     let files = catalogue().iter().filter(|file| FILES.contains(&file.name())).map(|file| file.spec().unwrap());
     let producers = r#"producers = [{ topic = "orders", rate = "20/s", for = "5s" }]"#;
-    let files = files.chain([old_voter_returns(INTACT_VOTER_FREEZES, true)]);
+    let files = files.chain([old_voter_returns(INTACT_VOTER_FREEZES, true), end_txn_is_delayed("3500ms", true)]);
     for scenario in files.chain(FAULTS.iter().map(|faults| scenario(&format!("{producers}\n{faults}")))) {
         for seed in 1..=2 {
             let excuses = Runner::new(&scenario).run(seed).branch.excuses;

@@ -8,10 +8,13 @@
 //!
 //! Also violated if a marker that raised the epoch ends records of that new epoch: they belong to the next transaction
 //! (KIP-1228).
+//!
+//! If the scenario allows it, a decision that a delayed EndTxn causes is excused here, and ends the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, Excuse, What};
+use evidence::audit::Audit;
+use evidence::{Annotation, Entry, Excuse, What};
 use model::{Event, Offset, PartitionId, ProducerId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -26,6 +29,9 @@ pub(crate) struct ATransactionHasOneDecision {
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
     /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
     reversed: BTreeMap<(ProducerId, i16), Time>,
+    /// The producers that have an unanswered request and are not ending a transaction, and whether they have written
+    /// since their last one. Until they have, a new coordinator may repeat that one's decision.
+    not_ending: BTreeMap<ProducerId, bool>,
     judged: u64,
 }
 
@@ -52,6 +58,10 @@ impl Invariant for ATransactionHasOneDecision {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let name = before.name(node);
+        if let Some(Annotation::Audit(Audit::EndTxn { producer, is_done })) = before.annotation {
+            self.not_ending.remove(&producer);
+            self.not_ending.extend((is_done && before.end_txn_may_be_late).then_some((producer, false)));
+        }
         match entry.what {
             What::Witnessed(Event::TransactionDecided {
                 producer,
@@ -66,6 +76,9 @@ impl Invariant for ATransactionHasOneDecision {
                 let is_deposed = last.is_some_and(|last| coordinator_epoch < last.coordinator_epoch);
                 if keeps_epoch && is_deposed && self.outcomes.contains(&(producer, epoch, is_commit)) {
                     return Ok(());
+                }
+                if keeps_epoch && self.not_ending.get(&producer) == Some(&true) {
+                    before.excuses_since(Excuse::LateEndTxn, Some(node), None, Some(entry.time));
                 }
                 let is_repeated = last.is_some_and(|last| {
                     last.is_commit == is_commit
@@ -90,10 +103,12 @@ impl Invariant for ATransactionHasOneDecision {
                 }
             }
             What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, .. }) => {
+                let leads = before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
+                self.not_ending.entry(producer).and_modify(|has_written| *has_written |= leads);
                 if let Some(last) =
                     self.decided.get_mut(&(producer, producer_epoch, true)).filter(|last| last.is_repeated)
                 {
-                    last.has_marker |= before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
+                    last.has_marker |= leads;
                 }
             }
             What::Witnessed(Event::TransactionMarked {

@@ -77,6 +77,9 @@ impl World {
         since: Option<Time>,
     ) -> bool {
         let Some(since) = since else { return false };
+        if excuse.ends_the_run() {
+            self.must_end.set(true);
+        }
         let (node, partition) = (node.map(|node| self.name(node).clone()), partition.map(|id| self.words(id)));
         self.excused.borrow_mut().push(Excused::new(excuse, node, partition, since, self.now.max(since)));
         true

@@ -132,11 +132,14 @@ pub(super) fn judge(
         verdict.outcome = Outcome::Unknown;
         verdict.detail = format!("the history lacks the assignments of the applications in group {group}");
     }
-    if excuses.iter().any(|one| one.excuse == Excuse::RolledBackQuorum) {
+    if let Some(ending) = excuses.iter().find(|one| one.excuse.ends_the_run()) {
         let is_survival = |one: &&mut Verdict| one.promise == "acknowledged records survive";
         for verdict in verdicts.iter_mut().filter(is_survival).filter(|one| one.outcome == Outcome::Kept) {
             verdict.outcome = Outcome::Unknown;
-            verdict.detail = "the rollback of the quorum ended the run before it could lose them".into();
+            verdict.detail = match ending.excuse {
+                Excuse::LateEndTxn => "a late EndTxn ended the run before it could lose them".into(),
+                _ => "the rollback of the quorum ended the run before it could lose them".into(),
+            };
         }
     }
     if let Clients::Simulated(_, code) = clients {

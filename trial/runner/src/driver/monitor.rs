@@ -77,6 +77,9 @@ impl Monitor {
         if scenario.quorum_may_roll_back() {
             invariants.allow_quorum_rollback();
         }
+        if scenario.end_txn_may_be_late() {
+            invariants.allow_late_end_txn();
+        }
         if scenario.cluster.buggify {
             invariants.expect_rare_paths();
         }
@@ -140,8 +143,7 @@ impl Monitor {
                 observations.violation = Some(violation);
                 ControlFlow::Break(())
             }
-            // The cluster now has two histories, and only an operator can choose between them.
-            _ if observations.invariants.has_quorum_rolled_back() => ControlFlow::Break(()),
+            _ if observations.invariants.must_end() => ControlFlow::Break(()),
             Some(_) | None => ControlFlow::Continue(()),
         }
     }

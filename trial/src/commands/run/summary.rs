@@ -15,8 +15,8 @@ pub(crate) struct Summary {
     as_expected: usize,
     /// By kind and by the claim that allows it.
     found: BTreeMap<(FindingKind, Option<String>), Found>,
-    /// The runs that a rollback of the quorum has ended before their records were checked.
-    rolled_back: Vec<String>,
+    /// The runs that an excuse has ended before their records were checked.
+    ended_early: Vec<String>,
     longest_wait: Option<(Finding, String)>,
     /// The first run that was not as expected, and its conclusion.
     first_failure: Option<String>,
@@ -37,7 +37,7 @@ impl Summary {
             self.first_failure = Some(format!("\nFirst failure: {name}{}", reports::conclusion(run, findings)));
         }
         let mut excuses = run.verdicts.iter().flat_map(|verdict| Excuse::named_in(&verdict.detail));
-        self.rolled_back.extend(excuses.any(|excuse| excuse == Excuse::RolledBackQuorum).then(|| name.clone()));
+        self.ended_early.extend(excuses.any(Excuse::ends_the_run).then(|| name.clone()));
         for finding in findings {
             if finding.kind == FindingKind::Unavailable {
                 if self.longest_wait.as_ref().is_none_or(|(longest, _)| longest.amount < finding.amount) {
@@ -67,8 +67,8 @@ impl Summary {
             let allowed = allowed_by.as_ref().map_or(String::new(), |claim| format!("; {claim} allows that"));
             text.push_str(&format!("{} of {} runs {what}{allowed}: {}\n", runs.len(), self.runs, named(runs)));
         }
-        if !self.rolled_back.is_empty() {
-            let (count, runs) = (self.rolled_back.len(), named(&self.rolled_back));
+        if !self.ended_early.is_empty() {
+            let (count, runs) = (self.ended_early.len(), named(&self.ended_early));
             text.push_str(&format!("{count} of {} runs ended early, and may have lost records: {runs}\n", self.runs));
         } else if self.found.is_empty() {
             text.push_str("no acknowledged record was lost or duplicated\n");
