@@ -24,3 +24,28 @@ fn a_lookup_by_time_finds_an_uploaded_batch_that_a_repair_has_emptied() {
 fn recovery_elects_a_leader_for_a_new_partition_on_a_wiped_empty_directory() {
     assert_passes(include_str!("found/new-partition-on-a-wiped-directory.toml"));
 }
+
+#[test]
+fn the_directory_that_the_metadata_has_for_a_last_in_sync_replica_is_not_wiped() {
+    assert_passes(include_str!("found/former-directory-wiped.toml"));
+}
+
+#[test]
+fn a_rolled_back_leader_waits_for_the_eligible_replica_after_a_long_outage() {
+    assert_passes(include_str!("found/stale-follower-returns-first.toml"));
+}
+
+#[test]
+fn misdirected_writes_end_when_the_last_good_copy_leaves_the_in_sync_set() {
+    assert_passes(include_str!("found/good-copy-falls-behind.toml"));
+}
+
+#[test]
+fn compaction_may_wait_for_a_marker_above_the_high_watermark() {
+    assert_passes(include_str!("found/marker-above-the-high-watermark.toml"));
+}
+
+#[test]
+fn recovery_elects_a_leader_for_a_partition_that_a_frozen_and_wiped_directory_never_got() {
+    assert_passes(include_str!("found/never-created-on-a-wiped-directory.toml"));
+}
