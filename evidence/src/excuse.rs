@@ -68,8 +68,8 @@ excuses! {
                      group and transaction state that was built from them";
         /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
         DamagedLog = "damaged-log",
-            covers: "one replica, until it is reset or repaired; a damaged checkpoint and fatal errors of its clients, \
-                     from then on";
+            covers: "one replica, until it is reset or repaired; a damaged checkpoint, a moved copy of a damaged \
+                     snapshot or index, and fatal errors of its clients, from then on";
         /// `damaged_file` has destroyed the last copy of acknowledged records.
         DestroyedRecords = "destroyed-records",
             covers: "the offsets of the batches that no disk has intact right after the fault, \
