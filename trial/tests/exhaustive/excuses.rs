@@ -139,6 +139,20 @@ fn a_late_end_txn_is_excused_only_on_request_and_if_its_producer_has_given_it_up
     assert_eq!(outcomes("500ms", true), (true, false));
 }
 
+#[test]
+fn the_end_txn_of_a_later_producer_epoch_is_not_late() {
+    let scenario = scenario(
+        "jobs = [{ topic = 'orders', every = '300ms', transactions = 20, transaction_version = 1 }]
+        cluster.duration = '12s'
+        expect.end_txn_may_be_late = true
+        faults = [{ every = '2s', between = '1s..9s', crash = 'all brokers', for = '200ms' }]",
+    );
+    for seed in 1..=2 {
+        let excuses = Runner::new(&scenario).run(seed).branch.excuses;
+        assert!(excuses.iter().all(|one| one.excuse != Excuse::LateEndTxn), "seed {seed}: {excuses:?}");
+    }
+}
+
 const SLEEPS_PAST_RETENTION: &str = r#"
     consumers = [{ group = "billing", topics = ["orders"], sleeps = { at = "8s", for = "70s" } }]
     cluster.duration = "90s"

@@ -29,9 +29,9 @@ pub(crate) struct ATransactionHasOneDecision {
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
     /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
     reversed: BTreeMap<(ProducerId, i16), Time>,
-    /// The producers that have an unanswered request and are not ending a transaction, and whether they have written
-    /// since their last one. Until they have, a new coordinator may repeat that one's decision.
-    not_ending: BTreeMap<ProducerId, bool>,
+    /// The producers that have an unanswered request and are not ending a transaction: their epoch, and whether they
+    /// have written since their last transaction. Until they have, a new coordinator may repeat its decision.
+    not_ending: BTreeMap<ProducerId, (i16, bool)>,
     judged: u64,
 }
 
@@ -60,7 +60,11 @@ impl Invariant for ATransactionHasOneDecision {
         let name = before.name(node);
         if let Some(Annotation::Audit(Audit::EndTxn { producer, is_done })) = before.annotation {
             self.not_ending.remove(&producer);
-            self.not_ending.extend((is_done && before.end_txn_may_be_late).then_some((producer, false)));
+            if is_done && before.end_txn_may_be_late {
+                let decisions = self.decided.range((producer, 0, false)..=(producer, i16::MAX, true));
+                let epoch = decisions.rev().find_map(|(&(_, epoch, keeps_epoch), _)| keeps_epoch.then_some(epoch));
+                self.not_ending.extend(epoch.map(|epoch| (producer, (epoch, false))));
+            }
         }
         match entry.what {
             What::Witnessed(Event::TransactionDecided {
@@ -77,7 +81,7 @@ impl Invariant for ATransactionHasOneDecision {
                 if keeps_epoch && is_deposed && self.outcomes.contains(&(producer, epoch, is_commit)) {
                     return Ok(());
                 }
-                if keeps_epoch && self.not_ending.get(&producer) == Some(&true) {
+                if keeps_epoch && self.not_ending.get(&producer) == Some(&(epoch, true)) {
                     before.excuses_since(Excuse::LateEndTxn, Some(node), None, Some(entry.time));
                 }
                 let is_repeated = last.is_some_and(|last| {
@@ -104,7 +108,7 @@ impl Invariant for ATransactionHasOneDecision {
             }
             What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, .. }) => {
                 let leads = before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
-                self.not_ending.entry(producer).and_modify(|has_written| *has_written |= leads);
+                self.not_ending.entry(producer).and_modify(|(_, has_written)| *has_written |= leads);
                 if let Some(last) =
                     self.decided.get_mut(&(producer, producer_epoch, true)).filter(|last| last.is_repeated)
                 {
