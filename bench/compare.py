@@ -30,7 +30,7 @@ from testbed import Tools
 __all__ = ["Client", "main"]
 
 PAGE = pathlib.Path(__file__).resolve().parent / "README.md"
-WARM_UP_SECONDS = (rules.JVM_WARM_UP_SECONDS_MIN, 180)
+WARM_UP_SECONDS = (rules.JVM_WARM_UP_SECONDS_MIN, 300)
 FREE_GIGABYTES_MIN = 15
 ROUNDS_MAX = 50
 """The most that the report accepts."""
