@@ -24,7 +24,7 @@ pub enum Audit {
     TimeLookedUp(TimeLookup),
     /// The logs of a running broker, with its wall clock and its configuration of retention and compaction.
     LogsSampled { clock: Timestamp, config: BTreeMap<String, String>, logs: Vec<LogSample> },
-    /// A producer of transaction version 1 that has an unanswered request begins to end a transaction, or has done so.
+    /// A producer of transaction version 1 begins to end a transaction, or has done so with an EndTxn unanswered.
     EndTxn { producer: ProducerId, is_done: bool },
 }
 

@@ -185,7 +185,7 @@ excuses! {
         /// With `expect.quorum_may_roll_back`, a voter with an old disk has formed a majority that lacks committed
         /// metadata, while every intact voter was down or had a frozen disk. No quorum can prevent that.
         RolledBackQuorum = "rolled-back-quorum", covers: "that election, which ends the run";
-        /// With `expect.end_txn_may_be_late`, a request that a producer of transaction version 1 had given up has ended
+        /// With `expect.end_txn_may_be_late`, an EndTxn that a producer of transaction version 1 had given up has ended
         /// its next transaction. No coordinator can tell (KAFKA-17754).
         LateEndTxn = "late-end-txn", covers: "that decision, which ends the run";
     }

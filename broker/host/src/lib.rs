@@ -145,8 +145,8 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Tells a trial that a coordinator has refused a request for `key` at its memory limit.
     fn witness_coordinator_full(&self, _key: &str) {}
 
-    /// Tells a trial that a producer of transaction version 1 begins to end a transaction, or has ended it. Only a
-    /// producer with an unanswered request does so, because that may be an EndTxn which arrives later.
+    /// Tells a trial that a producer of transaction version 1 begins to end a transaction, or has ended it. It
+    /// reports the latter only if an EndTxn got no response, and so may still arrive.
     fn witness_end_txn(&self, _producer: ProducerId, _is_done: bool) {}
 
     /// Completes when a trial next wants the coordinators to compare their state with their logs. Never on a real host.

@@ -153,6 +153,27 @@ fn the_end_txn_of_a_later_producer_epoch_is_not_late() {
     }
 }
 
+#[test]
+fn the_end_txn_of_a_successor_in_the_same_epoch_is_not_late() {
+    let text = "title = 'A test'
+        teaches = 'Nothing.'
+        topics = [{ name = 'orders' }, { name = 'invoices' }]
+        producers = [{ topic = 'orders', rate = '20/s', for = '25s' }]
+        consumers = [{ topics = ['invoices'] }]
+        pipelines = [{ name = 'p', from = 'orders', to = 'invoices', works = '1200ms', transaction_version = 1 }]
+        expect.end_txn_may_be_late = true
+        faults = [
+            { every = '1500ms', between = '1s..8s', power_loss = 'all brokers', for = '200ms' },
+            { every = '4s..6s', between = '12s..24s', crash = 'pipeline 1', for = '1s' },
+        ]";
+    let scenario = Spec::parse("test.toml", text).unwrap();
+    let options = Options { plant: Some(model::Bug::OpenTransactionInherited), ..Options::default() };
+    for seed in 1..=3 {
+        let excuses = Runner::new(&scenario).options(&options).run(seed).branch.excuses;
+        assert!(excuses.iter().all(|one| one.excuse != Excuse::LateEndTxn), "seed {seed}: {excuses:?}");
+    }
+}
+
 const SLEEPS_PAST_RETENTION: &str = r#"
     consumers = [{ group = "billing", topics = ["orders"], sleeps = { at = "8s", for = "70s" } }]
     cluster.duration = "90s"

@@ -55,6 +55,8 @@ pub(crate) struct Coordinator<H: Host> {
     request: &'static str,
     /// A request got no response, so it may still arrive.
     has_lost_requests: bool,
+    /// One of those was an EndTxn.
+    has_lost_end_txn: bool,
     /// `LikeJava::coordinator_failures` before the last request.
     failures_seen: Option<u64>,
     /// Notified when an attempt to commit fails. The connections of one member share it.
@@ -73,6 +75,7 @@ impl<H: Host> Coordinator<H> {
             api: None,
             request: "",
             has_lost_requests: false,
+            has_lost_end_txn: false,
             failures_seen: None,
             failed_commits: Arc::default(),
         }
@@ -112,6 +115,7 @@ impl<H: Host> Coordinator<H> {
         (self.api, self.request) = (ApiKey::try_from(R::KEY).ok(), short_name::<R>());
         let answer = node.ask(request, wait_max).await.inspect_err(|_| {
             self.has_lost_requests = true;
+            self.has_lost_end_txn |= self.api == Some(ApiKey::EndTxn);
             if let Some(java) = self.cluster.like_java() {
                 java.coordinator_failures.fetch_add(1, Ordering::Relaxed);
             }
@@ -122,6 +126,10 @@ impl<H: Host> Coordinator<H> {
 
     pub(crate) fn has_lost_requests(&self) -> bool {
         self.has_lost_requests
+    }
+
+    pub(crate) fn has_lost_end_txn(&self) -> bool {
+        self.has_lost_end_txn
     }
 
     /// Converts a response's error code. A retriable error triggers rediscovery, since the coordinator may have moved.

@@ -294,12 +294,14 @@ impl<H: Host> TransactionalProducer<H> {
             let was_not_open = keeps_epoch && !is_commit && answer.error_code == ErrorCode::InvalidTxnState.code();
             if was_not_open { NO_ERROR } else { answer.error_code }
         };
-        if keeps_epoch && self.coordinator.has_lost_requests() {
+        if keeps_epoch {
             self.cluster.host().witness_end_txn(self.identity.id, false);
         }
         let answer = requester.ask(&mut self.coordinator, &request, code).await?;
         if keeps_epoch && self.coordinator.has_lost_requests() {
             self.fatal.has_lost_requests.store(true, Ordering::Relaxed);
+        }
+        if keeps_epoch && self.coordinator.has_lost_end_txn() {
             self.cluster.host().witness_end_txn(self.identity.id, true);
         }
         if self.producer.buffer.has_failed() {

@@ -29,7 +29,7 @@ pub(crate) struct ATransactionHasOneDecision {
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
     /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
     reversed: BTreeMap<(ProducerId, i16), Time>,
-    /// The producers that have an unanswered request and are not ending a transaction: their epoch, and whether they
+    /// The producers that have an unanswered EndTxn and are not ending a transaction: their epoch, and whether they
     /// have written since their last transaction. Until they have, a new coordinator may repeat its decision.
     not_ending: BTreeMap<ProducerId, (i16, bool)>,
     judged: u64,
