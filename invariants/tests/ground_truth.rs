@@ -164,11 +164,30 @@ fn a_late_ack_of_a_deposed_leader_is_no_loss_if_its_successor_has_committed_and_
         let appended = TraceBuilder::replicated().appends(1, 1, 4, 12).syncs(1, 6).state(2, 1, 2, 2, &[2]);
         let committed = successor(appended).goes_by_in(2, 1, 2, &[2], &[2]).syncs(2, 6).commits(2, 2, 6);
         let asked = committed.says(2, Event::DeletionAsked { partition: P, below: Offset(6) });
-        let mut trace = asked.advances(2, 6, model::LogStartReason::Asked).acks(1, 1, 4, -1);
-        trace.watch.name_topic("orders", P.topic);
-        let table = trace.watch.table_with_notes(&evidence::History::new(trace.watch.claims()), Vec::new()).unwrap();
-        table.notes.iter().any(|note| matches!(note, evidence::internal::Note::Discarded(_)))
+        has_discarded(asked.advances(2, 6, model::LogStartReason::Asked).acks(1, 1, 4, -1))
     };
     assert!(!is_discarded(|trace| trace.appends(2, 1, 4, 12).leads(2, 2, 6)));
     assert!(is_discarded(|trace| trace.leads(2, 2, 4).appends(2, 2, 4, 13)));
+}
+
+#[test]
+fn a_batch_that_a_rolled_back_leader_lacks_is_lost_only_if_it_cannot_hand_over() {
+    let elected = || {
+        let mut trace = TraceBuilder::replicated().what(2, What::Operator(OperatorStep::DiskSaved));
+        trace.watch.name_topic("orders", P.topic);
+        let copied = trace.appends(1, 1, 4, 12).syncs(1, 6).appends(2, 1, 4, 12).syncs(2, 6);
+        let put_back = What::Operator(OperatorStep::DiskPutBack { directories: vec!["data/orders-0".into()] });
+        let rolled_back = copied.commits(1, 1, 6).acks(1, 1, 4, -1).what(2, What::NodeCrashed).what(2, put_back);
+        rolled_back.what(2, What::NodeStarted).recovers(2, 4).state(2, 1, 2, 2, &[1, 2]).leads(2, 2, 4)
+    };
+    assert!(!has_discarded(elected()));
+    assert!(has_discarded(elected().follows(1, 2, 2).truncates(1, 6, 4)));
+    assert!(has_discarded(elected().appends(2, 2, 4, 13).syncs(2, 6).commits(2, 2, 6)));
+}
+
+/// Whether the trace shows that an election discarded an acknowledged batch.
+fn has_discarded(mut trace: TraceBuilder) -> bool {
+    trace.watch.name_topic("orders", P.topic);
+    let table = trace.watch.table_with_notes(&evidence::History::new(trace.watch.claims()), Vec::new()).unwrap();
+    table.notes.iter().any(|note| matches!(note, evidence::internal::Note::Discarded(_)))
 }
