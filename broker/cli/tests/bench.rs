@@ -98,6 +98,14 @@ fn batches_grow_while_they_wait_for_a_slow_broker() {
 }
 
 #[test]
+fn a_round_after_a_warm_up_is_not_shorter_than_its_latencies() {
+    let result = measure(PRODUCE, "--warmup 10 --records 50 --size 10 --partition 0");
+    let seconds = result["seconds"].as_f64().unwrap();
+    // The histogram rounds up.
+    assert!(result["latency_ms"]["max"].as_f64().unwrap() <= 1_010.0 * seconds, "{result}");
+}
+
+#[test]
 fn the_page_warns_of_a_cluster_that_did_not_keep_up() {
     let folder = tempfile::tempdir().unwrap();
     measure(PRODUCE, &format!("--rate 6 --records 6 --batch-bytes 1 --rounds 1 --report {}", folder.path().display()));

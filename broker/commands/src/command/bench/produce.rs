@@ -20,6 +20,7 @@ use super::delivery::LogEnds;
 use super::end_to_end::{self, MARK_BYTES};
 use super::rounds::{Load, Rounds};
 use crate::command::cluster_access::ClusterAccess;
+use crate::command::consume::POLL;
 use crate::command::produce::AcksWord;
 use crate::failure::Failure;
 
@@ -173,7 +174,8 @@ impl Load for Writing {
 
     fn seconds(&self, rate: Option<u32>) -> Option<f64> {
         let by_count = rate.map(|rate| (self.warmup as f64 + self.records as f64) / f64::from(rate));
-        self.seconds.map(|seconds| 2.0 * f64::from(seconds)).or(by_count)
+        let connecting = if self.end_to_end { POLL.as_secs_f64() } else { 0.0 };
+        self.seconds.map(|seconds| 2.0 * f64::from(seconds)).or(by_count).map(|writing| connecting + writing)
     }
 
     async fn round(
@@ -300,6 +302,10 @@ impl Writing {
                 }
                 if warmup <= number {
                     counted.acknowledged.record(now.since(schedule.due(warmup)), now.since(due));
+                    if rate.is_none() {
+                        // Records that were sent during the warm-up can be acknowledged right after its end.
+                        counted.last_at_least(now.since(due));
+                    }
                 }
                 next = waiting.next().now_or_never().flatten();
             }
