@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use evidence::{Annotation, Entry, Harm, History, Key, Table, What};
+use evidence::{Annotation, Entry, Harm, History, Key, OperatorStep, Table, What};
 use invariants::internal::{Figures, waits};
 use invariants::{Impact, Outcome, impact};
 use model::remote::RemoteEvent;
@@ -160,7 +160,9 @@ impl Cause {
             (None, false) => format!("{new} became leader without THEM"),
         };
         let origin = end.map_or(elected, |(index, _)| index);
-        let is_wiped = entries.iter().any(|one| one.index == origin && matches!(one.what, What::DiskHurt { .. }));
+        let is_wiped = entries
+            .iter()
+            .any(|one| one.index == origin && matches!(one.what, What::DiskHurt { .. } | What::Operator(_)));
         Cause { origin, how, event: if old == new || is_wiped { origin } else { elected } }
     }
 }
@@ -214,6 +216,7 @@ fn end(entries: &[Entry], node: &str, from: Time, to: Time) -> Option<End> {
             What::NodeCrashed => "crashed",
             What::PowerLost => "lost power",
             What::DiskHurt { harm: Harm::Wiped, .. } => "lost its disk",
+            What::Operator(OperatorStep::DiskPutBack { .. }) => "was rolled back",
             What::NodePaused => "was paused",
             What::NodeStopped { .. } => "stopped",
             _ => return None,

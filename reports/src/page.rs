@@ -29,7 +29,7 @@ use serde::Serialize;
 use self::comparison::LINKS;
 pub use self::comparison::comparison_page;
 use self::stage::Wire;
-use self::view::{View, ended_early};
+use self::view::View;
 use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
 use crate::titles::{title, with_title};
@@ -139,7 +139,7 @@ fn article(scenario: &Spec, run: &Run, findings: &[Finding], view: &View, layout
                 @if !view.records.is_empty() {
                     ul.findings { @for (label, row) in &view.records { li { (label) ": " (row) } } }
                 }
-                @if ended_early(run) {
+                @if run.ended_early() {
                     @let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
                     p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }
                 }

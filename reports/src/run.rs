@@ -111,12 +111,20 @@ impl Run {
         allowed.flat_map(|verdict| Excuse::named_in(&verdict.detail)).collect()
     }
 
+    /// True if a violation ended the run, and the scenario would have gone on.
+    pub(crate) fn ended_early(&self) -> bool {
+        let mut ends = self.unexpected_violations();
+        self.entries.last().is_some_and(|last| ends.any(|verdict| verdict.at.is_some_and(|at| last.index <= at + 10)))
+    }
+
     /// What is to be added to "as expected": that something was violated all the same.
     pub(crate) fn reservation(&self) -> &'static str {
         let is_known = |verdict: &Verdict| {
             verdict.outcome == Outcome::Broken && self.scenario.expect.broken.iter().any(|name| name == verdict.promise)
         };
-        if self.verdicts.iter().any(is_known) {
+        if self.excuses().into_iter().any(Excuse::ends_the_run) {
+            ": an excused violation ended the run early"
+        } else if self.verdicts.iter().any(is_known) {
             ": the scenario expects this violation"
         } else if self.excuses().iter().any(|excuse| {
             !matches!(

@@ -241,6 +241,7 @@ fn caveats(run: &Run) -> Vec<String> {
     };
     let is_prediction = cluster.is_like_kafka();
     let caveats = [
+        (run.ended_early(), "a violation ended the run, so the figures may be too low: add --keep-going"),
         (
             run.excuses().contains(&evidence::Excuse::RolledBackQuorum),
             "the rollback of the quorum ended the run, so the figures miss the records that it loses",

@@ -9,12 +9,27 @@ use crate::Run;
 /// A label and a sentence for each.
 pub(crate) fn rows(run: &Run) -> Vec<(&'static str, String)> {
     let mut sentences: BTreeSet<String> = run.entries.iter().filter_map(|entry| sentence(&entry.what)).collect();
-    let begun = run.entries.iter().filter(|entry| matches!(entry.what, What::FaultBegan { .. })).count();
-    let planned = run.scenario.faults.len();
-    if begun < planned && run.verdicts.iter().all(|verdict| verdict.at.is_none()) {
-        sentences.insert(format!("only {begun} of the scenario's {planned} faults began"));
+    if run.verdicts.iter().all(|verdict| verdict.at.is_none()) {
+        sentences.extend(match &never_begun(run)[..] {
+            [] => None,
+            [only] => Some(format!("a fault never began: {only}")),
+            [first, others @ ..] => Some(format!("faults never began: {first}, and {} more", others.len())),
+        });
     }
     sentences.into_iter().map(|sentence| ("spared", sentence)).collect()
+}
+
+/// Matched by kind, so that the repetitions of one fault do not count for the others.
+fn never_begun(run: &Run) -> Vec<String> {
+    let mut waiting: Vec<String> = run.scenario.faults.iter().map(|fault| fault.kind.to_string()).collect();
+    for entry in &run.entries {
+        let What::FaultBegan { text, .. } = &entry.what else { continue };
+        let has_begun = |kind: &String| text == kind || text.starts_with(&format!("{kind}: "));
+        if let Some(index) = waiting.iter().position(has_begun) {
+            waiting.remove(index);
+        }
+    }
+    waiting
 }
 
 fn sentence(what: &What) -> Option<String> {

@@ -343,9 +343,3 @@ fn sentence(description: &Description, names: &Names, is_shown: bool) -> String 
     }
     text
 }
-
-/// True if a violation ended the run, and the scenario would have gone on.
-pub(super) fn ended_early(run: &Run) -> bool {
-    let mut ends = run.unexpected_violations();
-    run.entries.last().is_some_and(|last| ends.any(|verdict| verdict.at.is_some_and(|at| last.index <= at + 10)))
-}

@@ -35,6 +35,7 @@ mod scenario_files;
 mod serve;
 #[path = "../sources/mod.rs"]
 mod sources;
+mod summaries;
 mod throttle;
 mod verdicts;
 mod write_cost;
