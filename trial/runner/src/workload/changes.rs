@@ -110,7 +110,9 @@ impl Changes {
                         let known = grown.entry(more.topic.clone()).or_default();
                         *known = count.max(*known);
                     }
-                    world.note(What::Note { text: format!("completed: {change}") });
+                    // The replicas move later.
+                    let state = if matches!(change.kind, ChangeKind::Reassign(_)) { "accepted" } else { "completed" };
+                    world.note(What::Note { text: format!("{state}: {change}") });
                     own.end(&last_error);
                 }
             });
