@@ -25,7 +25,7 @@ pub enum Audit {
     /// The logs of a running broker, with its wall clock and its configuration of retention and compaction.
     LogsSampled { clock: Timestamp, config: BTreeMap<String, String>, logs: Vec<LogSample> },
     /// A producer of transaction version 1 begins to end a transaction, or has done so with an EndTxn unanswered.
-    EndTxn { producer: ProducerId, is_done: bool },
+    EndTxn { producer: ProducerId, is_commit: bool, is_done: bool },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,8 +85,10 @@ impl fmt::Display for Audit {
             Audit::Refused { key, request, error } => write!(f, "{request} for {key} is refused with {error}"),
             Audit::Accepted { key, request } => write!(f, "{request} for {key} succeeds"),
             Audit::CoordinatorFull { key } => write!(f, "has no memory for the state of {key}"),
-            Audit::EndTxn { producer, is_done: false } => write!(f, "sends EndTxn as producer {producer}"),
-            Audit::EndTxn { producer, is_done: true } => write!(f, "has ended a transaction as producer {producer}"),
+            Audit::EndTxn { producer, is_done: false, .. } => write!(f, "sends EndTxn as producer {producer}"),
+            Audit::EndTxn { producer, is_done: true, .. } => {
+                write!(f, "has ended a transaction as producer {producer}")
+            }
             Audit::TimeLookedUp(TimeLookup { time, found, .. }) => match found {
                 Ok(Some((offset, _))) => write!(f, "gets offset {offset} for timestamp {}", time.0),
                 Ok(None) => write!(f, "gets no offset for timestamp {}", time.0),

@@ -180,8 +180,8 @@ impl host::Host for SimHost {
         self.note(Audit::CoordinatorFull { key: key.into() }.into());
     }
 
-    fn witness_end_txn(&self, producer: ProducerId, is_done: bool) {
-        self.note(Audit::EndTxn { producer, is_done }.into());
+    fn witness_end_txn(&self, producer: ProducerId, is_commit: bool, is_done: bool) {
+        self.note(Audit::EndTxn { producer, is_commit, is_done }.into());
     }
 
     fn audit_requested(&self) -> impl Future<Output = ()> + Send {

@@ -147,7 +147,7 @@ pub trait Host: Clone + Send + Sync + 'static {
 
     /// Tells a trial that a producer of transaction version 1 begins to end a transaction, or has ended it. It
     /// reports the latter only if an EndTxn got no response, and so may still arrive.
-    fn witness_end_txn(&self, _producer: ProducerId, _is_done: bool) {}
+    fn witness_end_txn(&self, _producer: ProducerId, _is_commit: bool, _is_done: bool) {}
 
     /// Completes when a trial next wants the coordinators to compare their state with their logs. Never on a real host.
     fn audit_requested(&self) -> impl Future<Output = ()> + Send {

@@ -140,6 +140,28 @@ fn a_late_end_txn_is_excused_only_on_request_and_if_its_producer_has_given_it_up
 }
 
 #[test]
+fn a_late_commit_is_excused_while_the_producer_aborts() {
+    let text = "title = 'A test'
+        teaches = 'Nothing.'
+        topics = [{ name = 'orders' }, { name = 'invoices' }]
+        producers = [{ topic = 'orders', rate = '5/s', for = '25s' }]
+        consumers = [{ topics = ['invoices'] }]
+        faults = [{ every = '6s..9s', late_requests = { api = 'EndTxn', by = '8s' }, for = '2s' }]
+        expect.end_txn_may_be_late = true
+        [[pipelines]]
+        name = 'copier'
+        from = 'orders'
+        to = 'invoices'
+        transaction_version = 1
+        works = '500ms'
+        aborts = '50%'";
+    let scenario = Spec::parse("test.toml", text).unwrap();
+    for seed in 1..=12 {
+        assert_eq!(Runner::new(&scenario).run(seed).run.disappointments(), Vec::<String>::new(), "seed {seed}");
+    }
+}
+
+#[test]
 fn the_end_txn_of_a_later_producer_epoch_is_not_late() {
     let scenario = scenario(
         "jobs = [{ topic = 'orders', every = '300ms', transactions = 20, transaction_version = 1 }]

@@ -295,14 +295,14 @@ impl<H: Host> TransactionalProducer<H> {
             if was_not_open { NO_ERROR } else { answer.error_code }
         };
         if keeps_epoch {
-            self.cluster.host().witness_end_txn(self.identity.id, false);
+            self.cluster.host().witness_end_txn(self.identity.id, is_commit, false);
         }
         let answer = requester.ask(&mut self.coordinator, &request, code).await?;
         if keeps_epoch && self.coordinator.has_lost_requests() {
             self.fatal.has_lost_requests.store(true, Ordering::Relaxed);
         }
         if keeps_epoch && self.coordinator.has_lost_end_txn() {
-            self.cluster.host().witness_end_txn(self.identity.id, true);
+            self.cluster.host().witness_end_txn(self.identity.id, is_commit, true);
         }
         if self.producer.buffer.has_failed() {
             // No record of this transaction may get the next epoch.

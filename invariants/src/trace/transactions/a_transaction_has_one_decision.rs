@@ -29,10 +29,24 @@ pub(crate) struct ATransactionHasOneDecision {
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
     /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
     reversed: BTreeMap<(ProducerId, i16), Time>,
-    /// The producers that have an unanswered EndTxn and are not ending a transaction: their epoch, and whether they
-    /// have written since their last transaction. Until they have, a new coordinator may repeat its decision.
-    not_ending: BTreeMap<ProducerId, (i16, bool)>,
+    /// The producers that have an unanswered EndTxn, and are not committing a transaction.
+    unanswered: BTreeMap<ProducerId, Unanswered>,
     judged: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Unanswered {
+    epoch: i16,
+    /// Since its last transaction. Until then, a new coordinator may repeat the decision of that one.
+    has_written: bool,
+    is_aborting: bool,
+}
+
+impl Unanswered {
+    /// True if only the unanswered request explains this decision.
+    fn explains(&self, epoch: i16, is_commit: bool) -> bool {
+        self.epoch == epoch && self.has_written && (is_commit || !self.is_aborting)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -58,12 +72,15 @@ impl Invariant for ATransactionHasOneDecision {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let name = before.name(node);
-        if let Some(Annotation::Audit(Audit::EndTxn { producer, is_done })) = before.annotation {
-            self.not_ending.remove(&producer);
+        if let Some(Annotation::Audit(Audit::EndTxn { producer, is_commit, is_done })) = before.annotation {
+            if let Some(one) = self.unanswered.remove(&producer).filter(|_| !is_commit && !is_done) {
+                self.unanswered.insert(producer, Unanswered { is_aborting: true, ..one });
+            }
             if is_done && before.end_txn_may_be_late {
                 let decisions = self.decided.range((producer, 0, false)..=(producer, i16::MAX, true));
                 let epoch = decisions.rev().find_map(|(&(_, epoch, keeps_epoch), _)| keeps_epoch.then_some(epoch));
-                self.not_ending.extend(epoch.map(|epoch| (producer, (epoch, false))));
+                let idle = |epoch| (producer, Unanswered { epoch, has_written: false, is_aborting: false });
+                self.unanswered.extend(epoch.map(idle));
             }
         }
         match entry.what {
@@ -81,7 +98,7 @@ impl Invariant for ATransactionHasOneDecision {
                 if keeps_epoch && is_deposed && self.outcomes.contains(&(producer, epoch, is_commit)) {
                     return Ok(());
                 }
-                if keeps_epoch && self.not_ending.get(&producer) == Some(&(epoch, true)) {
+                if keeps_epoch && self.unanswered.get(&producer).is_some_and(|one| one.explains(epoch, is_commit)) {
                     before.excuses_since(Excuse::LateEndTxn, Some(node), None, Some(entry.time));
                 }
                 let is_repeated = last.is_some_and(|last| {
@@ -108,7 +125,7 @@ impl Invariant for ATransactionHasOneDecision {
             }
             What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, .. }) => {
                 let leads = before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
-                self.not_ending.entry(producer).and_modify(|(_, has_written)| *has_written |= leads);
+                self.unanswered.entry(producer).and_modify(|one| one.has_written |= leads);
                 if let Some(last) =
                     self.decided.get_mut(&(producer, producer_epoch, true)).filter(|last| last.is_repeated)
                 {
