@@ -196,6 +196,15 @@ fn the_end_txn_of_a_successor_in_the_same_epoch_is_not_late() {
     }
 }
 
+#[test]
+fn a_duplicate_is_stopped_before_it_replaces_a_node_that_has_crashed() {
+    let run = run("cluster.controllers = 3
+        producers = [{ topic = 'orders', rate = '20/s', for = '20s' }]
+        faults = [{ at = '1s', duplicate = 'broker 1', for = '16s' }, { at = '3s', crash = 'broker 1', for = '15s' }]");
+    assert_eq!(run.disappointments(), Vec::<String>::new());
+    assert!(!run.reached.contains(&scenarios::Reach::ProcedureDone));
+}
+
 const SLEEPS_PAST_RETENTION: &str = r#"
     consumers = [{ group = "billing", topics = ["orders"], sleeps = { at = "8s", for = "70s" } }]
     cluster.duration = "90s"

@@ -106,8 +106,15 @@ pub(super) async fn unmounted(session: &Session, members: &[usize], log_dir: u32
 }
 
 /// The second process has the same configuration but its own address, and an empty disk.
-pub(super) async fn duplicate(session: &Session, members: &[usize], lasts: Duration) {
+pub(super) async fn duplicate(session: &Session, members: &[usize], lasts: Duration) -> Result<(), Skipped> {
+    /// Shorter than the fencing of the first process and the registration of the second.
+    const POLL: Duration = Duration::from_millis(1);
     for &member in members {
+        let check = || match session.nodes.is_up(member) {
+            true => Ok(()),
+            false => Err(Skipped("a node is down, so a second process would replace it")),
+        };
+        check()?;
         let machine = session.nodes.world.node(&format!("duplicate of {}", session.name(member)));
         let mut config = session.nodes.config(member);
         config.listener = Endpoint::new(machine.name(), config.listener.port);
@@ -120,10 +127,15 @@ pub(super) async fn duplicate(session: &Session, members: &[usize], lasts: Durat
         machine.note(What::Operator(OperatorStep::LeftCluster));
         let stop = tokio::sync::watch::Sender::new(false);
         sim_server::start_server(&machine, config, stop.subscribe());
-        session.sleep(lasts).await;
+        let end = session.nodes.world.now() + lasts;
+        while session.nodes.world.now() < end && check().is_ok() {
+            session.sleep(POLL).await;
+        }
         expect_refusal(session, &machine, "with the id of a running node");
         machine.crash();
+        check()?;
     }
+    Ok(())
 }
 
 pub(super) async fn misconfigure(session: &Session, members: &[usize], wrong: &Misconfigure, lasts: Duration) {

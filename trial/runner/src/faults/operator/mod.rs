@@ -182,10 +182,7 @@ async fn carry_out(session: &Session, job: Job) -> Result<(), Skipped> {
         OperatorFault::ReplaceDisk(_) => procedures::replace_disk(session, &members, pause).await?,
         OperatorFault::OldDisk(old) => mistakes::old_disk(session, &members, old, drawn(old.after), pause).await?,
         OperatorFault::Unmounted(unmounted) => mistakes::unmounted(session, &members, unmounted.log_dir, pause).await,
-        OperatorFault::Duplicate(_) if !members.iter().all(|&member| session.nodes.is_up(member)) => {
-            return Err(Skipped("a node is down, so a second process would replace it"));
-        }
-        OperatorFault::Duplicate(_) => mistakes::duplicate(session, &members, pause).await,
+        OperatorFault::Duplicate(_) => mistakes::duplicate(session, &members, pause).await?,
         OperatorFault::Misconfigure(wrong) => mistakes::misconfigure(session, &members, wrong, pause).await,
     }
     Ok(())
