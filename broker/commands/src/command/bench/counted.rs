@@ -83,7 +83,7 @@ impl Counted {
             "records": records,
             "warmup_records": self.warmup,
             "bytes": self.bytes(),
-            "seconds": seconds,
+            "seconds": self.time.as_secs_f64(),
             "records_per_second": record_rate,
             "bytes_per_second": self.bytes() as f64 / seconds,
         });

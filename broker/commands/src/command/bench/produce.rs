@@ -279,9 +279,13 @@ impl Writing {
         let waiting_max = WAITING_BYTES_MAX.div_ceil(self.size as usize + RECORD_OVERHEAD);
         let (all, mut sent, mut counted_since) = (warmup.saturating_add(records), 0, began);
         let (mut waiting, mut counted) = (FuturesUnordered::new(), Counted::default());
+        // At full speed the warm-up is drained first, or measured records would be sent before their time is counted.
+        let may_send = |sent: u64, waiting: usize| {
+            sent < all && if rate.is_none() && sent == warmup { waiting == 0 } else { waiting < waiting_max }
+        };
         while sent < all || !waiting.is_empty() {
             let now = host.now();
-            while sent < all && waiting.len() < waiting_max && schedule.due(sent) <= now {
+            while may_send(sent, waiting.len()) && schedule.due(sent) <= now {
                 let due = if rate.is_some() { schedule.due(sent) } else { host.now() };
                 waiting.push(send(sent).map(move |result| (sent, due, result)));
                 sent += 1;
@@ -289,7 +293,7 @@ impl Writing {
             let mut next = tokio::select! {
                 biased;
                 next = waiting.next(), if !waiting.is_empty() => next,
-                () = host.sleep_until(schedule.due(sent)), if sent < all && waiting.len() < waiting_max => None,
+                () = host.sleep_until(schedule.due(sent)), if may_send(sent, waiting.len()) => None,
             };
             while let Some((number, due, result)) = next {
                 acknowledged(result)?;
@@ -302,10 +306,6 @@ impl Writing {
                 }
                 if warmup <= number {
                     counted.acknowledged.record(now.since(schedule.due(warmup)), now.since(due));
-                    if rate.is_none() {
-                        // Records that were sent during the warm-up can be acknowledged right after its end.
-                        counted.last_at_least(now.since(due));
-                    }
                 }
                 next = waiting.next().now_or_never().flatten();
             }
