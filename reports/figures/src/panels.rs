@@ -228,7 +228,9 @@ fn backlog_warnings(measurements: &Measurements) -> Vec<String> {
 pub(crate) fn warnings(measurements: &Measurements) -> Vec<String> {
     let [one, others @ ..] = measurements.systems.as_slice() else { return Vec::new() };
     let mut warnings = [backlog_warnings(measurements), workload_warnings(measurements)].concat();
-    if others.iter().any(|other| other.machine != one.machine) {
+    // `broker bench` adds whose machine it is.
+    let machine = |system: &crate::System| system.machine.replace(" (the client's)", "");
+    if others.iter().any(|other| machine(other) != machine(one)) {
         warnings.push("The systems were measured on different machines.".into());
     }
     if others.iter().any(|other| other.date != one.date) {
