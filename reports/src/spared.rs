@@ -24,6 +24,9 @@ fn never_begun(run: &Run) -> Vec<String> {
     let mut waiting: Vec<String> = run.scenario.faults.iter().map(|fault| fault.kind.to_string()).collect();
     for entry in &run.entries {
         let What::FaultBegan { text, .. } = &entry.what else { continue };
+        if text.ends_with(": no node") {
+            continue;
+        }
         let has_begun = |kind: &String| text == kind || text.starts_with(&format!("{kind}: "));
         if let Some(index) = waiting.iter().position(has_begun) {
             waiting.remove(index);

@@ -35,6 +35,14 @@ fn a_pass_that_ended_early_says_so_and_names_the_fault_that_never_began() {
 }
 
 #[test]
+fn a_fault_that_finds_no_node_has_not_begun() {
+    let text = summary(&run("topics = [{ name = 'orders' }]
+        producers = [{ topic = 'orders', rate = '5/s', for = '5s' }]
+        faults = [{ at = '1s', crash = 'broker 2', for = '3s' }, { at = '2s', pause = 'broker 2', for = '1s' }]"));
+    assert!(text.contains("a fault never began: pause of broker 2"), "{text}");
+}
+
+#[test]
 fn a_loss_that_ends_the_run_names_the_rollback_and_calls_the_figures_incomplete() {
     let text = summary(&run("cluster.controllers = 1
         topics = [{ name = 'orders', min_insync_replicas = 1 }]
