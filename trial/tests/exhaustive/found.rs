@@ -49,3 +49,8 @@ fn compaction_may_wait_for_a_marker_above_the_high_watermark() {
 fn recovery_elects_a_leader_for_a_partition_that_a_frozen_and_wiped_directory_never_got() {
     assert_passes(include_str!("found/never-created-on-a-wiped-directory.toml"));
 }
+
+#[test]
+fn remote_retention_need_not_count_a_segment_that_overlaps_another() {
+    assert_passes(include_str!("found/remote-segments-overlap.toml"));
+}

@@ -63,7 +63,12 @@ impl TieredStorageSettles {
     fn excess(&self, partition: PartitionId, world: &World) -> Option<String> {
         let (log, _) = (world.remote_log(partition)?, leader(world, partition)?);
         let most: u64 = setting(world, partition, "retention.bytes")?.parse().ok()?;
-        let mut sizes = self.objects.of(partition).iter().filter(|one| log.has(one)).map(|one| one.record_bytes);
+        let mut end = None;
+        // Retention cannot tell how much of a segment repeats the one before it, so it counts none of it.
+        let mut sizes = self.objects.of(partition).iter().filter(|one| log.has(one)).map(|one| {
+            let overlaps = end.replace(one.end).is_some_and(|end| one.base < end);
+            if overlaps { 0 } else { one.record_bytes }
+        });
         let (first, rest) = (sizes.next()?, sizes.sum::<u64>());
         let is_damaged = world.replicas(partition).any(|(node, _)| world.excuses_replica(node, partition));
         (most <= rest && !is_damaged && !world.is_removed(partition.topic))
