@@ -26,6 +26,8 @@ pub enum Audit {
     LogsSampled { clock: Timestamp, config: BTreeMap<String, String>, logs: Vec<LogSample> },
     /// A producer of transaction version 1 begins to end a transaction, or has done so with an EndTxn unanswered.
     EndTxn { producer: ProducerId, is_commit: bool, is_done: bool },
+    /// A fault has synced the directories of this node, and ends its process at once.
+    DirectoriesSynced,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,6 +86,7 @@ impl fmt::Display for Audit {
             Audit::NotDurable { reason, .. } => f.write_str(reason),
             Audit::Refused { key, request, error } => write!(f, "{request} for {key} is refused with {error}"),
             Audit::Accepted { key, request } => write!(f, "{request} for {key} succeeds"),
+            Audit::DirectoriesSynced => f.write_str("its file system syncs all directories"),
             Audit::CoordinatorFull { key } => write!(f, "has no memory for the state of {key}"),
             Audit::EndTxn { producer, is_done: false, .. } => write!(f, "sends EndTxn as producer {producer}"),
             Audit::EndTxn { producer, is_done: true, .. } => {

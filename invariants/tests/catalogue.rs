@@ -10,6 +10,7 @@ use crate::audits::{fenced, looks_up, syncs, unavailable};
 use crate::ground_truth::{lists, outage, shrinks_during};
 use crate::trace_builder::shared::holding;
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
+use evidence::audit::Audit;
 use evidence::{
     Action, Annotation, Claims, Effect, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets,
     OperatorStep, Recorder, Table, Value, What,
@@ -351,7 +352,8 @@ fn damaged_by_one() -> TraceBuilder {
 }
 
 fn with_damaged_file() -> TraceBuilder {
-    let damaged = TraceBuilder::replicated().what(1, What::PowerLost).hurts(1, Harm::Rotted, "orders-0");
+    let synced = TraceBuilder::replicated().what(1, Audit::DirectoriesSynced.into());
+    let damaged = synced.what(1, What::PowerLost).hurts(1, Harm::Rotted, "orders-0");
     damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() })).what(1, What::NodeStarted)
 }
 
@@ -642,14 +644,21 @@ fn a_broker_removes_only_a_replica_that_was_unassigned_or_deleted() {
 #[test]
 fn damage_may_go_unreported_only_in_a_log_not_opened_since_a_power_loss() {
     let outcome = |builder: TraceBuilder| {
-        let damaged = builder.crashes(1).hurts(1, Harm::Rotted, "orders-0");
+        let damaged = builder.hurts(1, Harm::Rotted, "orders-0");
         let inspected = damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() }));
         let verdicts = inspected.recovers(1, 2).watch.finish(&History::default()).unwrap();
         crate::trace_builder::outcome(&verdicts, "no loss is silent")
     };
     let restarted = || TraceBuilder::replicated().loses_power(1);
-    assert_eq!(outcome(restarted()), Outcome::Allowed);
-    assert_eq!(outcome(restarted().recovers(1, 4)), Outcome::Broken);
+    assert_eq!(outcome(restarted().crashes(1)), Outcome::Allowed);
+    assert_eq!(outcome(restarted().recovers(1, 4).crashes(1)), Outcome::Broken);
+
+    let stopped = || TraceBuilder::replicated().what(1, Audit::DirectoriesSynced.into()).what(1, What::NodeCrashed);
+    assert_eq!(outcome(stopped().what(1, What::PowerLost)), Outcome::Broken);
+    let started_by_another_fault = stopped().what(1, What::NodeStarted).recovers(1, 4);
+    assert_eq!(outcome(started_by_another_fault.what(1, What::PowerLost)), Outcome::Allowed);
+    let shut_down = TraceBuilder::replicated().what(1, What::NodeStopped { error: None });
+    assert_eq!(outcome(shut_down.what(1, What::PowerLost)), Outcome::Broken);
 }
 
 #[test]

@@ -54,3 +54,8 @@ fn recovery_elects_a_leader_for_a_partition_that_a_frozen_and_wiped_directory_ne
 fn remote_retention_need_not_count_a_segment_that_overlaps_another() {
     assert_passes(include_str!("found/remote-segments-overlap.toml"));
 }
+
+#[test]
+fn damage_may_look_like_a_torn_write_after_the_power_loss_of_another_fault() {
+    assert_passes(include_str!("found/damage-after-another-power-loss.toml"));
+}

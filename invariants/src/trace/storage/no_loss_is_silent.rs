@@ -3,11 +3,12 @@
 //! Judged for the first start after a `damaged_file` fault, which inspects the disks as that node. Unlike random bit
 //! rot, it always leaves evidence. `deletion_needs_an_order` judges from the same inspection that intact records stay.
 //!
-//! The exception is a log that the node has not opened since an earlier power loss. Its sync marker may lag, so that
-//! damage at its end looks like a torn write.
+//! The exception is a log that the node has not opened since another fault's power loss. Its sync marker may lag, so
+//! that damage at its end looks like a torn write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use evidence::audit::Audit;
 use evidence::{Entry, Excuse, OperatorStep, What};
 use model::{Event, PartitionId, Time};
 
@@ -15,13 +16,19 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct NoLossIsSilent {
-    /// For each damaged node, the logs that it has opened or reported since.
-    settled: BTreeMap<NodeId, BTreeSet<PartitionId>>,
-    /// The last power loss of each node that is down, unless it belongs to the fault.
-    lost_power: BTreeMap<NodeId, Time>,
-    /// The last such power loss before a start, and the logs that the node has opened since.
-    reopened: BTreeMap<NodeId, (Time, BTreeSet<PartitionId>)>,
+    /// For each damaged node, the logs that it has opened or reported since, and its last power loss before the damage.
+    damaged: BTreeMap<NodeId, (BTreeSet<PartitionId>, Option<PowerLoss>)>,
+    /// The nodes that are down with their directories synced, so that a power loss sets no sync marker back.
+    synced: BTreeSet<NodeId>,
+    /// The last power loss of each node that could set one back.
+    lost_power: BTreeMap<NodeId, PowerLoss>,
     judged: u64,
+}
+
+#[derive(Clone)]
+struct PowerLoss {
+    at: Time,
+    opened_since: BTreeSet<PartitionId>,
 }
 
 impl Invariant for NoLossIsSilent {
@@ -30,23 +37,24 @@ impl Invariant for NoLossIsSilent {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
-        let mut may_lag_since = None;
         match entry.what {
             What::Operator(OperatorStep::DisksInspected { .. }) => {
-                self.settled.insert(node, BTreeSet::new());
-                self.lost_power.remove(&node);
+                self.damaged.insert(node, (BTreeSet::new(), self.lost_power.get(&node).cloned()));
             }
-            What::PowerLost => _ = self.lost_power.insert(node, entry.time),
-            What::NodeStarted if !self.settled.contains_key(&node) => {
-                self.reopened.extend(self.lost_power.remove(&node).map(|at| (node, (at, BTreeSet::new()))))
+            What::Note { .. } if before.audit() == Some(&Audit::DirectoriesSynced) => _ = self.synced.insert(node),
+            What::NodeStopped { error: None } => _ = self.synced.insert(node),
+            What::NodeStarted => _ = self.synced.remove(&node),
+            What::PowerLost if !self.synced.contains(&node) => {
+                self.lost_power.insert(node, PowerLoss { at: entry.time, opened_since: BTreeSet::new() });
             }
             What::Witnessed(Event::Recovered { partition, .. }) => {
-                may_lag_since =
-                    self.reopened.get_mut(&node).and_then(|(at, logs)| logs.insert(partition).then_some(*at));
+                self.lost_power.entry(node).and_modify(|loss| _ = loss.opened_since.insert(partition));
             }
             _ => {}
         }
-        let (What::Witnessed(event), Some(settled)) = (&entry.what, self.settled.get_mut(&node)) else { return Ok(()) };
+        let (What::Witnessed(event), Some((settled, lost_power))) = (&entry.what, self.damaged.get_mut(&node)) else {
+            return Ok(());
+        };
         match *event {
             Event::LogDamaged { partition }
             | Event::StorageFailed { partition }
@@ -55,6 +63,8 @@ impl Invariant for NoLossIsSilent {
             }
             Event::Recovered { partition, log_end, .. } if settled.insert(partition) => {
                 self.judged += 1;
+                let may_lag_since =
+                    lost_power.as_ref().filter(|loss| !loss.opened_since.contains(&partition)).map(|loss| loss.at);
                 let synced = before.replica(partition, node).and_then(|replica| replica.synced);
                 if let Some(synced) = synced.filter(|synced| log_end < *synced)
                     && !before.excuses_since(Excuse::DamagedLog, Some(node), Some(partition), may_lag_since)

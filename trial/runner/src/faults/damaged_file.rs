@@ -2,7 +2,9 @@
 //!
 //! Fault model. The damage always leaves evidence: the last frame of a journal is spared, because damage there looks
 //! like a torn write, and the power fails only after the file system has committed its names, sync markers included.
+//! Another fault's power loss gives no such guarantee, if it hits the node while that runs.
 
+use evidence::audit::Audit;
 use evidence::{Excuse, Harm, What};
 use scenarios::{Atlas, DamagedFile, FileDamage, StopKind};
 use sim::{DirectoryCopy, Scope, Stream};
@@ -28,6 +30,9 @@ pub(super) fn begin(fault: &DamagedFile, mut context: FaultContext<'_>) -> Injec
     for &member in &members {
         // Another fault may cut the power while the node is down.
         nodes.node(member).disk().commit_names();
+        if fault.stop != StopKind::Clean {
+            nodes.node(member).note(Audit::DirectoriesSynced.into());
+        }
         match fault.stop {
             StopKind::Clean => nodes.stop(member, recorder),
             StopKind::Crash => nodes.crash(member, recorder),
