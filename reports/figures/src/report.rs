@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::measurements::{FiguresError, Measurements, System};
+use crate::measurements::{FiguresError, Measurements, System, refuse_negative};
 
 /// [`Measurements`], and what does not fit in one number for each round.
 #[derive(Clone, Debug, Serialize)]
@@ -78,6 +78,9 @@ impl Report {
             return Err(malformed(serde::de::Error::custom(format!(
                 "there is no system {system} for the curve {name:?}"
             ))));
+        }
+        for Curve { name, unit, points, .. } in &curves {
+            refuse_negative(path, name, unit, points.iter().map(|point| point.1))?;
         }
         Ok(Report { measurements, curves })
     }

@@ -1,7 +1,7 @@
 //! A report as its reader gets it.
 #![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
-use figures::{Better, Figure, Measurements, System, html, markdown};
+use figures::{Better, Curve, Figure, Measurements, Over, Report, System, html, markdown};
 
 fn system(name: &str, figures: Vec<Figure>) -> System {
     let (machine, command) = ("2 cores".into(), "broker bench produce orders".into());
@@ -101,6 +101,10 @@ fn a_file_round_trips_and_an_invalid_one_is_refused_with_a_reason() {
     assert!(refused(r#"{"title":"a","systems":[]}"#).contains("no system"));
     assert!(refused(&measurements.to_json().replace("3.0", "")).contains("\"rate\" has 0 rounds"));
     assert!(refused(&measurements.to_json().replace("3.0", "1e999")).contains("out of range"));
+    assert!(refused(&measurements.to_json().replace("3.0", "-3.0")).contains("\"rate\" has the value -3 MB/s"));
+    let mut with_curve = Report::from(measurements.clone());
+    with_curve.curves.push(Curve::new("latency", "ms", Over::Seconds, vec![(1.0, 2.0), (2.0, -2.0)]));
+    assert!(refused(&with_curve.to_json()).contains("\"latency\" has the value -2 ms"));
     let mut twice = measurements;
     twice.systems[0].figures.push(figure("rate", &[1.0]));
     assert!(refused(&twice.to_json()).contains("\"rate\" appears twice for Trial"));
@@ -112,5 +116,15 @@ fn systems_with_the_same_name_and_date_are_numbered() {
     let markdown = markdown(&Measurements { title: "Rates".into(), systems });
     for number in [2, 3] {
         assert!(markdown.replace('\\', "").contains(&format!("03:04) #{number}, 1 measurement:")), "{markdown}");
+    }
+}
+
+#[test]
+fn only_another_machine_gets_a_warning() {
+    for (machine, is_other) in [("2 cores", false), ("2 cores (the client's)", false), ("8 cores (the client's)", true)]
+    {
+        let mut measurements = two(&[1.0], &[2.0]);
+        measurements.systems[1].machine = machine.into();
+        assert_eq!(markdown(&measurements).contains("measured on different machines"), is_other, "{machine}");
     }
 }
