@@ -113,11 +113,15 @@ pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
         round.peak = usage::peak_of_children(random_runs::SEEDS)?;
     }
     let compared = report.map(|report| report.write(&rounds)).transpose()?;
+    let count = rounds.len();
     let Some(figures) = rounds.into_iter().reduce(Figures::best) else { return Ok(Exit::BadInput) };
     if arguments.json {
         print(&format!("{}\n", figures.to_json()));
     } else {
         print(&figures.to_text());
+        if 1 < count {
+            print(&format!("\nEach time is the best of {count} rounds, so a ratio may combine two rounds.\n"));
+        }
         print(&compared.unwrap_or_default());
     }
     Ok(Exit::AsExpected)
