@@ -54,6 +54,10 @@ pub fn json(run: &Run) -> Value {
         let not_checked: Vec<String> = invariants.map(|verdict| verdict.promise.into()).chain(left_out).collect();
         object["real_cluster"] = json!({ "broker": broker, "not_checked": not_checked });
     }
+    let spared = crate::spared::rows(run);
+    if !spared.is_empty() {
+        object["spared"] = spared.into_iter().map(|(_, sentence)| sentence).collect();
+    }
     object
 }
 

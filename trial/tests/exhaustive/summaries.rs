@@ -36,10 +36,28 @@ fn a_pass_that_ended_early_says_so_and_names_the_fault_that_never_began() {
 
 #[test]
 fn a_fault_that_finds_no_node_has_not_begun() {
+    let mut finished = run("topics = [{ name = 'orders' }]
+        producers = [{ topic = 'orders', rate = '5/s', for = '5s' }]
+        faults = [{ at = '1s', crash = 'broker 2', for = '3s' }, { at = '2s', pause = 'broker 2', for = '1s' }]");
+    let (text, expected) = (summary(&finished), "a fault never began: pause of broker 2");
+    assert!(text.contains(expected), "{text}");
+    assert_eq!(reports::json(&finished.run)["spared"], serde_json::json!([expected]));
+
+    // Without a trace, it is not known which faults began.
+    finished.run.entries.clear();
+    assert_eq!(reports::json(&finished.run).get("spared"), None);
+}
+
+#[test]
+fn a_summary_names_a_damaged_file_fault_without_a_node_or_a_file() {
     let text = summary(&run("topics = [{ name = 'orders' }]
         producers = [{ topic = 'orders', rate = '5/s', for = '5s' }]
-        faults = [{ at = '1s', crash = 'broker 2', for = '3s' }, { at = '2s', pause = 'broker 2', for = '1s' }]"));
-    assert!(text.contains("a fault never began: pause of broker 2"), "{text}");
+        faults = [
+            { at = '1s', damaged_file = { of = 'broker 2', file = 'typo', damage = 'flip', stop = 'crash' }, for = '2s' },
+            { at = '2s', damaged_file = { of = 'broker 2', file = '.log', damage = 'zero' }, for = '1s' },
+        ]"));
+    assert!(text.contains("broker 2 has no file \"typo\""), "{text}");
+    assert!(text.contains("a fault never began:") && text.matches("spared").count() == 2, "{text}");
 }
 
 #[test]
