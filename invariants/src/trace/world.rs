@@ -258,6 +258,7 @@ impl World {
     pub(crate) fn words(&self, partition: PartitionId) -> String {
         match self.topic_names.get(&partition.topic) {
             Some(name) => format!("{name}/{}", partition.index),
+            None if partition == PartitionId::METADATA => "__cluster_metadata/0".into(),
             None => partition.to_string(),
         }
     }
@@ -352,4 +353,14 @@ impl World {
 fn number_of(name: &NodeName) -> Option<BrokerId> {
     let (role, number) = name.0.rsplit_once(['-', ' '])?;
     matches!(role, "broker" | "controller").then(|| number.parse().ok().map(BrokerId))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_metadata_log_has_a_name() {
+        assert_eq!(World::default().words(PartitionId::METADATA), "__cluster_metadata/0");
+    }
 }
