@@ -28,6 +28,13 @@ pub(crate) struct Rebalance {
 }
 
 impl Rebalance {
+    fn add_cause(&mut self, what: &'static str, member: &str) {
+        let members = self.causes.entry(what).or_default();
+        if !members.iter().any(|known| known == member) {
+            members.push(member.into());
+        }
+    }
+
     pub(crate) fn reason(&self) -> String {
         let mut causes = Vec::from_iter(&self.causes);
         causes.sort_by_key(|(what, _)| what.ends_with("joined"));
@@ -188,7 +195,7 @@ impl<'a> Group<'a> {
             Some((joined, what)) => {
                 rebalance.is_start |= joined <= formed;
                 rebalance.from = rebalance.from.min(joined);
-                rebalance.causes.entry(what).or_default().push(name.into());
+                rebalance.add_cause(what, name);
             }
             None => {}
         }
@@ -209,7 +216,7 @@ impl<'a> Group<'a> {
                 rebalance.from = rebalance.from.min(not_before);
             }
             if let Some(what) = what {
-                rebalance.causes.entry(what).or_default().push(member.into());
+                rebalance.add_cause(what, member);
                 rebalance.is_start = false;
             }
         }
@@ -223,5 +230,30 @@ impl<'a> Group<'a> {
                 next.from = next.from.min(to);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_that_left_twice_is_named_once() {
+        let mut group = Group::default();
+        group.all.push(Rebalance {
+            generation: 2,
+            from: Time::ZERO,
+            to: Time::ZERO,
+            causes: BTreeMap::new(),
+            first_assigned: Time::ZERO,
+            is_start: false,
+            needs_second_round: false,
+            is_second_round: false,
+            has_gains: false,
+        });
+        let left = |member| Cause { member, what: Some("left"), next: 0, not_before: Time::ZERO, is_beginning: false };
+        group.causes = ["a", "b", "a"].map(left).into();
+        group.attribute();
+        assert_eq!(group.all[0].reason(), "a and b left");
     }
 }
