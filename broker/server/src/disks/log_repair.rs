@@ -73,7 +73,7 @@ impl<D: Disk> ClosedLog<D> {
         if disk.space(&self.log_directory).is_ok_and(|space| 0 < space.total && space.free / 2 < bytes) {
             return Err(StorageError::Full { file: path });
         }
-        let reason = format!("{} was damaged, and was replaced by a copy of the only in-sync replica", self.name);
+        let reason = format!("{} was damaged, and was replaced by a copy from its leader", self.name);
         let directory = self.new_entry(&reason).await?;
         for name in &names {
             disk.rename(&format!("{path}/{name}"), &format!("{directory}/{name}")).map_err(failed)?;
@@ -82,7 +82,7 @@ impl<D: Disk> ClosedLog<D> {
         tracing::warn!(
             directory,
             "{reason}. If that one is damaged too, `broker set-aside replay` recovers records from here; otherwise \
-             delete this directory"
+             delete this directory once the replica is in sync"
         );
         Ok(())
     }

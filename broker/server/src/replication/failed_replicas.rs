@@ -384,10 +384,8 @@ impl<H: Host> ReplicaManager<H> {
         let to = storage::kept_start(self.host.disk(), &path);
         self.host.witness(Event::DamagedLogGivenUp { partition: id, leader_epoch: state.leader_epoch, to });
         storage::give_up(self.host.disk(), &path, to).await?;
-        // The only other copy may be damaged too, in another place.
-        if state.in_sync.len() < 2
-            && let Err(error) = log.save_segments().await
-        {
+        // Being in sync proves nothing about the other copies: they may be damaged too, and not yet opened or read.
+        if let Err(error) = log.save_segments().await {
             tracing::warn!(path, %error, "cannot set the damaged log aside; deleting it");
         }
         let renewed = partition_directories::renew_claim(&log.disk, &path, id.topic).await;
