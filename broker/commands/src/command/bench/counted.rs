@@ -21,8 +21,11 @@ pub(super) struct Counted {
     /// With acks=0, in place of `acknowledged`.
     pub(super) sent: Latencies,
     pub(super) end_to_end: Latencies,
+    /// How long after its scheduled end the warm-up was acknowledged. The plot follows the schedule, as latencies do.
+    pub(super) warmup_overrun: Duration,
     /// Until the last record.
     time: Duration,
+    plotted_time: Duration,
     bytes_by_second: Vec<u64>,
 }
 
@@ -30,13 +33,20 @@ impl Counted {
     /// `at` is the time since the end of the warm-up.
     pub(super) fn add(&mut self, at: Duration, records: u64, bytes: u64) {
         self.records += records;
-        self.last_at_least(at);
-        self.bytes_by_second[at.as_secs() as usize] += bytes;
+        self.time = self.time.max(at);
+        let plotted = self.warmup_overrun + at;
+        self.plot_at_least(plotted);
+        self.bytes_by_second[plotted.as_secs() as usize] += bytes;
     }
 
     pub(super) fn last_at_least(&mut self, time: Duration) {
         self.time = self.time.max(time);
-        self.bytes_by_second.resize(self.time.as_secs() as usize + 1, 0);
+        self.plot_at_least(time);
+    }
+
+    fn plot_at_least(&mut self, time: Duration) {
+        self.plotted_time = self.plotted_time.max(time);
+        self.bytes_by_second.resize(self.plotted_time.as_secs() as usize + 1, 0);
     }
 
     fn seconds(&self) -> f64 {
@@ -62,7 +72,7 @@ impl Counted {
 
     /// MB/s in each whole second.
     pub(super) fn throughput_over_time(&self) -> Vec<(f64, f64)> {
-        let seconds = (1..=self.time.as_secs()).zip(&self.bytes_by_second);
+        let seconds = (1..=self.plotted_time.as_secs()).zip(&self.bytes_by_second);
         seconds.map(|(second, bytes)| (second as f64, *bytes as f64 / MEGABYTE)).collect()
     }
 
@@ -104,5 +114,20 @@ impl Counted {
             }
         }
         print(&if as_json { format!("{figures}\n") } else { text })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_at_the_end_of_the_warm_up_is_plotted_in_its_own_seconds() {
+        let mut counted = Counted { warmup_overrun: Duration::from_millis(2_500), ..Counted::default() };
+        counted.add(Duration::ZERO, 3, 3_000_000);
+        counted.add(Duration::from_secs(1), 1, 1_000_000);
+        counted.last_at_least(Duration::from_secs(4));
+        assert_eq!(counted.throughput_over_time(), [(1.0, 0.0), (2.0, 0.0), (3.0, 3.0), (4.0, 1.0)]);
+        assert_eq!(counted.megabytes_per_second(), 1.0);
     }
 }

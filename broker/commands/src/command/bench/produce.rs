@@ -301,6 +301,9 @@ impl Writing {
                 // Throughput goes by the order of arrival, so that a backlog of the warm-up does not lower it.
                 if counted.warmup < warmup {
                     (counted.warmup, counted_since) = (counted.warmup + 1, now);
+                    if rate.is_some() {
+                        counted.warmup_overrun = now.since(schedule.due(warmup));
+                    }
                 } else {
                     counted.add(now.since(counted_since), 1, u64::from(self.size));
                 }

@@ -137,7 +137,7 @@ fn in_cluster(name: &str, failure: &Failure) -> Failure {
 fn announce_length(load: &impl Load, rounds: usize) {
     let seconds = load.rates().into_iter().filter_map(|rate| load.seconds(rate)).sum::<f64>() * rounds as f64;
     if LONG_SECONDS <= seconds {
-        let length = if seconds < 120.0 { format!("{seconds:.0} s") } else { format!("{:.0} minutes", seconds / 60.0) };
+        let length = if seconds < 300.0 { format!("{seconds:.0} s") } else { format!("{:.0} minutes", seconds / 60.0) };
         eprintln!("this takes about {length}; --seconds sets the length of a round");
     }
 }
