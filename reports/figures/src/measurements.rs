@@ -83,8 +83,8 @@ pub enum FiguresError {
     Empty { path: PathBuf },
     #[error("{}: \"{figure}\" has {count} rounds; it needs 1 to {ROUNDS_MAX}", path.display())]
     Rounds { path: PathBuf, figure: String, count: usize },
-    #[error("{}: \"{figure}\" has the value {value} {unit}; a time or a rate cannot be negative", path.display())]
-    Negative { path: PathBuf, figure: String, value: f64, unit: String },
+    #[error("{}: \"{figure}\" has the value {value:?} {unit}; {rule}", path.display())]
+    Value { path: PathBuf, figure: String, value: f64, unit: String, rule: &'static str },
     #[error("{}: \"{figure}\" appears twice for {system}", path.display())]
     Twice { path: PathBuf, figure: String, system: String },
     #[error("no criterion estimates found in {}; run `cargo bench` first", path.display())]
@@ -109,7 +109,7 @@ impl Measurements {
                 if !(1..=ROUNDS_MAX).contains(&count) {
                     return Err(FiguresError::Rounds { path: path.into(), figure: name, count });
                 }
-                refuse_negative(path, &name, &figure.unit, figure.rounds.iter().copied())?;
+                check_values(path, &name, &figure.unit, figure.rounds.iter().copied())?;
                 if !seen.insert((&figure.section, &figure.name, &figure.case, &figure.unit)) {
                     return Err(FiguresError::Twice { path: path.into(), figure: name, system: system.name.clone() });
                 }
@@ -135,20 +135,26 @@ impl Measurements {
     }
 }
 
-/// Other units may be negative, such as a change in percent.
-pub(crate) fn refuse_negative(
+/// Refuses what nobody can have measured. Some units may be negative, such as a change in percent.
+pub(crate) fn check_values(
     path: &Path,
     figure: &str,
     unit: &str,
-    mut values: impl Iterator<Item = f64>,
+    values: impl Iterator<Item = f64>,
 ) -> Result<(), FiguresError> {
     let is_time_or_rate = ["ns", "us", "µs", "ms", "s"].contains(&unit) || unit.ends_with("/s");
-    match values.find(|value| is_time_or_rate && *value < 0.0) {
-        Some(value) => {
-            Err(FiguresError::Negative { path: path.into(), figure: figure.into(), value, unit: unit.into() })
-        }
-        None => Ok(()),
+    for value in values {
+        let rule = if is_time_or_rate && value < 0.0 {
+            "a time or a rate cannot be negative"
+        } else if value != 0.0 && !(1e-100..=1e100).contains(&value.abs()) {
+            // Sums and ratios of such values are finite.
+            "its size must be 0, or between 1e-100 and 1e100"
+        } else {
+            continue;
+        };
+        return Err(FiguresError::Value { path: path.into(), figure: figure.into(), value, unit: unit.into(), rule });
     }
+    Ok(())
 }
 
 impl Figure {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::measurements::{FiguresError, Measurements, System, refuse_negative};
+use crate::measurements::{FiguresError, Measurements, System, check_values};
 
 /// [`Measurements`], and what does not fit in one number for each round.
 #[derive(Clone, Debug, Serialize)]
@@ -80,7 +80,7 @@ impl Report {
             ))));
         }
         for Curve { name, unit, points, .. } in &curves {
-            refuse_negative(path, name, unit, points.iter().map(|point| point.1))?;
+            check_values(path, name, unit, points.iter().map(|point| point.1))?;
         }
         Ok(Report { measurements, curves })
     }

@@ -101,10 +101,13 @@ fn a_file_round_trips_and_an_invalid_one_is_refused_with_a_reason() {
     assert!(refused(r#"{"title":"a","systems":[]}"#).contains("no system"));
     assert!(refused(&measurements.to_json().replace("3.0", "")).contains("\"rate\" has 0 rounds"));
     assert!(refused(&measurements.to_json().replace("3.0", "1e999")).contains("out of range"));
-    assert!(refused(&measurements.to_json().replace("3.0", "-3.0")).contains("\"rate\" has the value -3 MB/s"));
+    assert!(refused(&measurements.to_json().replace("3.0", "-3.0")).contains("\"rate\" has the value -3.0 MB/s"));
+    for extreme in ["1e308", "5e-324"] {
+        assert!(refused(&measurements.to_json().replace("3.0", extreme)).contains("between 1e-100 and 1e100"));
+    }
     let mut with_curve = Report::from(measurements.clone());
     with_curve.curves.push(Curve::new("latency", "ms", Over::Seconds, vec![(1.0, 2.0), (2.0, -2.0)]));
-    assert!(refused(&with_curve.to_json()).contains("\"latency\" has the value -2 ms"));
+    assert!(refused(&with_curve.to_json()).contains("\"latency\" has the value -2.0 ms"));
     let mut twice = measurements;
     twice.systems[0].figures.push(figure("rate", &[1.0]));
     assert!(refused(&twice.to_json()).contains("\"rate\" appears twice for Trial"));

@@ -44,7 +44,7 @@ impl From<FiguresError> for Failure {
             | FiguresError::Malformed { .. }
             | FiguresError::Empty { .. }
             | FiguresError::Rounds { .. }
-            | FiguresError::Negative { .. }
+            | FiguresError::Value { .. }
             | FiguresError::Twice { .. }
             | FiguresError::NoCriterion { .. } => Failure::bad_input(error),
         }
