@@ -2,10 +2,14 @@
 //!
 //! The simulator compares each reported sync with its disk (`runner/nodes/durability`), so no power loss is needed. The
 //! run continues after a violation, to show whether a power loss then takes the records.
+//!
+//! `damaged_file` excuses nothing: it changes the files of a stopped node durably, so it leaves no byte unsynced.
+
+use std::collections::BTreeMap;
 
 use evidence::audit::Audit;
-use evidence::{Entry, Excuse, What};
-use model::Event;
+use evidence::{Entry, Excuse, OperatorStep, What};
+use model::{Event, PartitionId, Time};
 
 use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -13,6 +17,8 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct DurableIsSynced {
     first: Option<(String, Clue)>,
+    /// When another fault first damaged each log.
+    damaged: BTreeMap<(NodeId, PartitionId), Time>,
     judged: u64,
 }
 
@@ -32,9 +38,16 @@ impl Invariant for DurableIsSynced {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         if let What::Witnessed(Event::Synced { .. }) = entry.what {
             self.judged += 1;
+        } else if let What::DiskHurt { file, .. } = &entry.what {
+            if let Some(partition) = before.partition_of(file) {
+                self.damaged.entry((node, partition)).or_insert(entry.time);
+            }
+        } else if let What::Operator(OperatorStep::DisksInspected { .. }) = entry.what {
+            // `damaged_file` inspects the disks at once, as the damaged node.
+            self.damaged.retain(|(of, _), at| (*of, *at) != (node, entry.time));
         } else if self.first.is_none()
             && let Some(&Audit::NotDurable { partition, ref reason }) = before.audit()
-            && !before.excuses(Excuse::DamagedLog, node, partition)
+            && !(self.damaged.contains_key(&(node, partition)) && before.excuses(Excuse::DamagedLog, node, partition))
         {
             let (words, name, at) = (before.words(partition), before.name(node), entry.time.0 as f64 / 1e9);
             self.first = Some((format!("{words}: at {at:.3} s {name} {reason}"), Clue::Event(entry.index)));
