@@ -15,8 +15,8 @@ use crate::trace::{Invariant, NodeId, World};
 pub(crate) struct DamageStaysWithItsLog {
     /// What each node found damaged since it started.
     damaged: BTreeMap<NodeId, PartitionId>,
-    /// Nodes whose disks failed since they started.
-    failed: BTreeSet<NodeId>,
+    /// The disk failures of each node since it started, by log or of a whole directory.
+    failed: BTreeMap<NodeId, BTreeSet<Option<PartitionId>>>,
     /// When a disk fault began on a node after it had last found damage.
     later_faults: BTreeMap<NodeId, Time>,
     judged: u64,
@@ -37,11 +37,14 @@ impl Invariant for DamageStaysWithItsLog {
                 self.judged += 1;
                 self.damaged.entry(node).or_insert(*partition);
                 self.later_faults.remove(&node);
+                // A damaged journal takes a log offline before the broker opens it.
+                self.failed.entry(node).or_default().remove(&Some(*partition));
             }
-            What::Witnessed(
-                Event::LogDamaged { .. } | Event::StorageFailed { .. } | Event::LogDirectoryFailed { .. },
-            ) => _ = self.failed.insert(node),
-            What::NodeStopped { error: Some(error) } if !self.failed.contains(&node) => {
+            What::Witnessed(Event::LogDamaged { partition } | Event::StorageFailed { partition }) => {
+                self.failed.entry(node).or_default().insert(Some(*partition));
+            }
+            What::Witnessed(Event::LogDirectoryFailed { .. }) => _ = self.failed.entry(node).or_default().insert(None),
+            What::NodeStopped { error: Some(error) } if self.failed.get(&node).is_none_or(BTreeSet::is_empty) => {
                 let later_fault = self.later_faults.get(&node).copied();
                 if let Some(partition) = self.damaged.get(&node)
                     && !before.excuses_since(Excuse::DiskFault, Some(node), None, later_fault)
