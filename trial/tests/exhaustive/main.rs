@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
 mod campaign;
+mod combined_faults;
 mod conform;
 mod course;
 mod coverage;

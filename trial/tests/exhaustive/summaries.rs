@@ -55,9 +55,11 @@ fn a_summary_names_a_damaged_file_fault_without_a_node_or_a_file() {
         faults = [
             { at = '1s', damaged_file = { of = 'broker 2', file = 'typo', damage = 'flip', stop = 'crash' }, for = '2s' },
             { at = '2s', damaged_file = { of = 'broker 2', file = '.log', damage = 'zero' }, for = '1s' },
+            { at = '4s', damaged_file = { of = 'broker 3', file = '.log', damage = 'empty' }, for = '9s' },
         ]"));
+    assert!(text.contains("broker 3 has no file damaged, because the workload ended before the fault"), "{text}");
     assert!(text.contains("broker 2 has no file \"typo\""), "{text}");
-    assert!(text.contains("a fault never began:") && text.matches("spared").count() == 2, "{text}");
+    assert!(text.contains("a fault never began:") && text.matches("spared").count() == 3, "{text}");
 }
 
 #[test]

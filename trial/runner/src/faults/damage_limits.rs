@@ -39,16 +39,22 @@ impl Decision {
 
 /// The logs of this member that may be hurt now.
 pub(super) fn scope(member: usize, nodes: &Nodes, view: &ClusterView) -> Scope {
+    let (spare, has_last_copy) = spare_logs(member, nodes, view);
+    if has_last_copy {
+        avoid(Excuse::LastCopySpared, member, nodes);
+    }
+    Scope::Directories(spare)
+}
+
+/// The directories of those logs, and whether the member has others. It counts no excuse.
+pub(super) fn spare_logs(member: usize, nodes: &Nodes, view: &ClusterView) -> (Vec<String>, bool) {
     let logs = view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes));
     let (spare, last): (Vec<_>, Vec<_>) = logs.partition(|(name, state)| {
         is_settled(member, name, nodes, view)
             && has_good_copy_beside(member, name, state, nodes)
             && keeps_a_good_copy(member, name, state, nodes)
     });
-    if !last.is_empty() {
-        avoid(Excuse::LastCopySpared, member, nodes);
-    }
-    Scope::Directories(spare.iter().map(|(name, _)| nodes.log_directory(member, name)).collect())
+    (spare.iter().map(|(name, _)| nodes.log_directory(member, name)).collect(), !last.is_empty())
 }
 
 /// Ends lost and misdirected writes to a log once the last good copy has left its in-sync set. The records that are

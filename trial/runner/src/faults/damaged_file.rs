@@ -7,7 +7,7 @@
 use evidence::audit::Audit;
 use evidence::{Excuse, Harm, What};
 use scenarios::{Atlas, DamagedFile, FileDamage, StopKind};
-use sim::{DirectoryCopy, Scope, Stream};
+use sim::{DirectoryCopy, Stream};
 use storage::journal;
 
 use super::effects::avoid;
@@ -47,38 +47,61 @@ pub(super) fn begin(fault: &DamagedFile, mut context: FaultContext<'_>) -> Injec
 }
 
 impl Undo {
-    /// Returns what is left: the nodes that are still shutting down.
-    pub(super) fn undo(mut self, nodes: &mut Nodes, view: &ClusterView, stream: &mut Stream) -> Option<Undo> {
+    /// Returns what is left: the nodes that are still shutting down. Other faults will start those in `held`.
+    pub(super) fn undo(
+        mut self,
+        held: &[usize],
+        nodes: &mut Nodes,
+        view: &ClusterView,
+        stream: &mut Stream,
+    ) -> Option<Undo> {
         let stopped: Vec<usize> = self.members.extract_if(.., |member| !nodes.is_running(*member)).collect();
         for member in stopped {
             damage(&self.fault, member, nodes, view, stream);
-            nodes.start_if_down(member);
+            if !held.contains(&member) {
+                nodes.start_if_down(member);
+            }
         }
         (!self.members.is_empty()).then_some(self)
     }
 
     /// The faults end, so these nodes get no more time, and no damage.
     pub(super) fn finish_now(&mut self, nodes: &Nodes) {
-        self.members.drain(..).for_each(|member| nodes.node(member).crash());
+        for node in self.members.drain(..).map(|member| nodes.node(member)) {
+            node.note(What::Note { text: "has no file damaged, because the workload ended before the fault".into() });
+            node.crash();
+        }
+    }
+
+    /// The nodes that this fault keeps down.
+    pub(super) fn held(&self, nodes: &Nodes) -> Vec<usize> {
+        self.members.iter().copied().filter(|&member| !nodes.is_running(member)).collect()
     }
 }
 
 fn damage(fault: &DamagedFile, member: usize, nodes: &mut Nodes, view: &ClusterView, stream: &mut Stream) {
     let node = nodes.node(member).clone();
-    let spared = if fault.atlas == Atlas::On { spared(member, nodes, view) } else { Vec::new() };
     let mut copies: Vec<_> =
         nodes.log_dirs(member).into_iter().map(|root| (node.disk().copy_directory(&root), root)).collect();
     let mut candidates = Vec::new();
     for (number, (copy, _)) in copies.iter_mut().enumerate() {
         for (index, (path, bytes)) in copy.files_mut().iter().enumerate() {
-            if fault.matches(path) && !bytes.is_empty() && !spared.iter().any(|part| path.contains(part)) {
+            if fault.matches(path) && !bytes.is_empty() {
                 candidates.push((number, index, path.clone()));
             }
         }
     }
-    let Some((number, index, path)) = stream.pick(&candidates) else {
-        return node.note(What::Note { text: format!("has no file {:?} that may be damaged, so none is", fault.file) });
-    };
+    if candidates.is_empty() {
+        return node.note(What::Note { text: format!("has no file {:?} to damage", fault.file) });
+    }
+    if fault.atlas == Atlas::On {
+        for (excuse, parts) in spared(member, nodes, view) {
+            if 0 < candidates.extract_if(.., |(.., path)| parts.iter().any(|part| path.contains(part))).count() {
+                avoid(excuse, member, nodes);
+            }
+        }
+    }
+    let Some((number, index, path)) = stream.pick(&candidates) else { return };
     let (copy, root) = &mut copies[*number];
     if path.ends_with(".frames") && matches!(fault.damage, FileDamage::Flip | FileDamage::Zero | FileDamage::Shorten) {
         avoid(Excuse::JournalEndSpared, member, nodes);
@@ -91,26 +114,29 @@ fn damage(fault: &DamagedFile, member: usize, nodes: &mut Nodes, view: &ClusterV
             |log: &&String| path.ends_with(".frames") && journal::is_used_by(&node.disk().look(), log).unwrap_or(false);
         let journaled = copy.directories().iter().filter(is_journaled).map(|log| format!("{log}/"));
         for file in std::iter::once(path.clone()).chain(journaled) {
+            // The disk takes the replaced files for intact ones.
+            let is_hit = |name: &_| file.starts_with(&format!("{}/", nodes.log_directory(member, name)));
+            view.partitions().map(|(name, _)| name).filter(is_hit).for_each(|name| nodes.mark_log_reset(member, name));
             node.note(What::DiskHurt { harm, file, position: position as u64, length: 1 });
         }
     }
     node.note(intact_records::inspect(nodes, view));
 }
 
-/// Parts of the paths of files that the cluster cannot do without.
-fn spared(member: usize, nodes: &mut Nodes, view: &ClusterView) -> Vec<String> {
-    let Scope::Directories(allowed) = damage_limits::scope(member, nodes, view) else { return Vec::new() };
+/// Parts of the paths of files that the cluster cannot do without, by the reason.
+fn spared(member: usize, nodes: &mut Nodes, view: &ClusterView) -> [(Excuse, Vec<String>); 2] {
+    let (allowed, _) = damage_limits::spare_logs(member, nodes, view);
     let logs = view.partitions().map(|(name, _)| nodes.log_directory(member, &name));
     let last_copies = logs.filter(|log| !allowed.contains(log) && nodes.node(member).disk().has_directory(log));
-    let mut spared: Vec<String> = last_copies.map(|log| format!("{log}/")).collect();
-    if !spared.is_empty() {
-        spared.extend(["/journal/", "/broker-epoch-checkpoint"].map(String::from));
+    let mut of_logs: Vec<String> = last_copies.map(|log| format!("{log}/")).collect();
+    if !of_logs.is_empty() {
+        of_logs.extend(["/journal/", "/broker-epoch-checkpoint"].map(String::from));
     }
+    let mut of_quorum = Vec::new();
     if !nodes.may_lose_quorum_state(member, view) {
-        avoid(Excuse::VoterDiskSpared, member, nodes);
-        spared.extend(["/__cluster_metadata-0/", "/quorum-state"].map(String::from));
+        of_quorum.extend(["/__cluster_metadata-0/", "/quorum-state"].map(String::from));
     }
-    spared
+    [(Excuse::LastCopySpared, of_logs), (Excuse::VoterDiskSpared, of_quorum)]
 }
 
 /// Returns where the damage begins, if the file has any.

@@ -15,7 +15,8 @@ pub(super) enum Undo {
     Resume(Vec<usize>),
     /// Nodes and directories.
     Thaw(Vec<(usize, String)>),
-    RestoreSpeed(Vec<usize>),
+    /// With the factor of the fault.
+    RestoreSpeed(u32, Vec<usize>),
     /// What is hurt stays so, but an operator takes care of the nodes that gave up.
     RestartIfFailed(Vec<usize>),
     StopCorrupting(Vec<usize>),
@@ -76,7 +77,7 @@ pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injecte
         }
         DiskFault::Slow(SlowDisk { times, .. }) => {
             members.iter().for_each(|&member| disk(member, &context).set_slowness(*times));
-            Undo::RestoreSpeed(members.clone())
+            Undo::RestoreSpeed(*times, members.clone())
         }
         DiskFault::Rot(Sectors { topic, sectors, atlas, .. }) => {
             for &member in &members {
@@ -167,6 +168,24 @@ fn of_topic(scope: Scope, topic: Option<&str>, member: usize, context: &FaultCon
 }
 
 impl Undo {
+    /// Gives up the disks to which an active fault does the same.
+    pub(super) fn leave_to(&mut self, active: &Undo, nodes: &Nodes) {
+        match (self, active) {
+            (Undo::Free(own), Undo::Free(others))
+            | (Undo::Resume(own), Undo::Resume(others))
+            | (Undo::StopCorrupting(own), Undo::StopCorrupting(others))
+            | (Undo::Reattach(own), Undo::Reattach(others)) => own.retain(|member| !others.contains(member)),
+            (Undo::StopFailing(operation, own), Undo::StopFailing(same, others)) if operation == same => {
+                own.retain(|member| !others.contains(member));
+            }
+            (Undo::RestoreSpeed(_, own), Undo::RestoreSpeed(times, others)) => {
+                let shared = own.extract_if(.., |member| others.contains(member));
+                shared.for_each(|member| nodes.node(member).disk().set_slowness(*times));
+            }
+            _ => {}
+        }
+    }
+
     /// Answers what must be asked for again: a node that may not come back yet.
     pub(super) fn undo(self, nodes: &Nodes, view: &ClusterView) -> Option<Undo> {
         let each = |members: &[usize], repair: &dyn Fn(&DiskState)| {
@@ -189,7 +208,7 @@ impl Undo {
                 frozen.iter().for_each(|(member, directory)| nodes.node(*member).disk().thaw(directory));
                 return None;
             }
-            Undo::RestoreSpeed(members) => {
+            Undo::RestoreSpeed(_, members) => {
                 each(&members, &|disk| disk.set_slowness(1));
                 members
             }

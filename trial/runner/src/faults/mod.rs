@@ -1,7 +1,8 @@
 //! Schedules the faults of a scenario. Each draws from its own random stream, so removing one does not change the rest.
 //!
 //! Time zero is the start of the workload. A fault with a named target is injected whatever else is broken at that
-//! moment, but a node that is already down or paused is not crashed or paused again.
+//! moment, but a node that is already down or paused is not crashed or paused again. Where two faults keep a node down,
+//! or do the same to a disk, the one that ends last undoes it.
 //!
 //! What a fault does, and how it is undone, is in the module of its family.
 
@@ -129,6 +130,17 @@ enum Undo {
     Clock(clock::Undo),
     ObjectStore(sim::StoreTrouble),
     Scale,
+}
+
+impl Undo {
+    /// The nodes that are down, and that this fault starts when it ends.
+    fn held(&self, nodes: &Nodes) -> Vec<usize> {
+        match self {
+            Undo::Node(undo) => undo.held(nodes),
+            Undo::DamagedFile(undo) => undo.held(nodes),
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// What a fault's family needs to inject it.
@@ -586,17 +598,27 @@ impl Faults {
 
     fn end(&mut self, id: u32, nodes: &mut Nodes, view: &ClusterView) {
         let Some((index, undo)) = self.active.remove(&id) else { return };
+        let others = || self.active.values().map(|(_, undo)| undo);
+        let held: Vec<usize> = others().flat_map(|other| other.held(nodes)).collect();
         // What is left to undo, and after how long.
         let rest = match undo {
             Undo::Nothing => None,
-            Undo::Node(undo) => undo.undo(nodes, view).map(|rest| (STOP_POLL, Undo::Node(rest))),
+            Undo::Node(undo) => undo.undo(&held, nodes, view).map(|rest| (STOP_POLL, Undo::Node(rest))),
             Undo::Network(undo) => {
                 let rest = undo.undo(nodes, &mut self.faults[index].stream);
                 rest.map(|(wait, rest)| (wait, Undo::Network(rest)))
             }
-            Undo::Disk(undo) => undo.undo(nodes, view).map(|rest| (STOP_POLL, Undo::Disk(rest))),
+            Undo::Disk(mut undo) => {
+                for other in others().rev() {
+                    if let Undo::Disk(other) = other {
+                        undo.leave_to(other, nodes);
+                    }
+                }
+                undo.undo(nodes, view).map(|rest| (STOP_POLL, Undo::Disk(rest)))
+            }
             Undo::DamagedFile(undo) => {
-                undo.undo(nodes, view, &mut self.faults[index].stream).map(|rest| (STOP_POLL, Undo::DamagedFile(rest)))
+                let rest = undo.undo(&held, nodes, view, &mut self.faults[index].stream);
+                rest.map(|rest| (STOP_POLL, Undo::DamagedFile(rest)))
             }
             Undo::Clock(undo) => {
                 undo.undo(nodes);

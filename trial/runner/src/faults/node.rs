@@ -2,6 +2,7 @@
 
 use evidence::Recorder;
 use scenarios::{NodeFault, Reconfigure};
+use sim::ProcessId;
 
 use super::damage_limits::{self, Decision};
 use super::{FaultContext, Injected};
@@ -9,7 +10,8 @@ use crate::nodes::Nodes;
 use crate::view::ClusterView;
 
 pub(super) enum Undo {
-    Start(Vec<usize>),
+    /// Each with the process that the fault has ended, or asked to stop.
+    Start(Vec<(usize, Option<ProcessId>)>),
     Resume(Vec<usize>),
 }
 
@@ -26,6 +28,7 @@ pub(super) fn begin(fault: &NodeFault, mut context: FaultContext<'_>) -> Injecte
     }
     // What is down suffers no more, and comes back when its own fault ends, as it is configured by then.
     members.retain(|&member| nodes.is_running(member));
+    let stopped = members.iter().map(|&member| (member, nodes.node(member).process())).collect();
     for &member in &members {
         match fault {
             NodeFault::PowerLoss(_) => nodes.power_loss(member, recorder),
@@ -33,7 +36,7 @@ pub(super) fn begin(fault: &NodeFault, mut context: FaultContext<'_>) -> Injecte
             NodeFault::Crash(_) | NodeFault::Pause(_) => nodes.crash(member, recorder),
         }
     }
-    Injected { targets: context.names(&members), undo: super::Undo::Node(Undo::Start(members)) }
+    Injected { targets: context.names(&members), undo: super::Undo::Node(Undo::Start(stopped)) }
 }
 
 fn stop(member: usize, nodes: &Nodes, recorder: &Recorder) {
@@ -43,11 +46,14 @@ fn stop(member: usize, nodes: &Nodes, recorder: &Recorder) {
 
 impl Undo {
     /// Answers what must be asked for again: a server that was told to stop and has not, or may not come back yet.
-    pub(super) fn undo(self, nodes: &Nodes, view: &ClusterView) -> Option<Undo> {
+    /// Other faults will start the nodes in `held`.
+    pub(super) fn undo(self, held: &[usize], nodes: &Nodes, view: &ClusterView) -> Option<Undo> {
         match self {
-            Undo::Start(members) => {
-                let rest: Vec<usize> =
-                    members.into_iter().filter(|&member| !start_if_allowed(member, nodes, view)).collect();
+            Undo::Start(mut rest) => {
+                rest.retain(|&(member, stopped)| {
+                    let has_restarted = nodes.node(member).process().is_some_and(|now| Some(now) != stopped);
+                    !(has_restarted || held.contains(&member) || start_if_allowed(member, nodes, view))
+                });
                 (!rest.is_empty()).then_some(Undo::Start(rest))
             }
             Undo::Resume(members) => {
@@ -60,10 +66,16 @@ impl Undo {
     /// Gives a server that is on its way down no more time.
     pub(super) fn finish_now(&self, nodes: &Nodes, recorder: &Recorder) {
         if let Undo::Start(members) = self {
-            for &member in members.iter().filter(|&&member| nodes.is_running(member)) {
+            for &(member, _) in members.iter().filter(|(member, stopped)| nodes.node(*member).process() == *stopped) {
                 nodes.crash(member, recorder);
             }
         }
+    }
+
+    /// The nodes that this fault keeps down.
+    pub(super) fn held(&self, nodes: &Nodes) -> Vec<usize> {
+        let Undo::Start(members) = self else { return Vec::new() };
+        members.iter().map(|(member, _)| *member).filter(|&member| !nodes.is_running(member)).collect()
     }
 }
 

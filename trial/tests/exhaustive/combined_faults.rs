@@ -1,0 +1,92 @@
+//! Faults that overlap, or that hit every replica of a partition.
+
+use std::time::Duration;
+
+use evidence::{Excuse, What};
+use model::Bug;
+use runner::{Options, Runner};
+use scenarios::Spec;
+use trial::Finished;
+
+fn run_with(plant: Option<Bug>, faults: &str, seed: u64) -> Finished {
+    let text = format!(
+        "title = 'A test'
+        teaches = 'Nothing.'
+        topics = [{{ name = 'orders', replicas = 3 }}]
+        producers = [{{ topic = 'orders', rate = '10/s', for = '16s' }}]
+        faults = [{faults}]"
+    );
+    Runner::new(&Spec::parse("test.toml", &text).unwrap()).options(&Options { plant, ..Options::default() }).run(seed)
+}
+
+fn run(faults: &str, seed: u64) -> Finished {
+    run_with(None, faults, seed)
+}
+
+#[test]
+fn a_short_disk_fault_does_not_end_a_longer_one() {
+    for fault in ["stalled_disk = 'all brokers'", "full_disk = 'all brokers'", "dead_disk.of = 'all brokers'"] {
+        let finished = run(&format!("{{ at = '2s', {fault}, for = '10s' }}, {{ at = '4s', {fault}, for = '1s' }}"), 1);
+        assert!(finished.is_as_expected(), "{fault}: {:?}", finished.reasons());
+        let service = reports::internal::Service::of(&finished.run, &finished.history);
+        let without_writes_ms = service.topics["orders"][&reports::internal::Figure::WithoutWritesMs];
+        assert!(9_000 < without_writes_ms, "{fault}: {without_writes_ms}");
+    }
+}
+
+#[test]
+fn a_node_stays_down_until_the_last_of_its_faults_ends() {
+    let damage = "damaged_file = { of = 'broker 1', file = '.index', damage = 'remove' }";
+    for first in ["restart = 'broker 1'", damage] {
+        let second = "{ at = '3001ms', power_loss = 'broker 1', for = '6s' }";
+        let finished = run(&format!("{{ at = '3s', {first}, for = '200ms' }}, {second}"), 1);
+        let own = finished.run.entries.iter().filter(|entry| &*entry.node.0 == "broker 1");
+        let life = own.filter(|entry| matches!(entry.what, What::PowerLost | What::NodeCrashed | What::NodeStarted));
+        let [_, down, up] = Vec::from_iter(life.map(|entry| entry.time))[..] else { panic!("{first}") };
+        assert_eq!(up.since(down), Duration::from_secs(6), "{first}");
+    }
+}
+
+#[test]
+fn damaged_file_spares_one_copy_of_brokers_that_stop_one_after_the_other() {
+    let fault = "{ at = '3s', damaged_file = { of = 'all brokers', file = 'orders-0/*.log', damage = 'remove' }, \
+        for = '200ms' }";
+    for seed in 1..=10 {
+        let Finished { run, branch, .. } = run(fault, seed);
+        let hurt = run.entries.iter().filter(|entry| matches!(entry.what, What::DiskHurt { .. })).count();
+        assert!(hurt < 3 && run.disappointments().is_empty(), "seed {seed}: {hurt} {:?}", run.disappointments());
+        assert!(branch.excuses.iter().all(|one| one.excuse != Excuse::VoterDiskSpared), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_damaged_index_does_not_excuse_a_later_missing_sync() {
+    let faults = "{ at = '2s', damaged_file = { of = 'all brokers', file = 'orders-0/*.index', damage = 'flip', \
+        atlas = 'off' }, for = '200ms' }, { at = '12s', power_loss = 'all brokers', for = '1s' }";
+    let finished = run_with(Bug::named("journal-dropped-early"), faults, 1);
+    assert!(finished.run.disappointments().contains(&"violated: what counts as durable is synced".into()));
+}
+
+#[test]
+fn a_damaged_journal_does_not_excuse_a_stop_at_a_damaged_log() {
+    let faults = "{ at = '5s', damaged_file = { of = 'leader of orders/0', file = 'journal/*.frames', damage = 'zero', \
+        stop = 'power_loss' }, for = '200ms' }, { at = '10s', stalled_disk = 'all brokers', for = '1s' }";
+    let stops = |entry: &evidence::Entry| matches!(entry.what, What::NodeStopped { error: Some(_) });
+    let runs = (1..=6).map(|seed| run_with(Bug::named("damage-stops-node"), faults, seed).run);
+    let stopped = Vec::from_iter(runs.filter(|run| run.entries.iter().any(stops)));
+    assert!(!stopped.is_empty());
+    assert!(stopped.iter().all(|run| run.disappointments().contains(&"violated: damage stays with its log".into())));
+}
+
+/// The other replicas are in sync until they have opened their logs.
+#[test]
+fn no_intact_record_is_deleted_when_every_replica_is_damaged() {
+    let fault = "{ at = '3s', damaged_file = { of = 'all brokers', file = 'orders-0/*.log', damage = 'shorten', \
+        atlas = 'off' }, for = '2s' }";
+    for seed in 1..=12 {
+        let Finished { run, .. } = run(fault, seed);
+        let name = "acknowledged records are never deleted without an order";
+        let verdict = run.verdicts.iter().find(|verdict| verdict.promise == name).unwrap();
+        assert_eq!(verdict.outcome, invariants::Outcome::Kept, "seed {seed}: {}", verdict.detail);
+    }
+}
