@@ -114,6 +114,21 @@ fn a_rolled_back_replica_may_be_elected_again_until_a_record_is_committed() {
 }
 
 #[test]
+fn a_log_that_is_newer_than_the_snapshot_of_its_disk_is_rolled_back_too() {
+    let elected = |wipe: Option<What>| {
+        let saved =
+            TraceBuilder::replicated().what(2, What::Operator(OperatorStep::DiskSaved)).after(Duration::from_secs(1));
+        let stopped = wipe.into_iter().fold(saved.what(2, What::NodeCrashed), |trace, wipe| trace.what(2, wipe));
+        let put_back = stopped.at_once().what(2, What::Operator(OperatorStep::DiskPutBack { directories: Vec::new() }));
+        put_back.what(2, What::NodeStarted).recovers(2, 0).state(2, 1, 2, 2, &[1, 2]).leads(2, 2, 0)
+    };
+    elected(Some(What::DiskHurt { harm: Harm::Wiped, file: String::new(), position: 0, length: 0 })).keeps();
+    assert!(elected(None).watch.finish(&evidence::History::default()).unwrap().iter().any(|verdict| {
+        verdict.promise == "an elected leader has every committed record" && verdict.outcome == Outcome::Broken
+    }));
+}
+
+#[test]
 fn a_log_may_start_lower_only_after_the_reported_loss_of_its_start_checkpoint() {
     let loses = |name: &str| {
         let asked = TraceBuilder::replicated().says(1, Event::DeletionAsked { partition: P, below: Offset(2) });

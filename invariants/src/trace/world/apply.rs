@@ -119,6 +119,10 @@ impl World {
         let rolled_back_at = Some(self.now);
         let (saved_at, mut saved) = self.saved.remove(&node).unwrap_or_default();
         let silent_loss = (self.started_at(node) < saved_at).then_some(Excuse::RolledBackDisk);
+        // A whole disk is wiped first. That also rolls back the logs that were created after it was saved.
+        for replica in self.replicas_of(node).filter(|replica| replica.damaged_at == rolled_back_at) {
+            (replica.rolled_back_at, replica.silent_loss) = (rolled_back_at, silent_loss);
+        }
         for directory in directories {
             let partition = self.partition_of(&format!("{directory}/"));
             let Some((partition, old)) = partition.and_then(|partition| saved.remove_entry(&partition)) else {
