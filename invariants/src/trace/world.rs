@@ -123,6 +123,8 @@ pub(crate) struct World {
     controller: Option<NodeId>,
     /// When each node last started.
     started: BTreeMap<NodeId, Time>,
+    /// The nodes whose latest process has not joined the quorum yet.
+    starting: BTreeSet<NodeId>,
     /// Logs that have had a failed disk, a full disk or damaged files.
     pub(crate) troubled: BTreeMap<(PartitionId, NodeId), Time>,
     /// The replicas on each node's disk when the operator last saved it.

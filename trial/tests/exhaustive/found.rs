@@ -64,3 +64,8 @@ fn damage_may_look_like_a_torn_write_after_the_power_loss_of_another_fault() {
 fn a_rolled_back_leader_hands_over_a_partition_that_is_newer_than_its_snapshot() {
     assert_passes(include_str!("found/log-newer-than-the-snapshot.toml"));
 }
+
+#[test]
+fn a_quorum_may_roll_back_while_the_start_of_the_intact_voter_waits_for_a_disk() {
+    assert_passes(include_str!("found/intact-voter-starts-on-a-frozen-disk.toml"));
+}

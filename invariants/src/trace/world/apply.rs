@@ -29,6 +29,7 @@ impl World {
             What::Witnessed(event) => self.witnessed(entry, node, event),
             What::NodeStarted => {
                 self.started.insert(node, entry.time);
+                self.starting.insert(node);
                 self.life_ended(node);
             }
             What::NodeCrashed | What::NodeStopped { .. } => self.life_ended(node),
@@ -166,6 +167,7 @@ impl World {
     fn witnessed(&mut self, entry: &Entry, node: NodeId, event: &Event) {
         match *event {
             Event::QuorumJoined { ref voters, .. } => {
+                self.starting.remove(&node);
                 self.joined = voters.iter().copied().collect();
                 self.voters.insert(node, self.joined.clone());
             }

@@ -75,6 +75,8 @@ impl World {
         let is_silent = |voter: &NodeId| {
             !self.faults.is_up(*voter)
                 || self.faults.is_active(Effect::FrozenMetadata, *voter)
+                // A start waits for every log directory.
+                || self.starting.contains(voter) && self.faults.is_active(Effect::Disk, *voter)
                 || self.faults.disk_resumed_at(*voter).is_some_and(|at| self.now.since(at) < ELECTION)
         };
         intact.len() < behind.len()
