@@ -53,8 +53,8 @@ fn a_summary_names_a_damaged_file_fault_without_a_node_or_a_file() {
     let text = summary(&run("topics = [{ name = 'orders' }]
         producers = [{ topic = 'orders', rate = '5/s', for = '5s' }]
         faults = [
-            { at = '1s', damaged_file = { of = 'broker 2', file = 'typo', damage = 'flip', stop = 'crash' }, for = '2s' },
-            { at = '2s', damaged_file = { of = 'broker 2', file = '.log', damage = 'zero' }, for = '1s' },
+            { at = '1s', damaged_file = { of = 'broker 2', file = 'typo', damage = 'flip' }, for = '2s' },
+            { at = '2500ms', damaged_file = { of = 'broker 2', file = '.log', damage = 'zero' }, for = '1s' },
             { at = '4s', damaged_file = { of = 'broker 3', file = '.log', damage = 'empty' }, for = '9s' },
         ]"));
     assert!(text.contains("broker 3 has no file damaged, because the workload ended before the fault"), "{text}");
