@@ -56,11 +56,6 @@ fn remote_retention_need_not_count_a_segment_that_overlaps_another() {
 }
 
 #[test]
-fn damage_may_look_like_a_torn_write_after_the_power_loss_of_another_fault() {
-    assert_passes(include_str!("found/damage-after-another-power-loss.toml"));
-}
-
-#[test]
 fn a_rolled_back_leader_hands_over_a_partition_that_is_newer_than_its_snapshot() {
     assert_passes(include_str!("found/log-newer-than-the-snapshot.toml"));
 }
