@@ -83,8 +83,6 @@ pub enum FiguresError {
     Empty { path: PathBuf },
     #[error("{}: \"{figure}\" has {count} rounds; it needs 1 to {ROUNDS_MAX}", path.display())]
     Rounds { path: PathBuf, figure: String, count: usize },
-    #[error("{}: \"{figure}\" has the value {value:?} {unit}; {rule}", path.display())]
-    Value { path: PathBuf, figure: String, value: f64, unit: String, rule: &'static str },
     #[error("{}: \"{figure}\" appears twice for {system}", path.display())]
     Twice { path: PathBuf, figure: String, system: String },
     #[error("no criterion estimates found in {}; run `cargo bench` first", path.display())]
@@ -152,7 +150,8 @@ pub(crate) fn check_values(
         } else {
             continue;
         };
-        return Err(FiguresError::Value { path: path.into(), figure: figure.into(), value, unit: unit.into(), rule });
+        let error = serde::de::Error::custom(format!("\"{figure}\" has the value {value:?} {unit}; {rule}"));
+        return Err(FiguresError::Malformed { path: path.into(), error });
     }
     Ok(())
 }

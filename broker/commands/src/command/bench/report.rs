@@ -44,7 +44,6 @@ impl From<FiguresError> for Failure {
             | FiguresError::Malformed { .. }
             | FiguresError::Empty { .. }
             | FiguresError::Rounds { .. }
-            | FiguresError::Value { .. }
             | FiguresError::Twice { .. }
             | FiguresError::NoCriterion { .. } => Failure::bad_input(error),
         }
