@@ -91,7 +91,7 @@ pub use log::Log;
 pub use recent::RecentBatches;
 pub use recovery::Recovery;
 pub use removal::PendingRemoval;
-pub use reset::{AnewKept, PendingAnew, PendingSettling, Settled, give_up, kept_start};
+pub use reset::{AnewKept, PendingAnew, PendingSettling, Settled, give_up, is_reset_pending, kept_start};
 pub use retention::{Extent, Retention};
 pub use sent::{ReadLimits, Records};
 pub use start::{PendingStart, StartKept};

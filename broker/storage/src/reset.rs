@@ -132,6 +132,12 @@ pub fn kept_start<D: Disk>(disk: &D, directory: &str) -> Offset {
     start.ok().flatten().unwrap_or(Offset::ZERO)
 }
 
+/// True if opening the log whose directory has these files will remove its segments.
+#[doc(hidden)]
+pub fn is_reset_pending(names: &[String]) -> bool {
+    names.iter().any(|name| name == FILE_NAME)
+}
+
 /// Resets the log in `directory`, which must not be open. When next opened, it is empty and starts at `to`.
 ///
 /// # Errors

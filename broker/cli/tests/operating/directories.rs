@@ -105,3 +105,20 @@ fn a_restored_cluster_repeats_no_leader_epoch_and_no_producer_id() {
     let again = write();
     assert!(lost.0 < again.0 && restored.1 < again.1, "{restored:?}, then {again:?}");
 }
+
+#[test]
+fn a_start_sets_aside_the_segments_of_a_reset_that_a_crash_interrupted() {
+    let nodes = Nodes::new();
+    let config = nodes.configure_with(1, &[1], &["data"]);
+    let node = serve(&config);
+    printed(nodes.call("topic create orders"));
+    printed(nodes.call_with("produce orders", "one\ntwo\n"));
+    node.stop();
+    std::fs::write(nodes.path("data/orders-0/log-start-offset-checkpoint.anew"), "1 0 1bab1d29\n").unwrap();
+
+    let _node = serve(&config);
+    assert_eq!(printed(nodes.call("consume orders")), "");
+    let saved = nodes.path("data/set-aside/1/orders-0");
+    printed(nodes.call(&format!("set-aside replay {} --to orders", saved.display())));
+    assert_eq!(printed(nodes.call("consume orders")), "one\ntwo\n");
+}

@@ -71,7 +71,7 @@ fn log(event: &Event, name: impl Fn(&PartitionId) -> String) {
         Event::DamagedLogGivenUp { partition: id, leader_epoch, to } => {
             warn!(
                 partition = name(id), %id, %leader_epoch, %to,
-                "discarding the damaged log and fetching it again from the leader"
+                "setting the damaged log aside and fetching it again from the leader"
             );
         }
         Event::LogStartAdvanced { partition: id, from, to, reason } => {

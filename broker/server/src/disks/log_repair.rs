@@ -1,6 +1,8 @@
 //! Keeps what is left of a damaged log: repairs it in place (`storage/repair`), or sets its records aside.
 
-use host::Disk;
+use std::io;
+
+use host::{Disk, File};
 use model::TopicId;
 use storage::StorageError;
 use storage::inspect::LogFile;
@@ -59,32 +61,43 @@ impl<D: Disk> ClosedLog<D> {
         Ok(())
     }
 
-    /// Sets aside the segments of a log that is being reset, unless the disk could then not hold the new copy.
-    pub(crate) async fn save_segments(&self) -> Result<(), StorageError> {
+    /// The free space that a reset needs, if the disk has less. The old segments stay, and the new copy must leave
+    /// room for the other logs.
+    pub(crate) fn lacks_space_for_reset(&self) -> Option<u64> {
+        let needed = 2 * self.segments().ok()?.iter().filter_map(|(_, length)| *length).sum::<u64>();
+        let space = self.disk.space(&self.log_directory).ok()?;
+        (0 < space.total && space.free < needed).then_some(needed)
+    }
+
+    /// Sets aside the segments of a log that is being reset. `cause` follows the name of the log in the entry's reason.
+    pub(crate) async fn save_segments(&self, cause: &str) -> Result<(), StorageError> {
         let (disk, path) = (&self.disk, self.path());
         let failed = |error| StorageError::of(&path, &error);
-        let mut names = disk.list(&path).map_err(failed)?;
-        names.retain(|name| matches!(LogFile::of(name), Some(LogFile::Segment(_))));
-        let length = |name: &String| host::File::length(&disk.open(&format!("{path}/{name}"))?);
-        let bytes = names.iter().map(length).sum::<Result<u64, _>>().map_err(failed)?;
-        if bytes == 0 {
+        let segments = self.segments().map_err(failed)?;
+        if segments.iter().all(|(_, length)| *length == Some(0)) {
             return Ok(());
         }
-        if disk.space(&self.log_directory).is_ok_and(|space| 0 < space.total && space.free / 2 < bytes) {
-            return Err(StorageError::Full { file: path });
-        }
-        let reason = format!("{} was damaged, and was replaced by a copy from its leader", self.name);
+        let reason = format!("{} {cause}, and was replaced by a copy from its leader", self.name);
         let directory = self.new_entry(&reason).await?;
-        for name in &names {
+        for (name, _) in &segments {
             disk.rename(&format!("{path}/{name}"), &format!("{directory}/{name}")).map_err(failed)?;
         }
         disk.sync_directory(&directory).await.map_err(failed)?;
         tracing::warn!(
             directory,
-            "{reason}. If that one is damaged too, `broker set-aside replay` recovers records from here; otherwise \
-             delete this directory once the replica is in sync"
+            "{reason}. If that one is damaged, `broker set-aside replay` recovers records from here; otherwise delete \
+             this directory once the replica is in sync"
         );
         Ok(())
+    }
+
+    /// The name of each segment, with its length if that can be read.
+    fn segments(&self) -> io::Result<Vec<(String, Option<u64>)>> {
+        let path = self.path();
+        let length = |name: &str| self.disk.open(&format!("{path}/{name}")).ok()?.length().ok();
+        let names = self.disk.list(&path)?.into_iter();
+        let names = names.filter(|name| matches!(LogFile::of(name), Some(LogFile::Segment(_))));
+        Ok(names.map(|name| (name.clone(), length(&name))).collect())
     }
 
     async fn new_entry(&self, reason: &str) -> Result<String, StorageError> {

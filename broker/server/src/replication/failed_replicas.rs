@@ -56,6 +56,8 @@ struct FailedReplica {
     /// Its bytes were read and are wrong, as opposed to a read error.
     is_corrupt: bool,
     repair_not_before: Option<Time>,
+    /// Its disk cannot hold a new copy beside the damaged one.
+    waits_for_space: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,7 +72,7 @@ enum Cause {
 
 impl FailedReplica {
     fn new(directory: usize, cause: Cause) -> FailedReplica {
-        FailedReplica { directory, cause, is_corrupt: false, repair_not_before: None }
+        FailedReplica { directory, cause, is_corrupt: false, repair_not_before: None, waits_for_space: false }
     }
 }
 
@@ -133,6 +135,15 @@ impl FailedReplicas {
 
     pub(super) fn postpone(&self, id: PartitionId, until: Time) {
         self.known.lock().entry(id).and_modify(|failed| failed.repair_not_before = Some(until));
+    }
+
+    pub(super) fn has_reset_waiting_for_space(&self) -> bool {
+        self.known.lock().values().any(|failed| failed.waits_for_space)
+    }
+
+    /// True if it was not waiting yet.
+    fn wait_for_space(&self, id: PartitionId) -> bool {
+        self.known.lock().get_mut(&id).is_some_and(|failed| !std::mem::replace(&mut failed.waits_for_space, true))
     }
 
     pub(super) fn add_incomplete(&self, id: PartitionId, directory: usize) {
@@ -343,6 +354,18 @@ impl<H: Host> ReplicaManager<H> {
                 continue;
             }
             let Some((topic, state)) = image.topics.get(&id.topic).zip(image.partition(id)) else { continue };
+            let log = self.closed_log(self.partition(id).map_or(directory, |open| open.directory()), id, &topic.name);
+            if let Some(needed_bytes) = log.lacks_space_for_reset() {
+                if self.failed.wait_for_space(id) {
+                    tracing::error!(
+                        path = log.path(),
+                        needed_bytes,
+                        "no space for a new copy of the damaged log; the replica stays out of sync. Free space, or, if \
+                         the leader's copy is intact, stop the node and delete this directory"
+                    );
+                }
+                continue;
+            }
             let result = self.reset_log(id, directory, topic, state, image).await;
             if result.as_ref().is_ok_and(|&is_done| is_done) {
                 continue;
@@ -385,9 +408,7 @@ impl<H: Host> ReplicaManager<H> {
         self.host.witness(Event::DamagedLogGivenUp { partition: id, leader_epoch: state.leader_epoch, to });
         storage::give_up(self.host.disk(), &path, to).await?;
         // Being in sync proves nothing about the other copies: they may be damaged too, and not yet opened or read.
-        if let Err(error) = log.save_segments().await {
-            tracing::warn!(path, %error, "cannot set the damaged log aside; deleting it");
-        }
+        log.save_segments("was damaged").await?;
         let renewed = partition_directories::renew_claim(&log.disk, &path, id.topic).await;
         renewed.map_err(|error| StorageError::of(&path, &error))?;
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);

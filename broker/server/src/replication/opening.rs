@@ -163,6 +163,7 @@ impl<H: Host> ReplicaManager<H> {
     pub(crate) fn has_unfinished(&self) -> bool {
         self.has_unopened()
             || !self.leftovers.lock().is_empty()
+            || self.failed.has_reset_waiting_for_space()
             || self.failed.damaged().into_iter().any(|(id, _)| self.needs_repair(&self.cluster.image(), id))
     }
 
@@ -310,7 +311,14 @@ impl<H: Host> ReplicaManager<H> {
         let directory = partition_directories::directory_of(self.directories.path(directory_number), topic, id.index);
         self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
         let failed = |error| StorageError::of(&directory, &error);
-        if moved_logs::is_marked(self.host.disk(), &directory).map_err(failed)? {
+        let names = self.host.disk().list(&directory).map_err(failed)?;
+        if storage::is_reset_pending(&names) {
+            // It may be a damaged log whose segments were not set aside yet.
+            self.closed_log(directory_number, id, topic)
+                .save_segments("was being reset when the broker stopped")
+                .await?;
+        }
+        if moved_logs::has_marker(&names) {
             model::reached!("a start completed a move between log directories");
             moved_logs::unmark(self.host.disk(), &directory).await.map_err(failed)?;
         }

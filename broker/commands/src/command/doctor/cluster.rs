@@ -92,8 +92,8 @@ pub(super) fn check(facts: &Facts) -> Report {
     let damaged = Finding::critical(
         "damaged-replica",
         "logs are damaged and not restored yet: consumers may wait at the damaged offsets",
-        "start all their other replicas, with an empty disk if one is lost. If there are none, or that does not \
-         help, stop the broker and run `broker log repair`",
+        "start all their other replicas, with an empty disk if one is lost, and free space if the broker's log asks \
+         for it. If there are none, or that does not help, stop the broker and run `broker log repair`",
     );
     findings.extend(damaged.about(facts.damaged_logs.iter().cloned()));
     let remote = Finding::critical(
