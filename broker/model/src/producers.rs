@@ -251,6 +251,16 @@ impl Producers {
         self.transactions.forget(id);
     }
 
+    /// Forgets the batches whose first offset `is_lost`, so that a retry is not taken for a duplicate. A producer with
+    /// no other batch becomes unknown.
+    #[doc(hidden)]
+    pub fn forget_batches(&mut self, is_lost: impl Fn(Offset) -> bool) {
+        self.known.retain(|_, producer| {
+            producer.batches.retain(|written| written.last_sequence == NO_SEQUENCE || !is_lost(written.base));
+            !producer.batches.is_empty()
+        });
+    }
+
     /// Each producer, and where the last batch ends that is known of it.
     pub fn ends(&self) -> impl Iterator<Item = (ProducerId, Offset)> {
         self.known.iter().map(|(&id, producer)| (id, producer.batches.back().map_or(Offset::ZERO, |last| last.end)))

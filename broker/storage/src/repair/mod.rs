@@ -28,7 +28,7 @@ use crate::compaction::{self, Placeholder};
 use crate::recovery::{numbered, segment_path};
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::sync_marker::SyncMarker;
-use crate::{Log, StorageError, epoch_checkpoint, files, index_file, journal, log_start, withheld};
+use crate::{Log, StorageError, epoch_checkpoint, files, index_file, journal, log_start, producer_snapshot, withheld};
 
 /// What to do about a read error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -295,6 +295,7 @@ impl<D: Disk> Survey<D> {
             replace_file(disk, &path, log_start::to_text(extent.start).as_bytes()).await.map_err(failed)?;
         }
 
+        self.remove_lost_batches_from_snapshots(&names).await?;
         let mut point = RecoveryPoint { segment: last, position: 0 };
         for &base in &extent.bases[..extent.bases.partition_point(|base| *base <= last)] {
             point.position = self.repair_segment(base).await?;
@@ -313,6 +314,27 @@ impl<D: Disk> Survey<D> {
         }
         names.iter().filter(|name| SyncMarker::of(name).is_some()).try_for_each(remove).map_err(failed)?;
         disk.sync_directory(directory).await.map_err(failed)
+    }
+
+    /// Otherwise the retry of a lost batch would be acknowledged as a duplicate.
+    async fn remove_lost_batches_from_snapshots(&self, names: &[String]) -> Result<(), StorageError> {
+        let Some(first_lost) = self.spans.iter().find(|span| span.is_lost()) else { return Ok(()) };
+        let is_lost = |offset: Offset| {
+            let span = self.spans.get(self.spans.partition_point(|span| span.offsets.end <= offset));
+            span.is_some_and(|span| span.is_lost() && span.offsets.contains(&offset))
+        };
+        let offsets = names.iter().filter_map(|name| producer_snapshot::offset_of(name));
+        for offset in offsets.filter(|offset| first_lost.offsets.start < *offset) {
+            let path = producer_snapshot::path(&self.directory, offset);
+            let Some(before) = producer_snapshot::read(&self.disk, &path) else { continue };
+            let mut after = before.clone();
+            after.forget_batches(is_lost);
+            if after != before {
+                let replaced = replace_file(&self.disk, &path, &producer_snapshot::encode(&after)).await;
+                replaced.map_err(|error| StorageError::of(&path, &error))?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the length of its valid part. Recovery cuts the rest.

@@ -2,6 +2,7 @@
 
 use futures_util::FutureExt;
 use model::{Admission, Bug, Offset, Planted, ProducerId, ProducerStamp, Producers, SequenceError, Timestamp};
+use storage::repair::{BadSectors, Survey};
 use storage::{Log, LogConfig, StorageError};
 
 use crate::batch::{batch, batch_of};
@@ -110,6 +111,20 @@ fn a_corrupted_producer_id_fails_the_rebuild() {
     disk.overwrite(&file, bytes);
     let error = try_open(&disk, config).err().unwrap();
     assert!(matches!(error, StorageError::Corrupt { position: 0, .. }), "{error}");
+}
+
+#[test]
+fn the_retry_of_a_batch_that_a_repair_gave_up_is_no_duplicate() {
+    let (disk, log) = twenty();
+    close(log);
+    let file = format!("{DIRECTORY}/{:0>20}.log", 16);
+    let mut bytes = disk.content(&file);
+    *bytes.last_mut().unwrap() ^= 1;
+    disk.overwrite(&file, bytes);
+    let survey = Survey::of(&disk, DIRECTORY, Offset::ZERO, BadSectors::Fail).unwrap();
+    survey.repair().now_or_never().unwrap().unwrap();
+    let log = open(&disk);
+    assert_eq!((log.end(), admit(&log, 18), admit(&log, 19)), (Offset(20), again(18), Ok(Admission::New)));
 }
 
 #[test]
