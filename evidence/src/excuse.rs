@@ -73,7 +73,8 @@ excuses! {
         /// `damaged_file` has destroyed the last copy of acknowledged records.
         DestroyedRecords = "destroyed-records",
             covers: "the offsets of the batches that no disk has intact right after the fault, \
-                     and of the transactions that were open there";
+                     and of the transactions that were open there; their leader epochs, and the sequence that \
+                     their producer is expected to send";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault",
             covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or \

@@ -318,6 +318,7 @@ impl Log {
     /// The length and the base offsets of each batch of a client that was committed more than once.
     fn copies(&self, state: &Partition) -> impl Iterator<Item = (i64, Vec<i64>)> {
         let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
+        let committed = committed.filter(|batch| !state.destroyed_unacknowledged.contains(batch));
         let mut all: Vec<_> = committed.map(|batch| ((batch.crc, batch.end.0 - batch.base.0), batch.base.0)).collect();
         all.sort_unstable();
         let mut repeated: BTreeMap<u32, _> = all

@@ -22,12 +22,21 @@ impl Batch {
     }
 
     pub(crate) fn is_compacted(&self) -> bool {
-        self.crc == COMPACTED
+        self.crc == COMPACTED || self.crc == REPAIRED
+    }
+
+    /// The empty batch that a repair has written in place of destroyed ones. Its epoch may be a guess.
+    pub(crate) fn repaired(base: Offset, end: Offset, epoch: LeaderEpoch) -> Batch {
+        Batch { base, end, epoch, crc: REPAIRED }
     }
 
     /// Whether both may occupy the same offsets. Compacted batches are compared only by epoch.
     pub(crate) fn agrees_with(&self, other: &Batch) -> bool {
-        if self.is_compacted() || other.is_compacted() { self.epoch == other.epoch } else { self == other }
+        if self.is_compacted() || other.is_compacted() {
+            self.epoch == other.epoch || self.crc == REPAIRED || other.crc == REPAIRED
+        } else {
+            self == other
+        }
     }
 }
 
@@ -39,6 +48,8 @@ impl fmt::Display for Batch {
 
 /// Placeholder checksum of a compacted batch.
 const COMPACTED: u32 = 0;
+/// The same for [`Batch::repaired`].
+const REPAIRED: u32 = u32::MAX;
 
 /// Batches to scan from the end before falling back to binary search.
 pub(super) const NEAR_END: usize = 4;

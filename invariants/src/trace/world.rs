@@ -323,8 +323,12 @@ impl World {
         epoch: LeaderEpoch,
         crc: u32,
     ) -> Batch {
-        let is_compacted = self.partition(partition).is_some_and(|partition| partition.compacted.contains(&crc));
-        if is_compacted { Batch::compacted(base, end, epoch) } else { Batch { base, end, epoch, crc } }
+        let batch = Batch { base, end, epoch, crc };
+        match self.partition(partition) {
+            Some(state) if state.compacted.contains(&crc) => Batch::compacted(base, end, epoch),
+            Some(state) if batch.is_compacted() && state.has_destroyed(base, end) => Batch::repaired(base, end, epoch),
+            _ => batch,
+        }
     }
 
     pub(crate) fn partition(&self, partition: PartitionId) -> Option<&Partition> {

@@ -3,17 +3,21 @@
 use std::time::Duration;
 
 use evidence::{Excuse, What};
-use model::Bug;
+use model::{Bug, Event};
 use runner::{Options, Runner};
 use scenarios::Spec;
 use trial::Finished;
 
 fn run_with(plant: Option<Bug>, faults: &str, seed: u64) -> Finished {
+    run_producer("rate = '10/s'", plant, faults, seed)
+}
+
+fn run_producer(producer: &str, plant: Option<Bug>, faults: &str, seed: u64) -> Finished {
     let text = format!(
         "title = 'A test'
         teaches = 'Nothing.'
         topics = [{{ name = 'orders', replicas = 3 }}]
-        producers = [{{ topic = 'orders', rate = '10/s', for = '16s' }}]
+        producers = [{{ topic = 'orders', {producer}, for = '16s' }}]
         faults = [{faults}]"
     );
     Runner::new(&Spec::parse("test.toml", &text).unwrap()).options(&Options { plant, ..Options::default() }).run(seed)
@@ -88,5 +92,37 @@ fn no_intact_record_is_deleted_when_every_replica_is_damaged() {
         let name = "acknowledged records are never deleted without an order";
         let verdict = run.verdicts.iter().find(|verdict| verdict.promise == name).unwrap();
         assert_eq!(verdict.outcome, invariants::Outcome::Kept, "seed {seed}: {}", verdict.detail);
+    }
+}
+
+#[test]
+fn a_damaged_log_is_not_reset_until_its_disk_has_space_for_a_second_copy() {
+    let faults = "{ at = '3s', damaged_file = { of = 'broker 2', file = 'orders-0/partition.metadata', \
+        damage = 'flip' }, for = '1s' }, { at = '3500ms', full_disk = 'broker 2', for = '8s' }";
+    let finished = run_producer("rate = '50/s', large = '100%'", None, faults, 1);
+    assert!(finished.is_as_expected(), "{:?}", finished.reasons());
+    let is_reset = |entry: &&evidence::Entry| matches!(entry.what, What::Witnessed(Event::DamagedLogGivenUp { .. }));
+    let damaged = finished.run.entries.iter().find(|entry| matches!(entry.what, What::DiskHurt { .. })).unwrap();
+    let reset = finished.run.entries.iter().find(is_reset).unwrap();
+    assert!(Duration::from_secs(7) < reset.time.since(damaged.time), "{:?}", reset.time.since(damaged.time));
+}
+
+/// A run may still fail, if it has lost records that another disk has.
+#[test]
+fn destroying_every_copy_violates_nothing_else() {
+    let damaged = |at, file, damage| {
+        format!(
+            "{{ at = '{at}', damaged_file = {{ of = 'all brokers', file = 'orders-0/{file}', damage = '{damage}', \
+             atlas = 'off' }}, for = '1s' }}"
+        )
+    };
+    let (restart, epochs) =
+        ("{ at = '1s', restart = 'leader of orders/0', for = '200ms' }", damaged("5100ms", "leader-epoch*", "remove"));
+    for damage in ["empty", "shorten"] {
+        let faults = format!("{restart}, {}, {epochs}", damaged("5s", "*.log", damage));
+        let runs = (1..=10).map(|seed| run_producer("rate = '10/s', idempotent = true", None, &faults, seed).run);
+        let mut violated = Vec::from_iter(runs.map(|run| run.disappointments()));
+        violated.retain(|all| !all.iter().any(|one| one.contains("acknowledged records survive")));
+        assert!(!violated.is_empty() && violated.iter().all(Vec::is_empty), "{damage}: {violated:?}");
     }
 }

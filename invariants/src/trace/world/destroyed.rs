@@ -21,6 +21,15 @@ impl World {
         for id in damaged {
             let (start, Some(place)) = (self.on_disks_from(id), self.place(id)) else { continue };
             let (state, replica) = self.known[place].both_mut(node);
+            for batch in replica.log.overlapping(start, replica.end) {
+                if !state.vouched.overlaps(&(batch.base..batch.end))
+                    && !batch.is_compacted()
+                    && !logs.iter().any(|log| log.partition == id && batch.is_in(log))
+                    && !state.destroyed_unacknowledged.contains(batch)
+                {
+                    state.destroyed_unacknowledged.push(*batch);
+                }
+            }
             for batch in state.canonical.overlapping(start, state.high_watermark) {
                 let offsets = batch.base..batch.end;
                 if state.vouched.overlaps(&offsets)

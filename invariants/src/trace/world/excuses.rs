@@ -56,6 +56,13 @@ impl World {
         self.excuses_loss(node, partition, |loss| offset <= loss.offsets.end)
     }
 
+    /// True if a fault has destroyed the last copy of the record at `offset`.
+    pub(crate) fn excuses_destroyed(&self, node: NodeId, partition: PartitionId, offset: Offset) -> bool {
+        let state = self.partition(partition).filter(|state| state.destroyed.contains(&offset));
+        let since = state.and_then(|state| state.destroyed_at);
+        self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
+    }
+
     /// The elections of this partition that have lost committed records, and were allowed to.
     pub(crate) fn losses(&self, partition: PartitionId) -> impl Iterator<Item = &Replacement> {
         let elections = self.partition(partition).into_iter().flat_map(|state| state.replaced.values());

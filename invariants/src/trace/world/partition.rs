@@ -57,6 +57,8 @@ pub(crate) struct Partition {
     /// Offsets of acknowledged records of which a fault has left no copy, and when that first happened.
     pub(crate) destroyed: RangeSet<Offset>,
     pub(crate) destroyed_at: Option<Time>,
+    /// The same for batches that were not acknowledged by then. Acknowledging one afterwards is never excused.
+    pub(crate) destroyed_unacknowledged: Vec<Batch>,
 }
 
 /// What a leader that may lack committed records changes in the log.
@@ -118,6 +120,12 @@ impl Partition {
             add(&mut self.gone, from, to);
             from = to.plus(1);
         }
+    }
+
+    /// True if a fault has left no copy of a record in `from..to`.
+    pub(super) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
+        from < to && self.destroyed.overlaps(&(from..to))
+            || self.destroyed_unacknowledged.iter().any(|batch| from < batch.end && batch.base < to)
     }
 
     /// The offset committed before `epoch`, which the leader of `epoch` must have. A leader that learns of its election
