@@ -356,7 +356,7 @@ fn broker_event(event: &Event, names: &Names) -> Description {
             Description::new('<', Transition, what).on(*partition).epoch(*leader_epoch).end(*end)
         }
         Event::DamagedLogGivenUp { partition, leader_epoch, to } => {
-            let what = format!("discards its damaged log and fetches again from offset {to}");
+            let what = format!("sets its damaged log aside and fetches again from offset {to}");
             Description::new('<', Transition, what).on(*partition).epoch(*leader_epoch)
         }
         Event::LogBegunAnew { partition, to } => {

@@ -142,10 +142,11 @@ impl ConvergesAfterHealing {
                 ));
             }
             let controller = self.controller.map(|(_, controller)| controller);
-            let cause = holdup::of_having_no_leader(&state.in_sync, &members, controller, world).or_else(|| {
-                let complete = members.iter().find(|member| world.is_electable(partition, **member))?;
-                Some(format!("broker {complete} was in sync and has every committed record, but is not elected"))
-            });
+            let cause =
+                holdup::of_having_no_leader(partition, &state.in_sync, &members, controller, world).or_else(|| {
+                    let complete = members.iter().find(|member| world.is_electable(partition, **member))?;
+                    Some(format!("broker {complete} was in sync and has every committed record, but is not elected"))
+                });
             return Some(format!("{name} has no healthy leader{}", cause_suffix(cause)));
         };
         if state.in_sync != members {

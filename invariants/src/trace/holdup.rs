@@ -59,6 +59,7 @@ pub(super) fn of_being_out_of_sync(
 
 /// Why there is no leader, although `members` are up.
 pub(super) fn of_having_no_leader(
+    partition: PartitionId,
     in_sync: &BTreeSet<BrokerId>,
     members: &BTreeSet<BrokerId>,
     controller: Option<NodeId>,
@@ -66,6 +67,12 @@ pub(super) fn of_having_no_leader(
 ) -> Option<String> {
     let controller = world.name(controller?);
     let one = in_sync.intersection(members).next()?;
+    if world.replica_of(partition, *one).is_some_and(|replica| replica.is_hurt) {
+        return Some(format!(
+            "broker {one} is in sync, but a fault has damaged its files; if its log may lack acknowledged records, \
+             only `elect_unclean` elects it"
+        ));
+    }
     let since = world.started_at(world.node_of(*one)?);
     Some(format!(
         "broker {one} is in sync and has been running since {}, but the active controller, {controller}, elected no \

@@ -37,7 +37,7 @@ impl<D: Disk> ClosedLog<D> {
             survey.save(&directory).await.inspect_err(|_| self.discard(&directory))?;
             tracing::error!(
                 directory,
-                "{reason}. The intact records are served, and the rest was set aside; see `broker set-aside list`"
+                "{reason}. The damaged bytes were set aside (see `broker set-aside list`); repairing the log"
             );
         }
         let failed = |error| StorageError::of(&self.path(), &error);
