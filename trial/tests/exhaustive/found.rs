@@ -64,3 +64,8 @@ fn a_rolled_back_leader_hands_over_a_partition_that_is_newer_than_its_snapshot()
 fn a_quorum_may_roll_back_while_the_start_of_the_intact_voter_waits_for_a_disk() {
     assert_passes(include_str!("found/intact-voter-starts-on-a-frozen-disk.toml"));
 }
+
+#[test]
+fn a_read_error_does_not_hand_a_partition_to_a_wiped_eligible_replica() {
+    assert_passes(include_str!("found/eligible-replica-is-wiped.toml"));
+}

@@ -233,11 +233,14 @@ pub(crate) async fn leave_in_sync_sets<H: Host>(replicas: Arc<ReplicaManager<H>>
         if replicas.host.planted().has(Bug::FullDiskKeepsLeading) {
             leaving.retain(|id, _| replicas.failed.is_damaged(*id));
         }
+        let waiting = leaving.extract_if(.., |id, rest| rest.in_sync.is_empty() && replicas.awaits_successor(*id));
+        let is_waiting = 0 < waiting.count();
         if leaving.is_empty() {
             tokio::select! {
                 biased;
                 changed = failures.changed() => if changed.is_err() { return },
                 changed = applied.changed() => if changed.is_err() { return },
+                () = replicas.host.sleep(BACKOFF), if is_waiting => {}
                 () = replicas.host.sleep(DISK_FULL_TIMEOUT), if replicas.failed.has_full() => {}
             }
             continue;
@@ -285,6 +288,15 @@ impl<H: Host> ReplicaManager<H> {
         let is_corrupt = !matches!(error, StorageError::Unreadable { .. });
         self.failed.known.lock().entry(id).and_modify(|failed| failed.is_corrupt = is_corrupt);
         self.schedule_repair(id);
+    }
+
+    /// True while the last in-sync replica keeps leading after a read error, because no eligible replica has fetched
+    /// since. The error may pass, whereas those replicas may have lost their disks since they were last heard from.
+    fn awaits_successor(&self, id: PartitionId) -> bool {
+        let image = self.cluster.image();
+        let leads = image.partition(id).is_some_and(|state| state.leader == Some(self.config.node_id));
+        let Some(open) = self.partition(id).filter(|_| leads && !self.failed.is_corrupt(id)) else { return false };
+        !open.watch_fetches().iter().any(|follower| image.eligible_replicas(id).contains(follower))
     }
 
     pub(super) fn schedule_repair(&self, id: PartitionId) {

@@ -22,7 +22,7 @@ mod transactions;
 mod unknown_producers;
 mod watchers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -32,9 +32,9 @@ use config::FlushPolicy;
 use host::{Disk, Host, buggify};
 use model::remote::RemoteLog;
 use model::{
-    Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, Bug, Event, KeySent, LeaderEpoch, LogStartReason, Offset,
-    PartitionEpoch, PartitionId, Planted, ProducerStamp, Timestamp, batch_checksum, batches, patch_append_time,
-    patch_batch,
+    Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, BrokerId, Bug, Event, KeySent, LeaderEpoch,
+    LogStartReason, Offset, PartitionEpoch, PartitionId, Planted, ProducerStamp, Timestamp, batch_checksum, batches,
+    patch_append_time, patch_batch,
 };
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use roles::replica::{Acks, Assignment, InSyncProposal, Input, LogView, Output, Refusal, Replica, Ticket};
@@ -179,6 +179,8 @@ struct State<H: Host> {
     is_fetching_paused: bool,
     /// In this leader epoch no follower could get past a damaged batch.
     blocked_followers_in: Option<LeaderEpoch>,
+    /// The followers that have fetched since [`Partition::watch_fetches`].
+    fetched_by: Option<BTreeSet<BrokerId>>,
     /// Up to where its leader had committed when it was last heard.
     leader_high_watermark: Offset,
     /// Where the log is about to begin, and why.
@@ -239,6 +241,7 @@ impl<H: Host> Partition<H> {
             is_removed: false,
             is_fetching_paused: false,
             blocked_followers_in: None,
+            fetched_by: None,
             leader_high_watermark: Offset::ZERO,
             next_start: None,
             is_deleting_segments: false,

@@ -165,6 +165,11 @@ impl<H: Host> Partition<H> {
         state.blocked_followers_in.is_some_and(|epoch| state.replica.leads_alone(epoch))
     }
 
+    /// The followers that have fetched since the first call.
+    pub(crate) fn watch_fetches(&self) -> Vec<BrokerId> {
+        self.lock().fetched_by.get_or_insert_default().iter().copied().collect()
+    }
+
     /// The partition's offsets, without records.
     pub(crate) fn offsets(&self) -> Read {
         found(&self.lock(), Records::default())
@@ -190,6 +195,9 @@ impl<H: Host> Partition<H> {
         let fetch = state.compare_with_remote(fetch);
         if let Some(refusal) = self.step(&mut state, Input::Fetch(fetch))? {
             return Err(refusal.into());
+        }
+        if let Some(followers) = &mut state.fetched_by {
+            followers.insert(fetch.replica);
         }
         // The fetch carried the follower's log start offset.
         wake(&mut state.start_watchers);
