@@ -53,6 +53,8 @@ pub struct PartitionState {
     left_at: BTreeMap<BrokerId, Time>,
     /// When a leader last added each broker to the in-sync set, with its log open.
     pub(crate) caught_up_at: BTreeMap<BrokerId, Time>,
+    /// When each broker last reset its log.
+    pub(crate) reset_at: BTreeMap<BrokerId, Time>,
     /// When the current leader epoch began; none in the first.
     elected_at: Option<Time>,
     /// When it last got a leader after having none.
@@ -158,6 +160,9 @@ impl ClusterView {
             Event::LogBegunAnew { partition, .. } => {
                 if let Some(damaged) = Arc::make_mut(&mut self.damaged).get_mut(&*entry.node.0) {
                     damaged.remove(partition);
+                }
+                if let Some(state) = Arc::make_mut(&mut self.partitions).get_mut(partition) {
+                    state.reset_at.extend(number_of(&entry.node.0).map(|broker| (broker, entry.time)));
                 }
                 Vec::new()
             }

@@ -126,3 +126,30 @@ fn destroying_every_copy_violates_nothing_else() {
         assert!(!violated.is_empty() && violated.iter().all(Vec::is_empty), "{damage}: {violated:?}");
     }
 }
+
+fn assert_passes(text: &str, seeds: std::ops::RangeInclusive<u64>) {
+    let scenario = Spec::parse("test.toml", &format!("title = 'A test'\nteaches = 'Nothing.'\n{text}")).unwrap();
+    for seed in seeds {
+        let finished = Runner::new(&scenario).run(seed);
+        assert!(finished.is_as_expected(), "{text}\nseed {seed}: {:?}", finished.reasons());
+    }
+}
+
+fn damaged_leader(at: &str, topic: &str, damage: &str, atlas: &str) -> String {
+    format!(
+        "{{ at = '{at}', for = '1s', damaged_file = {{ of = 'leader of {topic}/0', file = '{topic}-0/*.log', \
+         damage = '{damage}', atlas = '{atlas}' }} }}"
+    )
+}
+
+#[test]
+fn a_replica_that_rejoins_with_unnoticed_damage_is_no_intact_copy() {
+    let (first, second) =
+        (damaged_leader("4s", "orders", "flip", "on"), damaged_leader("10s", "orders", "remove", "on"));
+    let text = format!(
+        "topics = [{{ name = 'orders', replicas = 2, config = {{ 'segment.bytes' = 4096 }} }}]
+        producers = [{{ topic = 'orders', rate = '30/s', for = '16s' }}]
+        faults = [{first}, {second}]"
+    );
+    assert_passes(&text, 1..=3);
+}

@@ -69,3 +69,8 @@ fn a_quorum_may_roll_back_while_the_start_of_the_intact_voter_waits_for_a_disk()
 fn a_read_error_does_not_hand_a_partition_to_a_wiped_eligible_replica() {
     assert_passes(include_str!("found/eligible-replica-is-wiped.toml"));
 }
+
+#[test]
+fn the_last_intact_copy_is_not_wiped_outside_the_in_sync_set() {
+    assert_passes(include_str!("found/intact-copy-is-out-of-sync.toml"));
+}

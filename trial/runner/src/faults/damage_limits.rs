@@ -119,7 +119,12 @@ pub(super) fn may_lose_a_disk(
         {
             continue;
         }
-        if (is_in_sync || is_electable) && others_in_sync(member, &name, state, nodes).next().is_none() {
+        // A log that has left the in-sync set may have the last intact copy of what is damaged there.
+        let mut others = state.in_sync.iter().filter_map(|&id| nodes.member_of(id));
+        let has_damaged_other = others.any(|other| has_damage(other, &name, state, nodes));
+        if (is_in_sync || is_electable || has_damaged_other)
+            && others_in_sync(member, &name, state, nodes).next().is_none()
+        {
             decision = decision.max(Decision::MustBeRepaired);
         } else if is_in_sync && state.leader.is_some() {
             decision = decision.max(Decision::MustWait);
@@ -189,6 +194,13 @@ fn others_in_sync<'a>(
         let (disk, directory) = (nodes.node(other).disk(), nodes.log_directory(other, name));
         let caught_up_at = nodes.broker(other).and_then(|id| state.caught_up_at.get(&id));
         let is_empty = nodes.log_reset_at(other, name).is_some_and(|reset| caught_up_at.is_none_or(|at| *at <= reset));
-        !is_empty && disk.has_directory(&directory) && !disk.is_hurt(&directory)
+        !is_empty && disk.has_directory(&directory) && !has_damage(other, name, state, nodes)
     })
+}
+
+/// A broker may not notice that `damaged_file` has changed a segment, and rejoin the in-sync set with it.
+fn has_damage(member: usize, name: &PartitionName, state: &PartitionState, nodes: &Nodes) -> bool {
+    let reset_at = nodes.broker(member).and_then(|id| state.reset_at.get(&id));
+    nodes.node(member).disk().is_hurt(&nodes.log_directory(member, name))
+        || nodes.segment_damaged_at(member, name).is_some_and(|damaged| reset_at.is_none_or(|at| *at < damaged))
 }

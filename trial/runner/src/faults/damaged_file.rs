@@ -116,7 +116,12 @@ fn damage(fault: &DamagedFile, member: usize, nodes: &mut Nodes, view: &ClusterV
         for file in std::iter::once(path.clone()).chain(journaled) {
             // The disk takes the replaced files for intact ones.
             let is_hit = |name: &_| file.starts_with(&format!("{}/", nodes.log_directory(member, name)));
-            view.partitions().map(|(name, _)| name).filter(is_hit).for_each(|name| nodes.mark_log_reset(member, name));
+            for name in view.partitions().map(|(name, _)| name).filter(is_hit) {
+                if file.ends_with(".log") {
+                    nodes.mark_segment_damaged(member, name.clone());
+                }
+                nodes.mark_log_reset(member, name);
+            }
             node.note(What::DiskHurt { harm, file, position: position as u64, length: 1 });
         }
     }

@@ -58,6 +58,8 @@ pub struct Nodes {
     next_overlay: u32,
     /// When the disk of a log was last replaced.
     reset_logs: Arc<Mutex<BTreeMap<(usize, PartitionName), Time>>>,
+    /// When `damaged_file` last changed a segment of each log.
+    damaged_segments: Arc<Mutex<BTreeMap<(usize, PartitionName), Time>>>,
     /// The one voter that may lose its quorum state, and when a fault was last allowed to take it.
     voter_without_state: Option<(usize, Time)>,
     /// When an administrator first asks to remove a voter.
@@ -152,6 +154,7 @@ impl Nodes {
             overlays: Vec::new(),
             next_overlay: 0,
             reset_logs: Arc::default(),
+            damaged_segments: Arc::default(),
             voter_without_state: None,
             first_voter_removal: None,
             reassignments: Vec::new(),
@@ -357,6 +360,14 @@ impl Nodes {
 
     pub(crate) fn log_reset_at(&self, member: usize, partition: &PartitionName) -> Option<Time> {
         self.reset_logs.lock().get(&(member, partition.clone())).copied()
+    }
+
+    pub(crate) fn mark_segment_damaged(&self, member: usize, partition: PartitionName) {
+        self.damaged_segments.lock().insert((member, partition), self.world.now());
+    }
+
+    pub(crate) fn segment_damaged_at(&self, member: usize, partition: &PartitionName) -> Option<Time> {
+        self.damaged_segments.lock().get(&(member, partition.clone())).copied()
     }
 
     /// For faults with `atlas = "off"`, which may destroy the last copy.
