@@ -153,3 +153,23 @@ fn a_replica_that_rejoins_with_unnoticed_damage_is_no_intact_copy() {
     );
     assert_passes(&text, 1..=3);
 }
+
+#[test]
+fn destroyed_records_are_not_missed_by_compaction_share_groups_or_pipelines() {
+    let single = "replicas = 1, min_insync_replicas = 1";
+    let compacted = ", config = { 'segment.bytes' = 4096, 'cleanup.policy' = 'compact' }";
+    for (config, clients, seeds) in [
+        (compacted, "cluster.config = { 'log.cleaner.backoff.ms' = 1000 }", 1..=20),
+        ("", "workers = [{ group = 'w', topic = 'orders', starts = '9s' }]", 1..=2),
+        ("", "pipelines = [{ name = 'p', from = 'orders', to = 'results' }]", 1..=6),
+    ] {
+        let text = format!(
+            "topics = [{{ name = 'orders', {single}{config} }}, {{ name = 'results', {single} }}]
+            producers = [{{ topic = 'orders', rate = '20/s', keys = 30, for = '15s' }}]
+            {clients}
+            faults = [{}]",
+            damaged_leader("6s", "orders", "shorten", "off")
+        );
+        assert_passes(&text, seeds);
+    }
+}

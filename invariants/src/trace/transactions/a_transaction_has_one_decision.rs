@@ -153,7 +153,13 @@ impl Invariant for ATransactionHasOneDecision {
                     .zip(newest)
                     .is_some_and(|(own, newest)| own < newest.leader_epoch);
                 let has_no_effect = is_deposed || leads && last.is_some_and(|last| last.is_marker());
-                let bumped = self.decided.get(&(producer, epoch, false)).map(|decided| decided.is_commit);
+                let decision_of = |epoch| self.decided.get(&(producer, epoch, false)).map(|decided| decided.is_commit);
+                // A repair restores a lost marker with the epoch of the records that it ends.
+                let is_restored = replica.and_then(|one| one.log.holding(offset)).is_some_and(|one| one.is_compacted());
+                if is_restored && !leads && decision_of(epoch.saturating_add(1)) == Some(is_commit) {
+                    return Ok(());
+                }
+                let bumped = decision_of(epoch);
                 let why = match (self.decided.get_mut(&(producer, epoch, true)), bumped) {
                     (Some(_), _) if is_copy => return Ok(()),
                     (Some(kept), _) if kept.is_commit == is_commit => {

@@ -32,9 +32,11 @@ impl World {
             }
             for batch in state.canonical.overlapping(start, state.high_watermark) {
                 let offsets = batch.base..batch.end;
+                // Compaction may have left a part of the batch.
+                let mut left =
+                    state.gone.gaps(&offsets).map(|part| Batch { base: part.start, end: part.end, ..*batch });
                 if state.vouched.overlaps(&offsets)
-                    && !state.gone.overlaps(&offsets)
-                    && !logs.iter().any(|log| log.partition == id && batch.is_in(log))
+                    && left.any(|part| !logs.iter().any(|log| log.partition == id && part.is_in(log)))
                 {
                     // No broker can tell whether this was the marker that aborted them.
                     if !state.destroyed.contains(&batch.base.plus(-1)) {

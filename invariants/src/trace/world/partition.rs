@@ -123,7 +123,7 @@ impl Partition {
     }
 
     /// True if a fault has left no copy of a record in `from..to`.
-    pub(super) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
+    pub(crate) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
         from < to && self.destroyed.overlaps(&(from..to))
             || self.destroyed_unacknowledged.iter().any(|batch| from < batch.end && batch.base < to)
     }
