@@ -186,9 +186,9 @@ excuses! {
         /// With `expect.quorum_may_roll_back`, a voter with an old disk has formed a majority that lacks committed
         /// metadata, while every intact voter was down or had a frozen disk. No quorum can prevent that.
         RolledBackQuorum = "rolled-back-quorum", covers: "that election, which ends the run";
-        /// With `expect.end_txn_may_be_late`, an EndTxn that a producer of transaction version 1 had given up has ended
-        /// its next transaction. No coordinator can tell (KAFKA-17754).
-        LateEndTxn = "late-end-txn", covers: "that decision, which ends the run";
+        /// With `expect.end_txn_may_be_late`, an EndTxn that a producer of transaction version 1 had given up, or a
+        /// second copy of its marker, has ended its next transaction. No broker can tell (KAFKA-17754, KIP-1228).
+        LateEndTxn = "late-end-txn", covers: "that decision or marker, which ends the run";
     }
 }
 

@@ -96,7 +96,7 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
             "The quorum lost committed metadata, which ended the run. Records may be lost too.".into()
         }
         _ if run.excuses().contains(&evidence::Excuse::LateEndTxn) => {
-            "A late EndTxn decided the next transaction, which ended the run. Records may be lost too.".into()
+            "A late EndTxn or marker decided the next transaction, which ended the run. Records may be lost too.".into()
         }
         _ => "No invariant was violated.".into(),
     };

@@ -74,3 +74,8 @@ fn a_read_error_does_not_hand_a_partition_to_a_wiped_eligible_replica() {
 fn the_last_intact_copy_is_not_wiped_outside_the_in_sync_set() {
     assert_passes(include_str!("found/intact-copy-is-out-of-sync.toml"));
 }
+
+#[test]
+fn a_late_marker_of_transaction_version_1_is_excused_on_request() {
+    assert_passes(include_str!("found/late-marker-of-version-1.toml"));
+}

@@ -9,7 +9,8 @@
 //! Also violated if a marker that raised the epoch ends records of that new epoch: they belong to the next transaction
 //! (KIP-1228).
 //!
-//! If the scenario allows it, a decision that a delayed EndTxn causes is excused here, and ends the run.
+//! If the scenario allows it, a transaction of version 1 that a delayed EndTxn or marker ends is excused here, and ends
+//! the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +32,8 @@ pub(crate) struct ATransactionHasOneDecision {
     reversed: BTreeMap<(ProducerId, i16), Time>,
     /// The producers that have an unanswered EndTxn, and are not committing a transaction.
     unanswered: BTreeMap<ProducerId, Unanswered>,
+    /// When a leader last appended a marker of each producer.
+    marked_at: BTreeMap<(PartitionId, ProducerId), Time>,
     judged: u64,
 }
 
@@ -153,6 +156,21 @@ impl Invariant for ATransactionHasOneDecision {
                     .zip(newest)
                     .is_some_and(|(own, newest)| own < newest.leader_epoch);
                 let has_no_effect = is_deposed || leads && last.is_some_and(|last| last.is_marker());
+                let marked_at = leads.then(|| self.marked_at.insert((partition, producer), entry.time)).flatten();
+                // The last decision has its marker here already, and the producer has written since.
+                let is_late = |kept: &Decided| {
+                    kept.is_commit == is_commit
+                        && marked_at
+                            .zip(last)
+                            .is_some_and(|(marked_at, last)| kept.at <= marked_at && marked_at < last.at)
+                };
+                if before.end_txn_may_be_late
+                    && ends_own_epoch
+                    && !is_deposed
+                    && self.decided.get(&(producer, epoch, true)).is_some_and(is_late)
+                {
+                    before.excuses_since(Excuse::LateEndTxn, Some(node), Some(partition), Some(entry.time));
+                }
                 let decision_of = |epoch| self.decided.get(&(producer, epoch, false)).map(|decided| decided.is_commit);
                 // A repair restores a lost marker with the epoch of the records that it ends.
                 let is_restored = replica.and_then(|one| one.log.holding(offset)).is_some_and(|one| one.is_compacted());
