@@ -191,3 +191,14 @@ fn a_short_run_that_falls_behind_warns_and_acks_0_has_no_ack_latency() {
     let unacknowledged = bench("--records 5 --rate 1000 --acks 0");
     assert!(unacknowledged.contains("send latency") && !unacknowledged.contains("ack latency"), "{unacknowledged}");
 }
+
+#[test]
+fn a_read_of_an_empty_topic_warns() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_node, address) = single(&format!("{}/data", folder.path().display()));
+    let warns = || String::from_utf8(command(&address, "bench consume t").stderr).unwrap().contains("has no records");
+    printed(command(&address, "topic create t"));
+    assert!(warns());
+    printed(command(&address, "bench produce t --records 1"));
+    assert!(!warns());
+}

@@ -224,10 +224,30 @@ fn backlog_warnings(measurements: &Measurements) -> Vec<String> {
     warnings
 }
 
-/// What may make the figures misleading: a backlog, or runs with different workloads, machines or times.
+fn unit_warnings(measurements: &Measurements) -> Vec<String> {
+    let ([one, others @ ..], names) = (measurements.systems.as_slice(), names(measurements)) else { return Vec::new() };
+    let mut warnings = Vec::new();
+    for (other, name) in others.iter().zip(&names[1..]) {
+        for figure in &one.figures {
+            let key = (&figure.section, &figure.name, &figure.case);
+            let same = other.figures.iter().filter(|each| (&each.section, &each.name, &each.case) == key);
+            let units: Vec<&str> = same.map(|each| each.unit.as_str()).collect();
+            if !units.is_empty() && !units.contains(&figure.unit.as_str()) {
+                let (title, units) = (figure.title(), units.join(" and "));
+                warnings.push(format!(
+                    "\"{title}\" is not compared: {} has it in {}, and {name} in {units}.",
+                    names[0], figure.unit
+                ));
+            }
+        }
+    }
+    warnings
+}
+
+/// What may make the figures misleading: a backlog, or runs with different workloads, units, machines or times.
 pub(crate) fn warnings(measurements: &Measurements) -> Vec<String> {
     let [one, others @ ..] = measurements.systems.as_slice() else { return Vec::new() };
-    let mut warnings = [backlog_warnings(measurements), workload_warnings(measurements)].concat();
+    let mut warnings = [backlog_warnings, workload_warnings, unit_warnings].map(|find| find(measurements)).concat();
     // `broker bench` adds whose machine it is.
     let machine = |system: &crate::System| system.machine.replace(" (the client's)", "");
     if others.iter().any(|other| machine(other) != machine(one)) {

@@ -131,3 +131,12 @@ fn only_another_machine_gets_a_warning() {
         assert_eq!(markdown(&measurements).contains("measured on different machines"), is_other, "{machine}");
     }
 }
+
+#[test]
+fn a_figure_in_another_unit_gets_a_warning() {
+    let mut measurements = two(&[1.0], &[2.0]);
+    assert!(!figures::text(&measurements).contains("not compared"));
+    measurements.systems[1].figures[0].unit = "GB/s".into();
+    let text = figures::text(&measurements);
+    assert!(text.contains("\"rate\" is not compared: Trial has it in MB/s, and Apache Kafka in GB/s."), "{text}");
+}

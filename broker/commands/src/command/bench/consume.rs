@@ -105,6 +105,10 @@ impl Load for Reading {
                 );
             }
         }
+        if counted.records == 0 {
+            let topic = &self.topic;
+            eprintln!("warning: topic {topic} has no records to read; write some with `broker bench produce {topic}`");
+        }
         Ok(counted)
     }
 }
