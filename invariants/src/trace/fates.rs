@@ -247,8 +247,9 @@ impl Fates {
                     excuse: one.excuse,
                 })
             }));
-            let destroyed = state.destroyed.iter().map(numbers).collect();
-            notes.extend(state.destroyed_at.map(|at| Note::Destroyed { key: key.clone(), offsets: destroyed, at }));
+            let offsets: Vec<_> = destroyed(world, id, state).map(|offsets| numbers(&offsets)).collect();
+            let at = state.destroyed_at.filter(|_| !offsets.is_empty());
+            notes.extend(at.map(|at| Note::Destroyed { key: key.clone(), offsets, at }));
             if world.is_internal(id) {
                 continue;
             }
@@ -431,6 +432,13 @@ fn is_deposed<T>(leaders: &BTreeMap<LeaderEpoch, T>, partition: PartitionId, nod
 fn is_committed(world: &World, partition: PartitionId, batch: &Batch) -> bool {
     let committed = world.partition(partition).and_then(|state| state.canonical.holding(batch.base));
     committed.is_some_and(|committed| committed.agrees_with(batch))
+}
+
+/// Includes the batches that were committed but never acknowledged, because a consumer may have read them.
+fn destroyed(world: &World, id: PartitionId, state: &Partition) -> impl Iterator<Item = Range<Offset>> {
+    let committed = state.destroyed_unacknowledged.iter().filter(move |batch| is_committed(world, id, batch));
+    let unacknowledged = committed.map(|batch| batch.base..batch.end).filter(|one| !state.vouched.overlaps(one));
+    state.destroyed.iter().cloned().chain(unacknowledged)
 }
 
 fn may_refuse_records(setting: &str, value: &str) -> bool {

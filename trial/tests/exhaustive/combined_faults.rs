@@ -173,3 +173,14 @@ fn destroyed_records_are_not_missed_by_compaction_share_groups_or_pipelines() {
         assert_passes(&text, seeds);
     }
 }
+
+#[test]
+fn a_consumer_may_skip_a_destroyed_record_that_was_read_but_never_acknowledged() {
+    let text = "topics = [{ name = 'orders', replicas = 1, min_insync_replicas = 1, \
+        config = { 'segment.bytes' = 1048576 } }]
+        producers = [{ topic = 'orders', rate = '20/s', for = '20s' }]
+        consumers = [{ topics = ['orders'] }]
+        faults = [{ every = '4s', for = '1s', damaged_file = { of = 'leader of orders/0', file = 'orders-0/*.log', \
+        damage = 'shorten', stop = 'crash', atlas = 'off' } }]";
+    assert_passes(text, 1..=5);
+}

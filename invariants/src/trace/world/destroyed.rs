@@ -28,6 +28,7 @@ impl World {
                     && !state.destroyed_unacknowledged.contains(batch)
                 {
                     state.destroyed_unacknowledged.push(*batch);
+                    state.destroyed_at.get_or_insert(self.now);
                 }
             }
             for batch in state.canonical.overlapping(start, state.high_watermark) {

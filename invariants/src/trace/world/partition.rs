@@ -54,11 +54,12 @@ pub(crate) struct Partition {
     pub(super) compacted: BTreeSet<u32>,
     /// Offsets that compaction removed from some replica.
     pub(crate) gone: RangeSet<Offset>,
-    /// Offsets of acknowledged records of which a fault has left no copy, and when that first happened.
+    /// Offsets of acknowledged records of which a fault has left no copy.
     pub(crate) destroyed: RangeSet<Offset>,
-    pub(crate) destroyed_at: Option<Time>,
     /// The same for batches that were not acknowledged by then. Acknowledging one afterwards is never excused.
     pub(crate) destroyed_unacknowledged: Vec<Batch>,
+    /// When the first of either kind was destroyed.
+    pub(crate) destroyed_at: Option<Time>,
 }
 
 /// What a leader that may lack committed records changes in the log.
