@@ -44,6 +44,17 @@ impl Counted {
         self.plot_at_least(time);
     }
 
+    /// The last response came `late`, beyond the lowest latency. Without this, a stall from the warm-up until after the
+    /// round would look like the full rate, because all responses arrive together.
+    pub(super) fn account_for_lateness(&mut self, scheduled: Duration, late: Duration) {
+        let share = self.records as f64 / (self.warmup + self.records) as f64;
+        self.time = self.time.max(scheduled + late.mul_f64(share));
+        // Only whole seconds are plotted, and the last one may have most of the records.
+        if Duration::from_secs(1) < late {
+            self.plot_at_least(Duration::from_secs(self.plotted_time.as_secs() + 1));
+        }
+    }
+
     fn plot_at_least(&mut self, time: Duration) {
         self.plotted_time = self.plotted_time.max(time);
         self.bytes_by_second.resize(self.plotted_time.as_secs() as usize + 1, 0);
@@ -129,5 +140,14 @@ mod tests {
         counted.last_at_least(Duration::from_secs(4));
         assert_eq!(counted.throughput_over_time(), [(1.0, 0.0), (2.0, 0.0), (3.0, 3.0), (4.0, 1.0)]);
         assert_eq!(counted.megabytes_per_second(), 1.0);
+    }
+
+    #[test]
+    fn a_stall_from_the_warm_up_until_after_the_round_lowers_the_throughput() {
+        let mut counted = Counted { warmup: 5, warmup_overrun: Duration::from_millis(9_500), ..Counted::default() };
+        counted.add(Duration::ZERO, 5, 5_000_000);
+        counted.account_for_lateness(Duration::from_secs(5), Duration::from_secs(6));
+        assert_eq!(counted.achieved_percent(1), Some(62.5));
+        assert_eq!(counted.throughput_over_time().last(), Some(&(10.0, 5.0)));
     }
 }

@@ -279,6 +279,7 @@ impl Writing {
         let waiting_max = WAITING_BYTES_MAX.div_ceil(self.size as usize + RECORD_OVERHEAD);
         let (all, mut sent, mut counted_since) = (warmup.saturating_add(records), 0, began);
         let (mut waiting, mut counted) = (FuturesUnordered::new(), Counted::default());
+        let (mut last_response, mut latency_min) = (began, Duration::MAX);
         // At full speed the warm-up is drained first, or measured records would be sent before their time is counted.
         let may_send = |sent: u64, waiting: usize| {
             sent < all && if rate.is_none() && sent == warmup { waiting == 0 } else { waiting < waiting_max }
@@ -298,6 +299,7 @@ impl Writing {
             while let Some((number, due, result)) = next {
                 acknowledged(result)?;
                 let now = host.now();
+                (last_response, latency_min) = (now, latency_min.min(now.since(due)));
                 // Throughput goes by the order of arrival, so that a backlog of the warm-up does not lower it.
                 if counted.warmup < warmup {
                     (counted.warmup, counted_since) = (counted.warmup + 1, now);
@@ -316,7 +318,11 @@ impl Writing {
             host::yield_now().await;
         }
         // The last record has its interval too, or the result would exceed the offered load.
-        counted.last_at_least(schedule.due(records).since(began));
+        let scheduled = schedule.due(records).since(began);
+        counted.last_at_least(scheduled);
+        if rate.is_some() {
+            counted.account_for_lateness(scheduled, last_response.since(schedule.due(all)).saturating_sub(latency_min));
+        }
         Ok(counted)
     }
 
