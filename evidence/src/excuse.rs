@@ -70,11 +70,11 @@ excuses! {
         DamagedLog = "damaged-log",
             covers: "one replica, until it is reset or repaired; a damaged checkpoint, a moved copy of a damaged \
                      snapshot or index, and fatal errors of its clients, from then on";
-        /// `damaged_file` has destroyed the last copy of acknowledged records.
+        /// `damaged_file` has destroyed the last copy of acknowledged or committed records.
         DestroyedRecords = "destroyed-records",
             covers: "the offsets of the batches that no disk has intact right after the fault, \
-                     and of the transactions that were open there; their leader epochs, and the sequence that \
-                     their producer is expected to send";
+                     and of the transactions that were open there; their leader epochs, the sequence that \
+                     their producer is expected to send, and the copy that its retry writes";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault",
             covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or \

@@ -211,6 +211,13 @@ impl<'a> Ledger<'a> {
         offsets.iter().any(|range| range.contains(&offset)).then_some(at)
     }
 
+    /// When a fault destroyed all copies of a record but the last. A broker must then take its retry for a new record.
+    pub(crate) fn earlier_copies_destroyed_at(&self, key: u32, offsets: &[i64]) -> Option<Time> {
+        let last = offsets.iter().max()?;
+        let earlier = offsets.iter().filter(|offset| *offset < last);
+        earlier.map(|offset| self.destroyed_at(key, *offset)).reduce(Option::and)?
+    }
+
     /// Whether the final read got this record. None if there was none after its acknowledgement.
     pub(crate) fn is_in_final_read(&self, row: &Row, sent: Sent) -> Option<bool> {
         let (began, read) = self.final_read.as_ref()?;

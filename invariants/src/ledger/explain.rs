@@ -73,12 +73,16 @@ impl<'a> Ledger<'a> {
             Anomaly::Duplicate | Anomaly::AcknowledgedElsewhere => {
                 let (row, sent) = sends.next()?;
                 let has_retried = offsets.len() <= 1 + self.retries_in_doubt(sent.record);
+                let destroyed = || {
+                    let at = self.earlier_copies_destroyed_at(key, offsets).filter(|_| anomaly == Anomaly::Duplicate);
+                    Some((Excuse::DestroyedRecords, at?))
+                };
                 match self.client(row) {
                     client if client.is_declared && !has_retried => None,
                     client if client.is_declared && !client.terms.idempotent => {
                         Some((Excuse::Retry, period(row).start))
                     }
-                    _ => replaced().or_else(|| {
+                    _ => replaced().or_else(destroyed).or_else(|| {
                         let (sending, mut all) = (period(row), self.log_of(sent.record).idle.iter());
                         let idle = all.find(|idle| sending.start <= idle.start && idle.end <= sending.end)?;
                         Some((Excuse::ExpiredProducer, idle.end))

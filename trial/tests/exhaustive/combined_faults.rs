@@ -184,3 +184,18 @@ fn a_consumer_may_skip_a_destroyed_record_that_was_read_but_never_acknowledged()
         damage = 'shorten', stop = 'crash', atlas = 'off' } }]";
     assert_passes(text, 1..=5);
 }
+
+#[test]
+fn the_retry_of_a_destroyed_record_is_no_duplicate() {
+    for consumers in ["", "consumers = [{ topics = ['orders'] }]"] {
+        let text = format!(
+            "cluster = {{ brokers = 1, duration = '10s' }}
+            topics = [{{ name = 'orders', replicas = 1, min_insync_replicas = 1 }}]
+            producers = [{{ topic = 'orders', idempotent = true, rate = '1/s' }}]
+            {consumers}
+            faults = [{{ at = '3s', for = '6s', frozen_disk = {{ of = 'broker 1' }} }}, {{ at = '7s', for = '10ms', \
+            damaged_file = {{ of = 'broker 1', file = 'orders-0/*.log', damage = 'empty', atlas = 'off' }} }}]"
+        );
+        assert_passes(&text, 1..=5);
+    }
+}
