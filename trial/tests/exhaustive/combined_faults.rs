@@ -199,3 +199,17 @@ fn the_retry_of_a_destroyed_record_is_no_duplicate() {
         assert_passes(&text, 1..=5);
     }
 }
+
+#[test]
+fn a_lost_record_of_a_committed_transaction_counts_as_lost() {
+    let single = "replicas = 1, min_insync_replicas = 1";
+    let text = format!(
+        "topics = [{{ name = 'orders', {single} }}, {{ name = 'results', {single} }}]
+        producers = [{{ topic = 'orders', rate = '20/s', for = '10s' }}]
+        pipelines = [{{ name = 'p', from = 'orders', to = 'results' }}]
+        faults = [{}]
+        expect.reach = ['acked record lost']",
+        damaged_leader("5s", "results", "remove", "off")
+    );
+    assert_passes(&text, 1..=2);
+}

@@ -152,9 +152,10 @@ fn rows_of<'a>(history: &'a Table, processes: &BTreeSet<u64>) -> impl Iterator<I
     history.rows().iter().filter(move |row| numbers.contains(&row.process))
 }
 
-/// The records that were acknowledged with an offset, and that offset.
+/// The records that were acknowledged with an offset or committed in a transaction, and their offsets.
 fn acked(history: &Table) -> impl Iterator<Item = (u32, i64)> {
-    let answered = history.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
+    let is_write = |row: &&Row| matches!(row.kind, Kind::Send | Kind::Txn);
+    let answered = history.rows().iter().filter(is_write).filter(|row| row.outcome == Outcome::Ok);
     let sent = answered.flat_map(|row| history.sends(row));
     sent.filter_map(|sent| Some((sent.record, sent.offset()?)))
 }
