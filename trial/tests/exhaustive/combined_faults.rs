@@ -213,3 +213,19 @@ fn a_lost_record_of_a_committed_transaction_counts_as_lost() {
     );
     assert_passes(&text, 1..=2);
 }
+
+#[test]
+fn a_restart_after_a_damaged_file_spares_nothing() {
+    let text = format!(
+        "title = 'A test'
+        teaches = 'Nothing.'
+        cluster.brokers = 1
+        topics = [{{ name = 'orders', replicas = 1, min_insync_replicas = 1, config = {{ 'segment.bytes' = 4096 }} }}]
+        producers = [{{ topic = 'orders', rate = '30/s', for = '15s' }}]
+        faults = [{}, {{ at = '9s', for = '1s', power_loss = 'broker 1' }}]",
+        damaged_leader("5s", "orders", "shorten", "off")
+    );
+    let finished = Runner::new(&Spec::parse("test.toml", &text).unwrap()).run(1);
+    let has = |excuse| finished.branch.excuses.iter().any(|one| one.excuse == excuse);
+    assert_eq!([Excuse::DestroyedRecords, Excuse::LastCopySpared].map(has), [true, false]);
+}

@@ -74,7 +74,10 @@ pub(super) fn may_start(member: usize, nodes: &Nodes, view: &ClusterView) -> Dec
     if !nodes.is_protected(member) {
         return Decision::MayStart;
     }
-    decision(member, |log| is_hurt(member, log, nodes, view), nodes, view).counted(member, nodes)
+    let decision = decision(member, |log| is_hurt(member, log, nodes, view), nodes, view);
+    // What `damaged_file` did cannot be undone, so nothing is spared if that is all.
+    let can_undo = || nodes.log_dirs(member).iter().any(|directory| nodes.node(member).disk().is_hurt(directory));
+    if decision == Decision::MustBeRepaired && !can_undo() { decision } else { decision.counted(member, nodes) }
 }
 
 /// Is anything wrong with a member's log? Its bytes, or what the node told of it: a log that was shortened for the sake
