@@ -79,3 +79,8 @@ fn the_last_intact_copy_is_not_wiped_outside_the_in_sync_set() {
 fn a_late_marker_of_transaction_version_1_is_excused_on_request() {
     assert_passes(include_str!("found/late-marker-of-version-1.toml"));
 }
+
+#[test]
+fn a_restored_controller_with_a_slow_clock_reuses_no_producer_id() {
+    assert_passes(include_str!("found/restore-with-a-slow-clock.toml"));
+}

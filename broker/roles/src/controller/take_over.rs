@@ -15,6 +15,10 @@ const HISTORY_KEY: &str = "metadata.history.id";
 /// A restore raises every leader epoch by at least this: far more than a partition's elections between two backups.
 pub const RESTORE_EPOCH_STEP: i32 = 10_000;
 
+/// Without a usable clock, a restore skips between one and two times this many producer ids. The clock takes
+/// almost nine years to skip as many.
+const RESTORE_PRODUCER_ID_STEP: i64 = 1 << 48;
+
 /// What a node knows when it becomes the active controller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TakeOver {
@@ -43,9 +47,9 @@ impl Controller {
             }
         }
         let reuses_ids = planted.has(Bug::RestoreReusesProducerIds) || planted.has(Bug::SnapshotForgetsProducerIds);
-        if self.image.next_producer_id < request.producer_id_min && !reuses_ids {
+        if let Some(next) = self.producer_id_after_take_over(chance, request).filter(|_| !reuses_ids) {
             let (broker, broker_epoch) = (BrokerId(-1), BrokerEpoch(-1));
-            draft.push(Record::ProducerIds(ProducerIds { broker, broker_epoch, next: request.producer_id_min }));
+            draft.push(Record::ProducerIds(ProducerIds { broker, broker_epoch, next }));
         }
         if let Some(epoch_min) = request.leader_epoch_min {
             model::reached!("a controller took over restored metadata");
@@ -60,5 +64,17 @@ impl Controller {
             draft.fence_all(&unfenced.map(|(&broker, _)| broker).collect::<Vec<_>>());
         }
         Decision { records: draft.records, reply: Reply::TookOver }
+    }
+
+    /// Where producer ids continue, unless that is where the metadata ends.
+    fn producer_id_after_take_over(&self, chance: u64, request: TakeOver) -> Option<ProducerId> {
+        let next = self.image.next_producer_id;
+        if next < request.producer_id_min {
+            return Some(request.producer_id_min);
+        }
+        // The minimum comes from a clock, which is slow now or was fast before, so it says nothing about the ids that
+        // the backup lacks. The step is random so that restoring one backup twice gives different ids.
+        let step = RESTORE_PRODUCER_ID_STEP + (chance % RESTORE_PRODUCER_ID_STEP.unsigned_abs()).cast_signed();
+        request.leader_epoch_min.map(|_| ProducerId(next.0.saturating_add(step)))
     }
 }

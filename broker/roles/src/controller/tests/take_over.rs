@@ -1,6 +1,6 @@
 //! The first decision of an active controller.
 
-use model::{LeaderEpoch, ProducerId};
+use model::{LeaderEpoch, ProducerId, Time};
 
 use super::cluster::{Cluster, ids};
 use crate::controller::*;
@@ -24,6 +24,19 @@ fn producer_ids_jump_forward_and_never_back() {
             .unwrap();
         assert_eq!(cluster.controller.image().next_producer_id, ProducerId(next));
     }
+}
+
+#[test]
+fn after_a_restore_producer_ids_jump_even_if_the_clock_is_slow() {
+    let mut cluster = Cluster::of(1);
+    cluster.ask(Command::TakeOver(TakeOver { producer_id_min: ProducerId(5_000), leader_epoch_min: None })).unwrap();
+    let restored =
+        Command::TakeOver(TakeOver { producer_id_min: ProducerId(4_000), leader_epoch_min: Some(LeaderEpoch(0)) });
+    let next = [1, 77_000].map(|chance| {
+        let records = cluster.controller.decide(Time::ZERO, chance, &restored).unwrap().records;
+        records.iter().find_map(|record| if let Record::ProducerIds(ids) = record { Some(ids.next.0) } else { None })
+    });
+    assert_eq!(next, [Some(5_001 + (1 << 48)), Some(82_000 + (1 << 48))]);
 }
 
 #[test]
