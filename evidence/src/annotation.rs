@@ -48,6 +48,8 @@ pub enum Annotation {
     /// An event of a member of this consumer group.
     #[doc(hidden)]
     Member { group: String, event: crate::member::MemberEvent },
+    /// The administrator has stopped moving the replicas of this topic to another log directory.
+    LogDirMoveEnded { topic: String },
 }
 
 /// What a fault does to one node.
@@ -125,6 +127,7 @@ impl fmt::Display for Annotation {
             Annotation::Audit(audit) => audit.fmt(f),
             Annotation::ShutdownRequested => f.write_str("the operator stops it"),
             Annotation::Member { group, event } => f.write_str(&event.sentence(group)),
+            Annotation::LogDirMoveEnded { topic } => write!(f, "the move of {topic} to another log directory ends"),
             Annotation::Responds => f.write_str("responds to requests"),
             Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
             Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),

@@ -332,6 +332,16 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_undamaged() {
     snapshot_flawed_after_damage("data2/orders-0/02.snapshot.9.tmp").keeps();
     snapshot_flawed_after_damage("data2/orders-0/04.snapshot.9.tmp").breaks(INVARIANT);
     snapshot_flawed_after_damage("data/orders-0/02.snapshot.9.tmp").breaks(INVARIANT);
+    // Even if a second move has put the copy where the original was.
+    let snapshot_flawed_after_move = |topic: &str| {
+        let file = String::from("data/orders-0/02.snapshot");
+        let hurt = What::DiskHurt { harm: Harm::Rotted, file: file.clone(), position: 0, length: 1 };
+        let moved = evidence::Annotation::LogDirMoveEnded { topic: topic.into() };
+        let repaired = ground().stores(1, 0, &[10, 11]).what(1, hurt).what(9, moved.into()).what(1, What::DiskMended);
+        repaired.what(1, What::LogFlawed { file, position: 0, reason: "invalid checksum".into(), producer: None })
+    };
+    snapshot_flawed_after_move("orders").keeps();
+    snapshot_flawed_after_move("payments").breaks(INVARIANT);
     ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(INVARIANT);
     ground().says(1, Event::StorageFailed { partition: P }).recovers(1, 4).flawed(1).breaks(INVARIANT);
     // A producer that was silent for long is in no snapshot, and in the batches still.

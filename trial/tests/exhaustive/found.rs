@@ -84,3 +84,8 @@ fn a_late_marker_of_transaction_version_1_is_excused_on_request() {
 fn a_restored_controller_with_a_slow_clock_reuses_no_producer_id() {
     assert_passes(include_str!("found/restore-with-a-slow-clock.toml"));
 }
+
+#[test]
+fn a_damaged_snapshot_may_return_with_its_log_from_another_directory() {
+    assert_passes(include_str!("found/damaged-snapshot-moves-back.toml"));
+}

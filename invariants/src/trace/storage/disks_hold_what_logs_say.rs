@@ -9,12 +9,13 @@
 //!
 //! Not checked for a log that a fault has damaged, that has failed, or that was not opened since a power loss. A
 //! producer's snapshot entry is not checked after the producer has expired, or after any damage to the log, even if
-//! repaired: producer state is read from batch headers without verifying checksums. Nor is the copy, in another log
-//! directory, of a damaged snapshot or index: a move does not verify those, and a repair does not reach the copy.
+//! repaired: producer state is read from batch headers without verifying checksums. Nor is the copy that a move to
+//! another log directory has made of a damaged snapshot or index: a move does not verify those, and a repair does not
+//! reach the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, Excuse, What};
+use evidence::{Annotation, Entry, Excuse, What};
 use model::{Event, Offset, PartitionId, ProducerId};
 
 use crate::Clue;
@@ -29,7 +30,8 @@ pub(crate) struct DisksHoldWhatLogsSay {
     /// A broker ignores a damaged checkpoint, so it may outlast a reset of its log, until the next one is due.
     damaged_checkpoints: BTreeSet<(NodeId, String)>,
     /// The log directory in which a fault damaged a producer snapshot or an index, by its path below that directory.
-    damaged_in: BTreeMap<(NodeId, String), String>,
+    /// `None` after a move of the topic: a later move may have put the copy where the original was.
+    damaged_in: BTreeMap<(NodeId, String), Option<String>>,
     forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
     /// Nodes whose batch bounds may differ from those reported: a power loss can undo a compaction, a crash hide one.
     with_other_boundaries: BTreeSet<NodeId>,
@@ -61,7 +63,7 @@ impl DisksHoldWhatLogsSay {
 
     fn is_copy_of_damaged_file(&self, file: &str, node: NodeId) -> bool {
         let Some((log_directory, path)) = file.split_once('/') else { return false };
-        self.damaged_in.get(&(node, path.into())).is_some_and(|damaged| damaged != log_directory)
+        self.damaged_in.get(&(node, path.into())).is_some_and(|damaged| damaged.as_deref() != Some(log_directory))
     }
 
     /// The traced batch at this offset, if the stored one differs from it.
@@ -136,7 +138,13 @@ impl Invariant for DisksHoldWhatLogsSay {
                 self.damaged_checkpoints.extend(renamed("-checkpoint").map(|file| (node, file)));
                 let copied = renamed(".snapshot").or_else(|| renamed(".index"));
                 if let Some((log_directory, path)) = copied.as_ref().and_then(|file| file.split_once('/')) {
-                    self.damaged_in.insert((node, path.into()), log_directory.into());
+                    self.damaged_in.insert((node, path.into()), Some(log_directory.into()));
+                }
+            }
+            What::Note { .. } if let Some(Annotation::LogDirMoveEnded { topic }) = &before.annotation => {
+                let is_moved = |path: &str| path.rsplit_once('-').is_some_and(|(name, _)| name == topic);
+                for (_, log_directory) in self.damaged_in.iter_mut().filter(|((_, path), _)| is_moved(path)) {
+                    *log_directory = None;
                 }
             }
             What::LogFlawed { file, position, reason, producer } => {

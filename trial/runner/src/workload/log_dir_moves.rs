@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Admin, ClientError, TopicPartition};
-use evidence::What;
+use evidence::{Annotation, What};
 use host::Host;
 use model::{Endpoint, Time};
 use protocol::ErrorCode;
@@ -52,6 +52,7 @@ pub(crate) fn start(world: &World, scenario: &Spec, zero: Time, bootstrap: &[End
                 notes.note(What::Note { text: format!("requested: {}", mover.planned) });
                 mover.run(&host, &admin, &last_error).await;
                 notes.note(What::Note { text: format!("completed: {}", mover.planned) });
+                notes.note(Annotation::LogDirMoveEnded { topic: mover.planned.topic.clone() }.into());
                 changes.end(&last_error);
             }
         });
