@@ -41,6 +41,16 @@ pub(crate) struct Ledger<'a> {
     final_read: Option<(u64, Vec<bool>)>,
     /// A record of the workload was acknowledged.
     has_workload: bool,
+    pub(crate) rereads: Vec<Reread>,
+}
+
+/// Offsets that a group has read again after its committed offset expired.
+pub(crate) struct Reread {
+    pub(crate) group: u32,
+    pub(crate) key: u32,
+    pub(crate) offsets: Range<i64>,
+    pub(crate) began: Time,
+    pub(crate) allowance: Allowance,
 }
 
 #[derive(Clone, Copy)]
@@ -89,6 +99,7 @@ impl<'a> Ledger<'a> {
             partitions: BTreeMap::new(),
             final_read: None,
             has_workload: false,
+            rereads: Vec::new(),
         };
         let mut written = table.rows().iter().filter(|row| row.outcome == Outcome::Ok && !table.sends(row).is_empty());
         ledger.has_workload =

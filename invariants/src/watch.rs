@@ -413,15 +413,12 @@ impl Watch {
         clues: &mut Clues,
         excused: &mut Vec<Excused>,
     ) -> Vec<Verdict> {
-        let minutes =
-            self.world.orders.configured("offsets.retention.minutes").and_then(|minutes| minutes.parse().ok());
-        let retention = minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60));
         let damage = self.damage_of_only_offsets_log();
         self.judge(table, |case| {
             let resumed = members_go_on::judge(
                 &case,
                 remade,
-                retention,
+                self.offsets_retention(),
                 &self.world.faults.wrong_clocks(),
                 damage.as_ref(),
                 clues,
@@ -431,6 +428,12 @@ impl Watch {
             excused.extend(case.excused.values().cloned());
             [resumed].into_iter().chain(case.into_report().verdicts).collect()
         })
+    }
+
+    fn offsets_retention(&self) -> Duration {
+        let minutes =
+            self.world.orders.configured("offsets.retention.minutes").and_then(|minutes| minutes.parse().ok());
+        minutes.map_or(Duration::MAX, |minutes: u32| minutes * Duration::from_secs(60))
     }
 
     /// If all committed offsets are in one log, and a fault has damaged it: its coordinator skips the damaged batches.
@@ -530,7 +533,10 @@ impl Watch {
             let partition = PartitionId { topic: *topics.get(topic)?, index: index? };
             whereabouts(&self.world, partition, Offset(offset))
         };
-        then(judge(Case::new(table, &whereabouts)))
+        let mut case = Case::new(table, &whereabouts);
+        case.ledger.rereads =
+            members_go_on::rereads(&case, self.offsets_retention(), &self.world.faults.wrong_clocks());
+        then(judge(case))
     }
 
     fn verdict<P: Invariant + ?Sized>(

@@ -19,6 +19,7 @@ use evidence::{Excuse, Excused, Key, Outcome};
 use model::Time;
 
 use super::case::Case;
+use crate::ledger::Reread;
 use crate::watch::describe_excuses;
 use crate::{Clue, Clues, Verdict};
 
@@ -69,6 +70,46 @@ impl Activity {
         self.gaps.extend(self.last.filter(|last| retention <= Time(now).since(Time(*last))).map(|last| last..now));
         self.last = self.last.max(Some(now));
     }
+
+    /// Why and when the group may have lost an offset to `offsets.retention.minutes`, between its commit and a lookup.
+    fn expiry(
+        &self,
+        during: &Range<Time>,
+        retention: Duration,
+        wrong_clocks: &[Range<Time>],
+    ) -> Option<(Excuse, Range<Time>)> {
+        let mut gaps = self.gaps.iter().map(|gap| Time(gap.start)..Time(gap.end));
+        if let Some(gap) = gaps.find(|gap| retention <= gap.end.since(during.start) && gap.end <= during.end) {
+            return Some((Excuse::ExpiredOffsets, gap));
+        }
+        let has_expired = |wrong: &&Range<Time>| {
+            let since = wrong.start.max(during.start);
+            during.start <= wrong.end && self.restarts.iter().any(|at| (since..=during.end).contains(at))
+        };
+        let wrong = wrong_clocks.iter().find(has_expired).filter(|_| retention < Duration::MAX)?;
+        Some((Excuse::WrongClock, wrong.start..during.end))
+    }
+}
+
+/// The offsets that members read again because their group's committed offset had expired.
+pub(crate) fn rereads(case: &Case<'_>, retention: Duration, wrong_clocks: &[Range<Time>]) -> Vec<Reread> {
+    if retention == Duration::MAX {
+        return Vec::new();
+    }
+    let (commits, (beginnings, groups)) = (commits(case), beginnings(case, retention));
+    let reread = |&Beginning { group, key, offset, from, to, .. }: &Beginning| {
+        let commits = commits.get(&(group, key))?;
+        let last = last_completed(commits, from).filter(|last| offset < last.offset)?;
+        let (excuse, expired) = groups[&group].expiry(&(Time(last.from)..Time(to)), retention, wrong_clocks)?;
+        let end = commits.iter().filter(|commit| commit.from <= to).map(|commit| commit.offset).max()?;
+        Some(Reread { group, key, offsets: offset..end, began: Time(to), allowance: (excuse, expired.start) })
+    };
+    beginnings.iter().filter_map(reread).collect()
+}
+
+/// The last commit that had certainly completed at this time.
+fn last_completed(commits: &[Commit], time: u64) -> Option<&Commit> {
+    commits.iter().filter(|commit| commit.to < time).max_by_key(|commit| commit.from)
 }
 
 pub(crate) fn judge(
@@ -85,8 +126,7 @@ pub(crate) fn judge(
     for beginning in beginnings {
         let Some(commits) = commits.get(&(beginning.group, beginning.key)) else { continue };
         let topic = case.key(beginning.key).rsplit_once('/').map_or("", |(topic, _)| topic);
-        // The last commit that had certainly completed.
-        let last = commits.iter().filter(|commit| commit.to < beginning.from).max_by_key(|commit| commit.from);
+        let last = last_completed(commits, beginning.from);
         let Some(last) =
             last.filter(|_| !remade.contains(topic) && !case.ledger.unobserved_terms(beginning.key, None).may_vanish())
         else {
@@ -126,26 +166,8 @@ pub(crate) fn judge(
                 allowed.push(Excused::new(excuse, None, Some(key.into()), at, during.end));
                 continue;
             }
-            let mut gaps = groups[&beginning.group].gaps.iter();
-            if let Some(gap) =
-                gaps.find(|gap| retention <= Time(gap.end).since(Time(last.from)) && gap.end <= beginning.to)
-            {
-                allowed.push(Excused::new(
-                    Excuse::ExpiredOffsets,
-                    None,
-                    Some(key.into()),
-                    Time(gap.start),
-                    Time(gap.end),
-                ));
-                continue;
-            }
-            let has_expired = |wrong: &&Range<Time>| {
-                let since = wrong.start.max(during.start);
-                during.start <= wrong.end
-                    && groups[&beginning.group].restarts.iter().any(|at| (since..=during.end).contains(at))
-            };
-            if let Some(wrong) = wrong_clocks.iter().find(has_expired).filter(|_| retention < Duration::MAX) {
-                allowed.push(Excused::new(Excuse::WrongClock, None, Some(key.into()), wrong.start, during.end));
+            if let Some((excuse, during)) = groups[&beginning.group].expiry(&during, retention, wrong_clocks) {
+                allowed.push(Excused::new(excuse, None, Some(key.into()), during.start, during.end));
                 continue;
             }
             let may_be_lost = |damage: &&Excused| (last.from..=beginning.to).contains(&damage.from.0);

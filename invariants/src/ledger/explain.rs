@@ -7,6 +7,7 @@
 //! | it is overtaken | its loss or its retry |
 //! | a consumer skips or repeats | an election that replaced those offsets, or a reset from an out-of-range position |
 //! | a group's offsets go back | a loss in its partition of `__consumer_offsets` |
+//! | an input has two results | that, a loss of inputs or of a transaction, or the expiry of the group's offset |
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -130,7 +131,13 @@ impl<'a> Ledger<'a> {
                 sends.find_map(|(row, sent)| self.lost_transaction(row, sent)).filter(|(_, at)| *at <= during.end)
             }
             Anomaly::ResultTwice | Anomaly::ResultMissing => {
+                let expired = self.rereads.iter().filter(|_| anomaly == Anomaly::ResultTwice).find(|one| {
+                    (Some(one.group), one.key) == (group, key)
+                        && offsets.iter().all(|input| one.offsets.contains(input))
+                        && (during.start..=during.end).contains(&one.began)
+                });
                 let group = group.and_then(|group| self.lost_offsets(self.table.groups.get(group), &during));
+                let group = group.or(expired.map(|one| one.allowance));
                 let of_inputs = || {
                     self.replaced(key, during.end, |one| {
                         !one.offsets.is_empty() && offsets.iter().any(|input| *input < one.offsets.end)

@@ -343,6 +343,23 @@ fn a_clock_that_jumps_may_expire_the_offsets_of_an_empty_group() {
 }
 
 #[test]
+fn a_pipeline_repeats_its_results_after_its_offsets_have_expired() {
+    let clock = "{ at = '19s', clock = { of = 'all nodes', offset = '+100s' }, for = '2s' }";
+    for (seconds, clock, excuse) in [(90, "", Excuse::ExpiredOffsets), (20, clock, Excuse::WrongClock)] {
+        let finished = passes(&format!(
+            "cluster.config = {{ 'offsets.retention.minutes' = 1, 'offsets.retention.check.interval.ms' = 500 }}
+            topics = [{{ name = 'orders' }}, {{ name = 'results' }}]
+            producers = [{{ topic = 'orders', rate = '2/s', for = '{}s' }}]
+            pipelines = [{{ name = 'copier', from = 'orders', to = 'results' }}]
+            faults = [{{ at = '5s', pause = 'pipeline 1', for = '{seconds}s' }}, {clock}]",
+            seconds + 10
+        ));
+        assert_eq!(outcome(&finished, "each input has one result"), Outcome::Allowed);
+        assert!(has_used(&finished, excuse));
+    }
+}
+
+#[test]
 fn the_results_that_a_pipeline_makes_of_probes_are_not_counted() {
     let text = "topics = [{ name = 'orders' }, { name = 'invoices' }]
         producers = [{ topic = 'orders', for = '2s' }]
