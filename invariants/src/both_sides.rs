@@ -3,9 +3,8 @@
 //! Violated if (a) a client reads a record before any leader has committed it (Redpanda 14794: visible beyond the
 //! majority); (b) a client receives an offset that no broker acknowledged. The reverse is legal: responses get lost.
 
-use std::collections::BTreeMap;
-
 use evidence::{Action, Excused, History, Key, MicroOperation, Operation};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId, Time, TopicId};
 use serde::Serialize;
 
@@ -62,7 +61,7 @@ pub fn compare(verdicts: &[Verdict]) -> Comparison {
 pub(crate) fn judge(
     history: &History,
     world: &World,
-    topics: &BTreeMap<String, TopicId>,
+    topics: &SortedMap<String, TopicId>,
     clues: &mut Clues,
     all_excused: &mut Vec<Excused>,
 ) -> Vec<Verdict> {

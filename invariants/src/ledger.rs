@@ -20,6 +20,7 @@ use evidence::history::{Row, Sent};
 use evidence::internal::{Discarded, Note, Replaced};
 use evidence::{Acks, Excuse, Outcome, Process, Table};
 use model::Time;
+use model::sorted::SortedMap;
 
 pub(crate) use self::explain::{Allowance, Subject, partition_of_id};
 pub(crate) use self::figures::workload_records;
@@ -76,7 +77,7 @@ struct Log<'a> {
     starts: &'a [(Time, i64)],
     destroyed: Option<(&'a [Range<i64>], Time)>,
     /// By the base offset of each copy of a batch: its length, and the base offsets of all.
-    copies: BTreeMap<i64, (i64, &'a [i64])>,
+    copies: SortedMap<i64, (i64, &'a [i64])>,
     idle: Vec<&'a Range<Time>>,
     replaced: Vec<&'a Replaced>,
     deposed: Vec<(&'a Range<i64>, Time)>,
@@ -85,7 +86,7 @@ struct Log<'a> {
     /// A client, when it sent the batches, and the election that lost them.
     dropped: Vec<(&'a str, &'a [Time], Option<Allowance>)>,
     /// By value: the error before each retry, and whether that attempt may have written the record.
-    retries: BTreeMap<String, Vec<(&'a str, bool)>>,
+    retries: SortedMap<String, Vec<(&'a str, bool)>>,
 }
 
 impl<'a> Ledger<'a> {
@@ -255,7 +256,7 @@ impl<'a> Ledger<'a> {
         let sends = self.table.rows().iter().flat_map(|row| self.table.sends(row).iter().map(move |sent| (row, *sent)));
         let kept = sends
             .filter(|(row, sent)| !self.log_of(sent.record).copies.is_empty() && self.discarded(row, *sent).is_none());
-        let acknowledged: BTreeMap<(u32, i64), u32> = kept
+        let acknowledged: SortedMap<(u32, i64), u32> = kept
             .filter_map(|(_, sent)| Some(((self.table.records.key(sent.record), sent.offset()?), sent.record)))
             .collect();
         let mut copies = Vec::new();
@@ -306,7 +307,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         resets_to_latest: false,
         disturbed: &[],
     };
-    let (mut names, mut clients) = (BTreeMap::<&Process, &str>::new(), BTreeMap::new());
+    let (mut names, mut clients) = (SortedMap::<&Process, &str>::new(), SortedMap::new());
     for note in &table.notes {
         let (Note::Process { client: name, .. }
         | Note::Producer { client: name, .. }

@@ -1,13 +1,13 @@
 //! Runs all invariants: on the trace during a run, and on the history after it.
 
 use std::collections::{BTreeMap, BTreeSet};
-
 use std::time::Duration;
 
 use evidence::internal::Note;
 use evidence::{
     Acks, Annotation, Claims, Entry, Excuse, Excused, History, HistoryError, Key, NodeName, OperatorStep, Table, What,
 };
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, Offset, PartitionId, Time, TopicId};
 
 use crate::both_sides;
@@ -45,9 +45,9 @@ pub struct Watch {
     convergence: Watched<ConvergesAfterHealing>,
     calm: Calm,
     fates: Fates,
-    topics: BTreeMap<String, TopicId>,
+    topics: SortedMap<String, TopicId>,
     /// Names of topics that were recreated or deleted.
-    remade: BTreeSet<String>,
+    remade: SortedSet<String>,
 
     /// When the operator made the mistake that is not corrected yet.
     mistake_at: Option<Time>,
@@ -55,7 +55,7 @@ pub struct Watch {
     /// What the simulator has avoided or repaired.
     avoided: Vec<Excused>,
     /// Nodes that currently run outside the cluster: their events are ignored.
-    outsiders: BTreeSet<NodeId>,
+    outsiders: SortedSet<NodeId>,
     /// The watch of a cluster that crashed at the moment of the last backup. A restore continues from it.
     backup: Option<Box<Watch>>,
     /// The invariants that are left out because the cluster is real. Empty for a simulated one.
@@ -135,13 +135,13 @@ impl Watch {
             calm: Calm::default(),
             fates: Fates::default(),
             needs_all_clients: Vec::new(),
-            topics: BTreeMap::new(),
-            remade: BTreeSet::new(),
+            topics: SortedMap::new(),
+            remade: SortedSet::new(),
 
             mistake_at: None,
             excused_stops: Vec::new(),
             avoided: Vec::new(),
-            outsiders: BTreeSet::new(),
+            outsiders: SortedSet::new(),
             backup: None,
             unreadable: None,
             not_checked: Vec::new(),
@@ -397,7 +397,7 @@ impl Watch {
     #[doc(hidden)]
     pub fn judge_start(&self, history: &History, table: &Table) -> Vec<Verdict> {
         let (clues, excused) = (&mut Clues::new(), &mut Vec::new());
-        let mut verdicts = self.judge_records(history, table, &BTreeSet::new(), clues, excused);
+        let mut verdicts = self.judge_records(history, table, &SortedSet::new(), clues, excused);
         verdicts.push(consumers_keep_up::judge(&self.calm, table, self.client_waits(), excused));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), clues, excused));
@@ -409,7 +409,7 @@ impl Watch {
         &self,
         history: &History,
         table: &Table,
-        remade: &BTreeSet<String>,
+        remade: &SortedSet<String>,
         clues: &mut Clues,
         excused: &mut Vec<Excused>,
     ) -> Vec<Verdict> {
@@ -509,7 +509,7 @@ impl Watch {
         if self.is_real() || table.notes.iter().any(|note| matches!(note, Note::Traced { .. })) {
             return Ok(table);
         }
-        let names: BTreeMap<TopicId, String> = self.topics(&table).into_iter().map(|(name, id)| (id, name)).collect();
+        let names: SortedMap<TopicId, String> = self.topics(&table).into_iter().map(|(name, id)| (id, name)).collect();
         let keys = self.world.partitions().filter_map(|id| match names.get(&id.topic) {
             Some(name) => Some((id, format!("{name}/{}", id.index))),
             None => self.world.is_internal(id).then(|| (id, self.world.words(id))),
@@ -564,13 +564,13 @@ impl Watch {
     }
 
     /// Topic ids by name. If the history and the trace each have only one topic, they are matched.
-    fn topics(&self, history: &Table) -> BTreeMap<String, TopicId> {
+    fn topics(&self, history: &Table) -> SortedMap<String, TopicId> {
         let mut topics = self.topics.clone();
         let sent = history.rows().iter().flat_map(|row| history.sends(row));
-        let keys: BTreeSet<u32> = sent.map(|sent| history.records.key(sent.record)).collect();
+        let keys: SortedSet<u32> = sent.map(|sent| history.records.key(sent.record)).collect();
         let keys: Vec<Key> = keys.into_iter().map(|key| history.keys.key(key)).collect();
-        let names: BTreeSet<&str> = keys.iter().map(|key| key.parts().0).collect();
-        let ids: BTreeSet<TopicId> = self
+        let names: SortedSet<&str> = keys.iter().map(|key| key.parts().0).collect();
+        let ids: SortedSet<TopicId> = self
             .world
             .partitions()
             .map(|partition| partition.topic)
@@ -585,7 +585,7 @@ impl Watch {
 
 /// The detail of an `allowed` verdict. It names every kind of excuse.
 pub(crate) fn describe_excuses(excused: &[Excused]) -> Option<String> {
-    let mut named = BTreeSet::new();
+    let mut named = SortedSet::new();
     let listed =
         excused.iter().enumerate().filter(|(place, one)| named.insert(one.excuse) || *place < EXCUSES_LISTED_MAX);
     let mut parts: Vec<String> = listed.map(|(_, one)| one.to_string()).collect();

@@ -3,13 +3,14 @@
 //! What clients suffered comes from the history, why it happened from the trace. That the claims allow a loss does not
 //! make it less worth knowing: it is told all the same, with what allows it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 use evidence::{Annotation, Entry, Harm, History, Key, OperatorStep, Table, What};
 use invariants::internal::{Figures, waits};
 use invariants::{Impact, Outcome, impact};
 use model::remote::RemoteEvent;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 use serde::Serialize;
 
@@ -172,11 +173,11 @@ type End = (u64, String);
 
 /// The records that each new leader lacks and an earlier one had acknowledged.
 pub(crate) fn losses(entries: &[Entry]) -> Vec<Loss> {
-    let mut leaders: BTreeMap<PartitionId, &str> = BTreeMap::new();
-    let mut acknowledged: BTreeMap<PartitionId, Offset> = BTreeMap::new();
+    let mut leaders: SortedMap<PartitionId, &str> = SortedMap::new();
+    let mut acknowledged: SortedMap<PartitionId, Offset> = SortedMap::new();
     let mut losses: Vec<Loss> = Vec::new();
     // Partitions whose logs have not changed since their last loss: a handover to a longer log still undoes it.
-    let mut unchanged: BTreeSet<PartitionId> = BTreeSet::new();
+    let mut unchanged: SortedSet<PartitionId> = SortedSet::new();
     for entry in entries {
         let What::Witnessed(event) = &entry.what else { continue };
         match event {
@@ -248,7 +249,7 @@ impl Lost {
     fn finding(alike: &[Lost]) -> Finding {
         let Lost { was_acknowledged, allowed_by, cause, .. } = &alike[0];
         let amount = alike.iter().map(|lost| lost.amount).sum();
-        let keys = Vec::from_iter(alike.iter().map(|lost| lost.key.clone()).collect::<BTreeSet<_>>());
+        let keys = Vec::from_iter(alike.iter().map(|lost| lost.key.clone()).collect::<SortedSet<_>>());
         let (records, were, them) = if amount == 1 { ("record", "was", "it") } else { ("records", "were", "them") };
         let how = cause.as_ref().map_or(String::new(), |cause| format!(" when {}", cause.how.replace("THEM", them)));
         let which = if *was_acknowledged { "acknowledged" } else { "unacknowledged" };
@@ -280,7 +281,7 @@ fn duplicates(figures: &Figures) -> impl Iterator<Item = Finding> {
 impl Analysis<'_> {
     fn lost(&self, figures: &Figures, impact: &Impact) -> Vec<Lost> {
         let mut lost = self.unaccounted_losses(figures, impact);
-        let reported: BTreeSet<String> = lost.iter().map(|lost| lost.key.clone()).collect();
+        let reported: SortedSet<String> = lost.iter().map(|lost| lost.key.clone()).collect();
         lost.extend(figures.lost.iter().filter(|loss| !reported.contains(&*loss.key.0)).map(|loss| {
             Lost {
                 key: loss.key.to_string(),
@@ -296,8 +297,8 @@ impl Analysis<'_> {
         lost
     }
 
-    pub(crate) fn lost_by_topic(&self, figures: &Figures, table: &Table) -> BTreeMap<String, u64> {
-        let mut topics = BTreeMap::new();
+    pub(crate) fn lost_by_topic(&self, figures: &Figures, table: &Table) -> SortedMap<String, u64> {
+        let mut topics = SortedMap::new();
         for Lost { key, amount, .. } in self.lost(figures, &impact(table)) {
             *topics.entry(Key(key.into()).parts().0.to_owned()).or_default() += amount;
         }
@@ -371,8 +372,8 @@ impl Analysis<'_> {
         }
         let keys: Vec<String> = figures.expired.keys().map(ToString::to_string).collect();
         let first = |(key, offsets): (&Key, &Vec<i64>)| Some((self.partition(key)?, *offsets.iter().min()?));
-        let first: BTreeMap<PartitionId, i64> = figures.expired.iter().filter_map(first).collect();
-        let mut tiered = BTreeSet::new();
+        let first: SortedMap<PartitionId, i64> = figures.expired.iter().filter_map(first).collect();
+        let mut tiered = SortedSet::new();
         let moved = self.run.entries.iter().find_map(|entry| {
             let (partition, to, reason) = match (&entry.what, entry.what.remote_event()) {
                 // Local retention deletes only what is in the object store too.
@@ -410,7 +411,7 @@ impl Analysis<'_> {
     }
 
     /// The longest wait of all partitions.
-    pub(crate) fn outages(&self, table: &Table) -> BTreeMap<Key, Outage> {
+    pub(crate) fn outages(&self, table: &Table) -> SortedMap<Key, Outage> {
         let leaderless = leaderless(self.run);
         let outages = waits(table).into_iter().filter_map(|(key, waits)| {
             let periods = self.partition(&key).and_then(|partition| leaderless.get(&partition));

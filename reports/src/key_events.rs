@@ -5,11 +5,11 @@
 //! nearest to the run's first finding. Fifty faults therefore cannot crowd out the leader change that one of them
 //! caused.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, OperatorStep, What};
 use invariants::internal::{Figures, Wait};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
 use crate::describe::describe;
@@ -85,7 +85,7 @@ fn select(events: Vec<KeyEvent>, focus: Time, limit: usize) -> (Vec<KeyEvent>, u
     let left_out = events.len().saturating_sub(limit);
     let mut events: Vec<(usize, KeyEvent)> = events.into_iter().enumerate().collect();
     events.sort_by_key(|(_, event)| event.time.0.abs_diff(focus.0));
-    let mut offered: BTreeMap<Kind, usize> = BTreeMap::new();
+    let mut offered: SortedMap<Kind, usize> = SortedMap::new();
     let with_turn = |(order, event): (usize, KeyEvent)| {
         let count = offered.entry(event.kind).or_default();
         // Faults are the causes, so they offer two events per turn.
@@ -112,15 +112,15 @@ struct Collector<'a> {
     names: &'a Names,
     events: Vec<KeyEvent>,
     /// The position in `events` of each fault that has not ended.
-    faults: BTreeMap<u32, usize>,
-    partitions: BTreeMap<PartitionId, PartitionState<'a>>,
+    faults: SortedMap<u32, usize>,
+    partitions: SortedMap<PartitionId, PartitionState<'a>>,
     controller: Option<&'a str>,
-    started: BTreeSet<&'a str>,
+    started: SortedSet<&'a str>,
 }
 
 impl<'a> Collector<'a> {
     fn new(names: &'a Names) -> Collector<'a> {
-        let (faults, partitions, started) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let (faults, partitions, started) = (SortedMap::new(), SortedMap::new(), SortedSet::new());
         Collector { names, events: Vec::new(), faults, partitions, controller: None, started }
     }
 

@@ -1,8 +1,9 @@
 //! Names for people: nodes in their order, partitions by their topic's name.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use evidence::{Entry, What};
+use model::sorted::SortedSet;
 use model::{BrokerId, Event, PartitionId, TopicId};
 
 /// What nodes and topics are called.
@@ -17,7 +18,7 @@ impl Names {
     /// The names of the nodes and topics that a trace speaks of. Topics that are gone have a name only there.
     pub fn of(entries: &[Entry], mut topics: BTreeMap<TopicId, String>) -> Names {
         // A node that starts replays the creation of deleted topics, so only the first event of each counts.
-        let mut created = BTreeSet::new();
+        let mut created = SortedSet::new();
         for entry in entries {
             if let What::Witnessed(Event::TopicMade { topic, name }) = &entry.what
                 && created.insert(*topic)

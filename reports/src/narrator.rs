@@ -1,8 +1,7 @@
 //! Describes the entries of a trace in order. A partition change matters only at the first node that applies it.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, PartitionEpoch, PartitionId};
 
 use crate::describe::{Description, Importance, describe};
@@ -11,7 +10,7 @@ use crate::names::Names;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Narrator {
     /// The newest epoch of each partition that any node has applied.
-    learned: BTreeMap<PartitionId, PartitionEpoch>,
+    learned: SortedMap<PartitionId, PartitionEpoch>,
 }
 
 impl Narrator {

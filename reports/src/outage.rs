@@ -3,12 +3,13 @@
 //! An outage begins with a producer's attempt. It goes on while a producer or the probe tries in vain, or the trace
 //! shows no live leader. If that evidence ends before the next acknowledgement, the length is a lower bound.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 use evidence::{Annotation, What};
 use invariants::internal::{PAUSE, Waits};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId, Time};
 
 use crate::names::Names;
@@ -49,11 +50,11 @@ impl Outage {
 }
 
 /// The periods in which each partition had no leader, or one that was down. A real node is down until it responds.
-pub(crate) fn leaderless(run: &Run) -> BTreeMap<PartitionId, Vec<Range<Time>>> {
+pub(crate) fn leaderless(run: &Run) -> SortedMap<PartitionId, Vec<Range<Time>>> {
     let names = Names::of(&run.entries, BTreeMap::new());
     let end = run.entries.last().map_or(Time::ZERO, |entry| entry.time);
-    let (mut down, mut leaders) = (BTreeSet::<&str>::new(), BTreeMap::new());
-    let mut periods = BTreeMap::<PartitionId, Vec<Range<Time>>>::new();
+    let (mut down, mut leaders) = (SortedSet::<&str>::new(), SortedMap::new());
+    let mut periods = SortedMap::<PartitionId, Vec<Range<Time>>>::new();
     for entry in &run.entries {
         let node = &*entry.node.0;
         let mut changed = None;

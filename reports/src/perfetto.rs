@@ -1,10 +1,9 @@
 //! A run in Chrome's Trace Event Format (JSON object form), for Perfetto (ui.perfetto.dev) and Chrome: a track per
 //! node, with events as marks, and downtime, pauses and faults as bars. Times are simulated microseconds.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
 use model::Time;
+use model::sorted::SortedMap;
 use serde_json::{Value, json};
 
 use crate::describe::describe;
@@ -74,7 +73,7 @@ type Bar = (usize, String);
 /// What goes on, since when.
 #[derive(Default)]
 struct Bars {
-    open: BTreeMap<Bar, (Time, String)>,
+    open: SortedMap<Bar, (Time, String)>,
 }
 
 impl Bars {

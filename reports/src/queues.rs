@@ -1,9 +1,9 @@
 //! Share groups in reports: their events in words, and the state of each record over time.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{AcknowledgeType, DeliveryState, Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareStep, Time};
 use serde::Serialize;
 
@@ -39,7 +39,7 @@ pub(crate) fn deliveries(entries: &[Entry]) -> impl Iterator<Item = (Time, u64)>
 
 /// The number of records that a share group has delivered with a delivery count above one.
 pub fn redelivered(entries: &[Entry]) -> u64 {
-    let mut records = BTreeSet::new();
+    let mut records = SortedSet::new();
     for (_, partition, event) in events(entries) {
         if let ShareStep::Acquired { offsets, delivery_count: 2.., .. } = &event.step {
             records.extend((offsets.start.0..offsets.end.0).map(|offset| (partition, &event.group, offset)));
@@ -50,7 +50,7 @@ pub fn redelivered(entries: &[Entry]) -> u64 {
 
 /// Each share-partition as its newest leader has it.
 pub(crate) fn queues(entries: &[Entry], names: &Names, omitted: &mut Vec<String>) -> Vec<Queue> {
-    let (mut queues, mut total) = (BTreeMap::new(), 0);
+    let (mut queues, mut total) = (SortedMap::new(), 0);
     for (entry, partition, event) in events(entries) {
         let name = || format!("{} in {}", event.group, names.partition(partition));
         let new = || ((0, LeaderEpoch::NONE), Queue { name: name(), changes: Vec::new() });

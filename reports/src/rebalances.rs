@@ -9,6 +9,7 @@ use std::time::Duration;
 use evidence::internal::MemberEvent;
 use evidence::{Annotation, Entry, What};
 use model::Time;
+use model::sorted::SortedMap;
 
 #[derive(Debug)]
 pub(crate) struct Rebalance {
@@ -16,7 +17,7 @@ pub(crate) struct Rebalance {
     pub(crate) from: Time,
     pub(crate) to: Time,
     /// By what they did: the members that caused it.
-    causes: BTreeMap<&'static str, Vec<String>>,
+    causes: SortedMap<&'static str, Vec<String>>,
     first_assigned: Time,
     /// Only the first members of the group have caused it.
     is_start: bool,
@@ -76,8 +77,8 @@ struct Member {
 #[derive(Default)]
 pub(crate) struct Group<'a> {
     all: Vec<Rebalance>,
-    by_generation: BTreeMap<i32, usize>,
-    members: BTreeMap<&'a str, Member>,
+    by_generation: SortedMap<i32, usize>,
+    members: SortedMap<&'a str, Member>,
     causes: Vec<Cause<'a>>,
     /// When the first fault began after its first member had started.
     disturbed: Option<Time>,
@@ -235,6 +236,7 @@ impl<'a> Group<'a> {
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     #[test]

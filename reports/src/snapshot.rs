@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use evidence::{Entry, NodeName, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, ProducerId, StateFields};
 use serde::Serialize;
 
@@ -45,13 +46,13 @@ pub(crate) enum Life {
 /// The nodes and replicas after the entries so far.
 #[derive(Default)]
 pub(crate) struct Cluster {
-    faults: BTreeMap<u32, String>,
+    faults: SortedMap<u32, String>,
     /// Each node's last change, such as `down since event 12`.
-    processes: BTreeMap<NodeName, (Life, String)>,
-    is_fenced: BTreeMap<BrokerId, bool>,
+    processes: SortedMap<NodeName, (Life, String)>,
+    is_fenced: SortedMap<BrokerId, bool>,
     /// By the newest metadata that any node has applied.
-    partitions: BTreeMap<PartitionId, Partition>,
-    replicas: BTreeMap<(PartitionId, NodeName), Replica>,
+    partitions: SortedMap<PartitionId, Partition>,
+    replicas: SortedMap<(PartitionId, NodeName), Replica>,
 }
 
 #[derive(Default)]
@@ -78,8 +79,8 @@ pub(crate) struct Memory {
     /// Its epoch and its leader; no leader if it leads itself.
     pub(crate) role: Option<(LeaderEpoch, Option<BrokerId>)>,
     pub(crate) high_watermark: Option<Offset>,
-    followers: BTreeMap<BrokerId, Offset>,
-    open_transactions: BTreeMap<ProducerId, Offset>,
+    followers: SortedMap<BrokerId, Offset>,
+    open_transactions: SortedMap<ProducerId, Offset>,
 }
 
 impl Snapshot {
@@ -197,7 +198,7 @@ impl Cluster {
 
     /// A subject appears twice if a deposed coordinator still serves it.
     fn coordinated(&self, coordinators: &CoordinatorStates, names: &Names) -> Vec<Subject> {
-        let mut subjects: BTreeMap<(&str, &NodeName), Vec<(String, String)>> = BTreeMap::new();
+        let mut subjects: SortedMap<(&str, &NodeName), Vec<(String, String)>> = SortedMap::new();
         for ((node, partition), state) in coordinators {
             let memory = self.replicas.get(&(*partition, node.clone())).and_then(|replica| replica.memory.as_ref());
             let Some((epoch, None)) = memory.and_then(|memory| memory.role) else { continue };

@@ -1,8 +1,7 @@
 //! The faults and deletions of a run that did not happen, or only in part. A pass says nothing about them.
 
-use std::collections::BTreeSet;
-
 use evidence::{Annotation, Entry, Excuse, What};
+use model::sorted::SortedSet;
 
 use crate::Run;
 
@@ -11,7 +10,7 @@ const NO_NODE: &str = ": no node";
 
 /// A label and a sentence for each.
 pub(crate) fn rows(run: &Run) -> Vec<(&'static str, String)> {
-    let mut sentences: BTreeSet<String> = run.entries.iter().filter_map(sentence).collect();
+    let mut sentences: SortedSet<String> = run.entries.iter().filter_map(sentence).collect();
     if !run.entries.is_empty() && run.verdicts.iter().all(|verdict| verdict.at.is_none()) {
         sentences.extend(match &never_begun(run)[..] {
             [] => None,

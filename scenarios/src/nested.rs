@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use model::sorted::SortedMap;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -38,8 +39,8 @@ pub(crate) const OF_BASE: &[Nest] = &[("cluster", "Cluster", &["like"]), ("topic
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Nested {
     pub(crate) cluster: ClusterKeys,
-    pub(crate) topics: BTreeMap<usize, TopicKeys>,
-    pub(crate) clients: BTreeMap<(&'static str, usize), ClientKeys>,
+    pub(crate) topics: SortedMap<usize, TopicKeys>,
+    pub(crate) clients: SortedMap<(&'static str, usize), ClientKeys>,
     pub(crate) expect: ExpectKeys,
 }
 

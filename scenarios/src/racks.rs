@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use model::sorted::SortedSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -70,7 +71,7 @@ pub(crate) fn check(scenario: &Spec) -> Checked {
         }
         latency(here, range)?;
     }
-    let mut pairs = BTreeSet::new();
+    let mut pairs = SortedSet::new();
     for (place, link) in keys.rack_links.iter().enumerate() {
         let here = |key: &str| path!["cluster", "rack_links", place, key];
         link.between.iter().try_for_each(|rack| known_rack(scenario, here("between"), rack))?;
@@ -102,7 +103,7 @@ fn latency(path: Vec<Step>, range: Range) -> Checked {
 }
 
 pub(crate) fn known_rack(scenario: &Spec, path: Vec<Step>, rack: &str) -> Checked {
-    let racks: BTreeSet<&str> = scenario.cluster.racks.iter().map(String::as_str).collect();
+    let racks: SortedSet<&str> = scenario.cluster.racks.iter().map(String::as_str).collect();
     if racks.contains(rack) {
         return Ok(());
     }

@@ -11,7 +11,6 @@
 //! cancelled) stay in our `Book`, and the housekeeper passes them to madsim when they come near.
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -22,6 +21,7 @@ use std::time::{Duration, Instant};
 use madsim::runtime::NodeHandle;
 use madsim::time::TimeHandle;
 use model::Time;
+use model::sorted::SortedMap;
 
 use crate::confined::Confined;
 
@@ -70,7 +70,7 @@ type Written = (u64, usize);
 #[derive(Default)]
 struct Book {
     /// Deadlines and their timers, unordered within a page.
-    pages: BTreeMap<u64, Vec<(Time, Written)>>,
+    pages: SortedMap<u64, Vec<(Time, Written)>>,
     /// Kept for reuse.
     empty_pages: Vec<Vec<(Time, Written)>>,
     wakers: Vec<Option<Waits>>,

@@ -38,7 +38,6 @@ mod space;
 mod trouble;
 mod view;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
@@ -49,6 +48,7 @@ use crate::confined::Confined;
 use futures_util::future::{Either, select};
 use host::Space;
 use model::Time;
+use model::sorted::SortedMap;
 
 use crate::digest::{Kind, NodeIndex, fingerprint};
 use crate::hooks::{DurabilityEvent, Hooks, Step, StepResult};
@@ -128,7 +128,7 @@ struct State {
     awaiting: Vec<Waker>,
     sync_delay: SyncDelay,
     /// When each device will have written what it has queued.
-    busy_until: BTreeMap<String, Time>,
+    busy_until: SortedMap<String, Time>,
     trouble: Trouble,
     frozen: frozen::Frozen,
     /// The device lies about what it wrote to these files.
@@ -196,7 +196,7 @@ impl DiskState {
             clean_at: None,
             awaiting: Vec::new(),
             sync_delay: SyncDelay::default(),
-            busy_until: BTreeMap::new(),
+            busy_until: SortedMap::new(),
             trouble: Trouble::default(),
             frozen: frozen::Frozen::default(),
             lying: None,

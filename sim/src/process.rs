@@ -1,6 +1,5 @@
 //! The `Host` of a simulated process.
 
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::future::Future;
 use std::io;
@@ -12,6 +11,7 @@ use evidence::audit::Audit;
 use evidence::{Annotation, NodeName, What};
 use host::ObjectStore;
 use model::remote::{RemoteEvent, StoreSettings};
+use model::sorted::SortedSet;
 use model::{Endpoint, Event, PartitionId, Planted, ProducerId, StateFields, Time, Timestamp};
 
 use crate::digest::{Kind, NodeIndex};
@@ -42,7 +42,7 @@ pub(crate) struct Process {
     pub(crate) wall_clock: Arc<Confined<WallClock>>,
     pub(crate) entropy: Confined<Stream>,
     /// The keys and requests whose last response from a coordinator was an error.
-    pub(crate) refused: Confined<BTreeSet<(String, &'static str)>>,
+    pub(crate) refused: Confined<SortedSet<(String, &'static str)>>,
     /// Set if the process runs the user's code.
     pub(crate) guest: OnceLock<Arc<Environment>>,
 }

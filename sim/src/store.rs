@@ -6,7 +6,6 @@
 
 mod mistakes;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
@@ -16,6 +15,7 @@ use bytes::Bytes;
 use evidence::{Annotation, NodeName};
 use host::{ObjectStore, StoreRequest};
 use model::remote::RemoteEvent;
+use model::sorted::SortedMap;
 
 use self::mistakes::{Mistakes, Objects};
 use crate::confined::Confined;
@@ -73,7 +73,7 @@ struct Fate {
 impl StoreState {
     pub(crate) fn new(stream: Stream) -> Confined<StoreState> {
         Confined::new(StoreState {
-            objects: BTreeMap::new(),
+            objects: SortedMap::new(),
             mistakes: Mistakes::default(),
             troubles: Vec::new(),
             stream,
@@ -138,7 +138,7 @@ impl SimStore {
     /// `change` runs on a task of the world, which outlives the process.
     fn change(
         &self,
-        change: impl FnOnce(&mut BTreeMap<String, Bytes>) -> Vec<RemoteEvent> + Send + 'static,
+        change: impl FnOnce(&mut SortedMap<String, Bytes>) -> Vec<RemoteEvent> + Send + 'static,
     ) -> StoreRequest<'_, ()> {
         let fate = self.core.store.lock().fate(true);
         if fate.has_effect {

@@ -1,11 +1,12 @@
 //! A client's cached cluster metadata (brokers, topics, leaders), and how it is refreshed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::select_ok;
 use host::Host;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Endpoint, LeaderEpoch, Time, TopicId};
 use parking_lot::Mutex;
 use protocol::messages::{
@@ -56,10 +57,10 @@ struct View {
     brokers: BTreeMap<BrokerId, Endpoint>,
     controller: Option<BrokerId>,
     /// Addresses that refused what only a broker can do, and that no live broker advertises. They are tried last.
-    not_brokers: BTreeSet<Endpoint>,
+    not_brokers: SortedSet<Endpoint>,
     topics: BTreeMap<Arc<str>, TopicInfo>,
     /// The minimum leader epoch per partition, and when that requirement expires.
-    expected: BTreeMap<TopicPartition, (LeaderEpoch, Time)>,
+    expected: SortedMap<TopicPartition, (LeaderEpoch, Time)>,
 }
 
 /// The cluster as one client sees it. Clones share it, and one connection for requests that any broker can serve.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::streams::Task;
 use protocol::ErrorCode;
 use protocol::consumer_protocol::{Partitions, decode_assignment};
@@ -210,7 +211,7 @@ async fn streams_group_once<H: Host>(
         Err(ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. }) => return Ok(None),
         checked => checked?,
     }
-    let mut inputs: BTreeMap<Arc<str>, Vec<Arc<str>>> = BTreeMap::new();
+    let mut inputs: SortedMap<Arc<str>, Vec<Arc<str>>> = SortedMap::new();
     for one in group.topology.and_then(|topology| topology.subtopologies).into_iter().flatten() {
         let repartitioned = one.repartition_source_topics.into_iter().map(|topic| topic.name);
         inputs.insert(one.subtopology_id, repartitioned.chain(one.source_topics).collect());

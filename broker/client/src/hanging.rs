@@ -1,8 +1,7 @@
 //! Hanging transactions: open in a log but unknown to every coordinator, so they never end (KIP-664).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use host::Host;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Endpoint, Offset, ProducerId};
 use protocol::messages::describe_producers_request::TopicRequest;
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -34,7 +33,7 @@ impl<H: Host> Admin<H> {
         if before.is_empty() {
             return Ok(Vec::new());
         }
-        let mut known = BTreeSet::new();
+        let mut known = SortedSet::new();
         for listed in self.transactions().await? {
             let found = self.transaction(&listed.id).await?;
             known.extend(
@@ -42,7 +41,7 @@ impl<H: Host> Admin<H> {
             );
         }
         // Exclude transactions that ended while the coordinators were queried.
-        let after: BTreeSet<HangingTransaction> = self.open_transactions().await?.into_iter().collect();
+        let after: SortedSet<HangingTransaction> = self.open_transactions().await?.into_iter().collect();
         let is_hanging =
             |one: &HangingTransaction| after.contains(one) && !known.contains(&(one.producer, one.partition.clone()));
         Ok(before.into_iter().filter(is_hanging).collect())
@@ -79,7 +78,7 @@ impl<H: Host> Admin<H> {
 
     /// The transactions that are open in the logs of all leaders.
     async fn open_transactions(&self) -> Result<Vec<HangingTransaction>, ClientError> {
-        let mut by_leader: BTreeMap<Endpoint, Vec<TopicPartition>> = BTreeMap::new();
+        let mut by_leader: SortedMap<Endpoint, Vec<TopicPartition>> = SortedMap::new();
         for (topic, info) in self.topics().await? {
             for index in 0..i32::try_from(info.partitions.len()).unwrap_or(i32::MAX) {
                 let partition = TopicPartition::new(&topic, index);

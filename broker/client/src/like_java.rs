@@ -12,13 +12,13 @@
 //! | a silent coordinator | ends the membership | is looked up again |
 //! | a member rejoins | at once | at its next poll, with heartbeats until then |
 
-use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::Host;
 use model::Endpoint;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use protocol::messages::AnyRequest;
 
@@ -30,7 +30,7 @@ const NEXT_BROKER_AFTER: Duration = Duration::from_millis(100);
 
 /// What the parts of one client share in this mode. Java has one connection to a broker where we have several.
 pub(crate) struct LikeJava<H: Host> {
-    idle: Mutex<BTreeMap<Endpoint, Node<H>>>,
+    idle: Mutex<SortedMap<Endpoint, Node<H>>>,
     /// How often a connection to the coordinator has failed. That ends the others too.
     pub(crate) coordinator_failures: AtomicU64,
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use host::Host;
+use model::sorted::SortedMap;
 
 use crate::{Admin, ClientError, Resource, Target};
 
@@ -20,7 +21,7 @@ impl<H: Host> Admin<H> {
     /// # Errors
     /// `Refused` with the reason; others after the operation timeout.
     pub async fn throttle(&self, targets: &[Target], bytes_per_second: u64) -> Result<(), ClientError> {
-        let mut replicas = BTreeMap::<Arc<str>, (Vec<String>, Vec<String>)>::new();
+        let mut replicas = SortedMap::<Arc<str>, (Vec<String>, Vec<String>)>::new();
         for (partition, to) in targets {
             let topic = self.topic(&partition.topic).await?;
             let index = usize::try_from(partition.partition).unwrap_or(usize::MAX);

@@ -21,6 +21,8 @@ mod quota;
 pub mod remote;
 mod security_change;
 mod share;
+#[doc(hidden)]
+pub mod sorted;
 mod state;
 pub mod streams;
 mod time;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Add, Index, IndexMut};
 
 use model::TopicId;
+use model::sorted::SortedSet;
 
 use crate::group::{Name, Partitions};
 
@@ -121,7 +122,7 @@ pub(crate) fn name_set_bytes(names: &BTreeSet<Name>) -> usize {
 
 pub(crate) fn partitions_bytes(partitions: &Partitions) -> usize {
     let indexes: usize = partitions.values().map(|indexes| tree_bytes::<i32>(indexes.len())).sum();
-    tree_bytes::<(TopicId, BTreeSet<i32>)>(partitions.len()) + indexes
+    tree_bytes::<(TopicId, SortedSet<i32>)>(partitions.len()) + indexes
 }
 
 /// A map keeps its last node when it becomes empty, which can be most of the memory of an abandoned group.

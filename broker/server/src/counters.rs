@@ -1,10 +1,10 @@
 //! The counters and histograms that the other modules update, and `metrics` publishes.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedMap;
 use prometheus_client::metrics::histogram::Histogram;
 use protocol::APIS;
 
@@ -30,7 +30,7 @@ impl Count {
 #[derive(Debug)]
 pub(crate) struct Counters {
     /// The time from receiving a request to sending its response, by API key. It includes a fetch's wait for records.
-    pub(crate) requests: BTreeMap<i16, Histogram>,
+    pub(crate) requests: SortedMap<i16, Histogram>,
     /// How long syncs of partitions' logs took.
     pub(crate) flushes: Histogram,
     /// Connections that were turned away or closed because there were too many.

@@ -3,13 +3,14 @@
 //! Usage drains at the quota's rate. A client may be ahead by a burst; beyond that it is throttled until the excess has
 //! drained. As in Kafka, usage is forgotten after `quota.window.num` windows, except that of the controller.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
 
 use config::security::SecurityConfig;
 use host::Host;
+use model::sorted::SortedMap;
 use model::{QuotaEntity, QuotaKey, Rate, Time};
 use parking_lot::Mutex;
 
@@ -107,7 +108,7 @@ impl Usage {
     }
 }
 
-type Buckets = BTreeMap<(QuotaKey, QuotaEntity), Usage>;
+type Buckets = SortedMap<(QuotaKey, QuotaEntity), Usage>;
 
 #[derive(Default)]
 pub(crate) struct Quotas {

@@ -4,14 +4,14 @@
 //! the way, so that a bad read does not become part of the copy. A segment that was truncated or compacted meanwhile is
 //! copied again. The small state files are written last, from memory.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use model::sorted::Entry;
 use std::io;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use host::{Disk, File};
 use model::Offset;
+use model::sorted::{SortedMap, SortedSet};
 
 use crate::journal::Marker;
 use crate::recovery::segment_path;
@@ -30,10 +30,10 @@ pub struct LogCopy<D: Disk> {
     disk: D,
     directory: String,
     /// How much of each segment it has, by base offset.
-    segments: BTreeMap<Offset, Extent>,
-    unsynced: BTreeMap<String, D::File>,
+    segments: SortedMap<Offset, Extent>,
+    unsynced: SortedMap<String, D::File>,
     /// The segment files that the log will use.
-    opened: BTreeMap<Offset, D::File>,
+    opened: SortedMap<Offset, D::File>,
     /// The log's number of truncations when the state files were written.
     sealed_at: Option<u64>,
 }
@@ -93,7 +93,7 @@ fn failed(path: &str) -> impl Fn(io::Error) -> CopyError {
 impl<D: Disk> Log<D> {
     /// Plans to copy about `bytes_max` of what `copy` lacks, oldest first.
     pub fn plan_copy(&self, copy: &LogCopy<D>, bytes_max: u64) -> CopyStep<D> {
-        let mut obsolete: BTreeSet<Offset> = copy.segments.keys().copied().collect();
+        let mut obsolete: SortedSet<Offset> = copy.segments.keys().copied().collect();
         let (mut segments, mut bytes_left, mut are_all_planned) = (Vec::new(), 0, true);
         for segment in &self.segments {
             let is_prefix =
@@ -194,9 +194,9 @@ impl<D: Disk> LogCopy<D> {
         LogCopy {
             disk: disk.clone(),
             directory: directory.into(),
-            segments: BTreeMap::new(),
-            unsynced: BTreeMap::new(),
-            opened: BTreeMap::new(),
+            segments: SortedMap::new(),
+            unsynced: SortedMap::new(),
+            opened: SortedMap::new(),
             sealed_at: None,
         }
     }

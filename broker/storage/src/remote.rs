@@ -8,12 +8,12 @@
 //! covers offsets and leader epochs. It names the partition and the offsets too, so an object in the wrong place counts
 //! as damaged.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::{BufMut, Bytes};
 use minicbor::{Decode, Encode};
 use model::remote::{REMOTE_EPOCHS_MAX, RemoteSegment, UploadId};
+use model::sorted::SortedMap;
 use model::{
     BatchHeader, Ended, EpochStart, Epochs, LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp, TopicId, batches,
 };
@@ -141,7 +141,7 @@ impl Chunk {
 
     /// Its batches, each with whether its transaction was aborted.
     pub fn batches(&self) -> impl Iterator<Item = (BatchHeader, Bytes, bool)> {
-        let aborted: BTreeMap<_, _> =
+        let aborted: SortedMap<_, _> =
             self.aborted.iter().map(|one| ((one.producer.0, one.marker), one.first)).collect();
         self.batches_in(self.offsets.clone()).map(move |(header, bytes)| {
             let (producer, base) = (header.producer_id, header.base_offset);

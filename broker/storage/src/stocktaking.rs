@@ -10,10 +10,10 @@
 //! recovery point, log start, compacted    within what the segments hold
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use host::{Disk, File};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BatchHeader, Epochs, LeaderEpoch, Offset, ProducerId, Producers, Timestamp};
 
 use crate::audit::Waiting;
@@ -88,8 +88,8 @@ struct Taking<'a> {
     stock: Stock,
     /// Where segments begin, in order.
     bases: Vec<Offset>,
-    places: BTreeMap<Offset, Vec<Place>>,
-    snapshots: BTreeMap<Offset, Producers>,
+    places: SortedMap<Offset, Vec<Place>>,
+    snapshots: SortedMap<Offset, Producers>,
     kept_epochs: Option<Epochs>,
     point: Option<RecoveryPoint>,
     compacted: Option<Offset>,
@@ -104,8 +104,8 @@ impl<'a> Taking<'a> {
             directory,
             stock: Stock::default(),
             bases: Vec::new(),
-            places: BTreeMap::new(),
-            snapshots: BTreeMap::new(),
+            places: SortedMap::new(),
+            snapshots: SortedMap::new(),
             kept_epochs: None,
             point: None,
             compacted: None,
@@ -306,11 +306,11 @@ impl<'a> Taking<'a> {
                 self.producers = Some(kept);
                 continue;
             };
-            let of = |producers: &Producers| -> BTreeMap<_, _> {
+            let of = |producers: &Producers| -> SortedMap<_, _> {
                 producers.iter().map(|(id, known)| (id, (known.epoch, known.batches.clone()))).collect()
             };
             let (rebuilt, kept) = (of(rebuilt), of(&kept));
-            let ids: BTreeSet<ProducerId> = rebuilt.keys().chain(kept.keys()).copied().collect();
+            let ids: SortedSet<ProducerId> = rebuilt.keys().chain(kept.keys()).copied().collect();
             for id in ids.into_iter().filter(|id| rebuilt.get(id) != kept.get(id)) {
                 let file = producer_snapshot::path(self.directory, offset);
                 let reason = format!(

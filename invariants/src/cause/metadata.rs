@@ -1,10 +1,10 @@
 //! From wrong metadata to the controller's decision, and from an admin request to where it got stuck.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, NodeName, OperatorStep, What};
 use model::Event::{self, Appended, MetadataApplied, SnapshotTaken};
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, Offset, PartitionId, StateField, Time};
 
 use super::logs::leaders_append;
@@ -97,7 +97,7 @@ impl<'a> Tracer<'a> {
     }
 
     /// The last change of each field of a node's image.
-    fn image(&self, at: &Entry) -> BTreeMap<&'a StateField, &'a StateChange> {
+    fn image(&self, at: &Entry) -> SortedMap<&'a StateField, &'a StateChange> {
         let earlier = self.changes.iter().take_while(|change| change.event < at.index);
         let own = earlier.filter(|change| change.partition == METADATA && change.node == at.node);
         own.map(|change| (&change.field, change)).collect()

@@ -13,6 +13,7 @@ use std::time::Duration;
 use evidence::history::{Kind, Row};
 use evidence::internal::MemberEvent;
 use evidence::{Annotation, Entry, Key, Outcome, Table, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{EntityName, Event, QuotaEntity, QuotaKey, SecurityChange, Time};
 
 use crate::Verdict;
@@ -33,9 +34,9 @@ pub(crate) struct Calm {
     /// Times of events that may disturb a consumer group.
     unrest: Vec<Time>,
     /// How many offsets each key had when the run began. They are not in the history.
-    pub(super) imported: BTreeMap<String, usize>,
+    pub(super) imported: SortedMap<String, usize>,
     /// When each quota that can slow the scenario's consumers was first set, and last removed.
-    pub(super) quotas: BTreeMap<(QuotaEntity, QuotaKey), Range<Time>>,
+    pub(super) quotas: SortedMap<(QuotaEntity, QuotaKey), Range<Time>>,
     end: Time,
     /// The servers are real processes, which are down from their start until they respond.
     pub(crate) is_real: bool,
@@ -142,7 +143,7 @@ impl Calm {
 
     /// The start and end of each calm.
     pub(super) fn windows(&self, end: Time) -> Vec<(Time, Time)> {
-        let (mut faults, mut down) = (BTreeSet::new(), BTreeSet::new());
+        let (mut faults, mut down) = (SortedSet::new(), SortedSet::new());
         let mut windows = Vec::new();
         let mut since = Some(Time::ZERO);
         for (time, change) in &self.changes {
@@ -229,14 +230,14 @@ pub fn waits(history: &Table) -> BTreeMap<Key, Waits> {
 }
 
 /// By key: the longest of [`Waits::of_producers`].
-pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>) -> BTreeMap<u32, (Time, Time)> {
+pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u32, (Time, Time)> {
     let longest = |waits: Waits| {
         waits.of_producers.into_iter().map(|wait| (wait.start, wait.end)).max_by_key(|(from, to)| *to - *from)
     };
     waits_of_producers(history, ledger).into_iter().filter_map(|(key, waits)| Some((key, longest(waits)?))).collect()
 }
 
-fn waits_of_producers(history: &Table, ledger: &Ledger<'_>) -> BTreeMap<u32, Waits> {
+fn waits_of_producers(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u32, Waits> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
     let attempts = attempts(history, ledger, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
     let failing = failing(&attempts, PAUSE);
@@ -271,8 +272,8 @@ fn awaits_response(ledger: &Ledger<'_>, row: &Row) -> bool {
 }
 
 /// By key.
-fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool) -> BTreeMap<u32, Vec<Attempt>> {
-    let mut attempts: BTreeMap<u32, Vec<Attempt>> = BTreeMap::new();
+fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool) -> SortedMap<u32, Vec<Attempt>> {
+    let mut attempts: SortedMap<u32, Vec<Attempt>> = SortedMap::new();
     for row in history.rows().iter().filter(|row| matches!(row.kind, Kind::Send | Kind::Txn) && counts(row)) {
         let Some(asked) = row.asked.time else { continue };
         let answered = row.told.and_then(|completion| completion.time);
@@ -288,9 +289,9 @@ fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool)
 }
 
 /// The periods when attempts on some key failed, in order. A producer that waits for one key does not try the others.
-fn failing(attempts: &BTreeMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Interval> {
+fn failing(attempts: &SortedMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Interval> {
     let failed = attempts.values().flatten().filter(|attempt| !attempt.is_acknowledged);
-    let failed: BTreeSet<(Time, Time)> =
+    let failed: SortedSet<(Time, Time)> =
         failed.filter_map(|attempt| Some((attempt.asked, attempt.answered?))).collect();
     let mut spells: Vec<Interval> = Vec::new();
     for (from, to) in failed {
@@ -309,7 +310,7 @@ fn spells(all: &[Attempt], failing: &[Interval], (from, to): (Time, Time), pause
         begun.last().map_or(time, |spell| spell.to.max(time))
     };
     let mut attempts: Vec<Interval> = Vec::new();
-    let mut acknowledged: BTreeSet<Time> = BTreeSet::new();
+    let mut acknowledged: SortedSet<Time> = SortedSet::new();
     for attempt in all {
         let (asked, answered) = (attempt.asked, attempt.answered.unwrap_or(to));
         if to <= asked || answered < from {

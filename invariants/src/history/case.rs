@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use evidence::history::{Moment, Row, Sent, Table};
 use evidence::{Excuse, Excused, Key};
 use model::Offset;
+use model::sorted::SortedMap;
 
 use serde::Serialize;
 
@@ -63,20 +64,20 @@ pub(crate) struct Case<'a> {
     pub(crate) whereabouts: Whereabouts<'a>,
     pub(crate) ledger: Ledger<'a>,
     /// By invariant, excuse and key.
-    pub(crate) excused: BTreeMap<(&'static str, Excuse, u32), Excused>,
+    pub(crate) excused: SortedMap<(&'static str, Excuse, u32), Excused>,
     /// By invariant: its earliest violation.
-    pub(super) earliest: BTreeMap<&'static str, Sighting>,
+    pub(super) earliest: SortedMap<&'static str, Sighting>,
     /// The acknowledged records that are gone, each with what allows that.
     pub(crate) lost: Vec<(Sent, Option<Allowance>)>,
     /// By key: the offsets of acknowledged records that lie below the log's start, and were never read.
-    pub(crate) expired: BTreeMap<u32, Vec<i64>>,
+    pub(crate) expired: SortedMap<u32, Vec<i64>>,
     /// The same for the records that appear at several offsets.
     pub(crate) duplicated: Vec<(u32, Option<Allowance>)>,
     /// The records that are in the log before one that their producer sent earlier.
     pub(crate) reordered: Vec<u32>,
     findings: Vec<Finding>,
-    counts: BTreeMap<(&'static str, Gravity), u64>,
-    tallies: BTreeMap<&'static str, Tally>,
+    counts: SortedMap<(&'static str, Gravity), u64>,
+    tallies: SortedMap<&'static str, Tally>,
 }
 
 /// Counts of the checks of one invariant.
@@ -86,7 +87,7 @@ struct Tally {
     /// Items that could not be checked. Any of them makes the outcome unknown instead of kept.
     unjudged: u64,
     /// Findings by severity.
-    found: BTreeMap<Gravity, u64>,
+    found: SortedMap<Gravity, u64>,
 }
 
 impl<'a> Case<'a> {
@@ -98,15 +99,15 @@ impl<'a> Case<'a> {
             terms,
             whereabouts,
             ledger,
-            excused: BTreeMap::new(),
-            earliest: BTreeMap::new(),
+            excused: SortedMap::new(),
+            earliest: SortedMap::new(),
             lost: Vec::new(),
-            expired: BTreeMap::new(),
+            expired: SortedMap::new(),
             duplicated: Vec::new(),
             reordered: Vec::new(),
             findings: Vec::new(),
-            counts: BTreeMap::new(),
-            tallies: BTreeMap::new(),
+            counts: SortedMap::new(),
+            tallies: SortedMap::new(),
         }
     }
 

@@ -5,10 +5,9 @@
 //! take effect at any time, a `fail` commit never. An offset without a commit in the history is no violation by itself,
 //! because clients auto-commit. A key missing from a response may not have been requested.
 
-use std::collections::BTreeMap;
-
 use evidence::Outcome;
 use evidence::history::{Detail, Kind};
+use model::sorted::SortedMap;
 
 use super::anomaly::{Anomaly, COMMITS};
 use super::case::Case;
@@ -41,9 +40,9 @@ pub(super) fn judge(case: &mut Case<'_>) {
     }
 }
 
-fn registers(case: &Case<'_>) -> BTreeMap<(u32, u32), Register> {
+fn registers(case: &Case<'_>) -> SortedMap<(u32, u32), Register> {
     let table = case.table;
-    let mut registers: BTreeMap<(u32, u32), Register> = BTreeMap::new();
+    let mut registers: SortedMap<(u32, u32), Register> = SortedMap::new();
     for (operation, row) in (0..).zip(table.rows()) {
         let Some(Detail::Offsets { group, offsets }) = table.detail(row) else { continue };
         let begins = case.when(row.asked);
@@ -70,7 +69,7 @@ fn registers(case: &Case<'_>) -> BTreeMap<(u32, u32), Register> {
 fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
     let Register { mut commits, mut answers } = register;
     // By offset: the start time of each commit, and the latest end time of the commits started by then.
-    let mut by_offset: BTreeMap<i64, Vec<(u64, u64)>> = BTreeMap::new();
+    let mut by_offset: SortedMap<i64, Vec<(u64, u64)>> = SortedMap::new();
     commits.sort_by_key(|commit| commit.begins);
     for commit in &commits {
         let list = by_offset.entry(commit.offset).or_default();

@@ -4,12 +4,12 @@
 //! Only periods without faults, leader changes and admin requests are judged. Partitions with transactions are not, as
 //! an open transaction holds consumers back, nor are records whose ack does not imply a commit.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::history::{Detail, Kind};
 use evidence::{Excuse, Excused, Outcome, Table};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::available_after_healing::Calm;
 use crate::Verdict;
@@ -29,11 +29,11 @@ struct Consumer {
     /// When each of its successful polls began.
     polls: Vec<Time>,
     /// When it was last assigned each key, or last read from it.
-    served: BTreeMap<u32, Time>,
+    served: SortedMap<u32, Time>,
     /// The keys that it has read from.
-    read: BTreeSet<u32>,
+    read: SortedSet<u32>,
     /// Those that it has not read from since they were assigned.
-    new: BTreeSet<u32>,
+    new: SortedSet<u32>,
 }
 
 /// `reconnection` and `fetch` are the waits that the clients' own settings add after a fault, and to each record.
@@ -45,7 +45,7 @@ pub(crate) fn judge(
 ) -> Verdict {
     let ledger = Ledger::new(table);
     let (periods, committed) = (quiet_periods(calm, AFTER_FAULTS + reconnection), commit_times(table, &ledger));
-    let mut consumers: BTreeMap<u32, Consumer> = BTreeMap::new();
+    let mut consumers: SortedMap<u32, Consumer> = SortedMap::new();
     let (mut judged, mut broken) = (0_u64, None);
     let mut throttled: Option<Excused> = None;
     for row in table.answered().iter().map(|&row| table.row(row)).filter(|row| row.outcome == Outcome::Ok) {
@@ -126,7 +126,7 @@ fn quiet_periods(calm: &Calm, after_faults: Duration) -> Vec<(Time, Time)> {
 fn commit_times(table: &Table, ledger: &Ledger<'_>) -> Vec<Option<Time>> {
     let mut times = vec![None; table.records.len()];
     let in_transactions = table.rows().iter().filter(|row| row.kind == Kind::Txn).flat_map(|row| table.sends(row));
-    let transactional: BTreeSet<u32> = in_transactions.map(|sent| table.records.key(sent.record)).collect();
+    let transactional: SortedSet<u32> = in_transactions.map(|sent| table.records.key(sent.record)).collect();
     let acknowledged = table.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
     for row in acknowledged.filter(|row| ledger.client(row).terms.acks_all) {
         for sent in table.sends(row).iter().filter(|sent| !transactional.contains(&table.records.key(sent.record))) {

@@ -10,9 +10,10 @@
 //! to its nodes, and the last node read points to the reader. This keeps all paths between transactions, with edges
 //! linear in the records written. Each strongly connected component (Tarjan) is reported as one short cycle.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use evidence::history::{Kind, NONE};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::anomaly::{Anomaly, CIRCLES};
 use super::case::Case;
@@ -46,7 +47,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
         return;
     }
     case.judged(&CIRCLES, deeds.transactions.len() as u64);
-    let mut known: BTreeSet<Vec<u32>> = BTreeSet::new();
+    let mut known: SortedSet<Vec<u32>> = SortedSet::new();
     let by_reading = deeds.edges(false, true);
     let by_writing = deeds.edges(true, false);
     let by_both = deeds.edges(true, true);
@@ -74,7 +75,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
 impl TransactionAccesses {
     fn of(case: &Case<'_>) -> TransactionAccesses {
         let table = case.table;
-        let contended: BTreeSet<(u32, i64)> =
+        let contended: SortedSet<(u32, i64)> =
             case.logs.contests.iter().map(|&(key, offset, ..)| (key, offset)).collect();
         let mut numbers = vec![NONE; table.rows().len()];
         let mut transactions = Vec::new();
@@ -223,7 +224,7 @@ impl Graph {
 
     /// The shortest path between two nodes of a component.
     fn way(&self, component: &[u32], from: u32, to: u32) -> Option<Vec<u32>> {
-        let mut came: BTreeMap<u32, u32> = BTreeMap::new();
+        let mut came: SortedMap<u32, u32> = SortedMap::new();
         let mut ahead = VecDeque::from([from]);
         while let Some(node) = ahead.pop_front() {
             for &target in self.targets(node).iter().filter(|target| component.binary_search(target).is_ok()) {

@@ -7,10 +7,9 @@
 //! key from an `assign` invoked after the deletion's response. Group members never count: after an `info`, a member
 //! resubscribes as a new process but keeps what it had fetched.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, Row};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::anomaly::{Anomaly, DELETED};
 use super::case::Case;
@@ -26,7 +25,7 @@ struct Deletion {
 }
 
 /// By key, in response order: the furthest deletion so far.
-struct Deletions(BTreeMap<u32, Vec<Deletion>>);
+struct Deletions(SortedMap<u32, Vec<Deletion>>);
 
 /// A process's state for one key.
 #[derive(Clone, Copy, Default)]
@@ -54,7 +53,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
             }
         }
     }
-    let mut readers: BTreeMap<(u32, u32), Reader> = BTreeMap::new();
+    let mut readers: SortedMap<(u32, u32), Reader> = SortedMap::new();
     for &operation in table.answered() {
         let row = table.row(operation);
         match (row.kind, table.detail(row)) {
@@ -102,12 +101,12 @@ pub(super) fn judge(case: &mut Case<'_>) {
 
 /// Replaces the process's assignment with these keys.
 fn given(
-    readers: &mut BTreeMap<(u32, u32), Reader>,
+    readers: &mut SortedMap<(u32, u32), Reader>,
     (operation, row): (u32, &Row),
     keys: impl Iterator<Item = u32>,
     gone: impl Fn(u32) -> Option<Deletion>,
 ) {
-    let mut had = BTreeSet::new();
+    let mut had = SortedSet::new();
     for ((_, key), reader) in readers.range_mut((row.process, 0)..=(row.process, u32::MAX)) {
         if std::mem::take(&mut reader.has_it) {
             had.insert(*key);
@@ -125,7 +124,7 @@ fn given(
 impl Deletions {
     fn of(case: &Case<'_>) -> Deletions {
         let table = case.table;
-        let mut deletions: BTreeMap<u32, Vec<Deletion>> = BTreeMap::new();
+        let mut deletions: SortedMap<u32, Vec<Deletion>> = SortedMap::new();
         for (operation, row) in (0..).zip(table.rows()) {
             let (Some(Detail::Deleted(offsets)), Some(completion), Outcome::Ok) =
                 (table.detail(row), row.told, row.outcome)

@@ -5,12 +5,12 @@
 //! resumption in the simulation, any topic or leader change, and a member leaving because a transaction kept it from
 //! polling for too long (KIP-62). Without such a quiet period, nothing is checked.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::history::{Detail, Kind, Row};
 use evidence::{Outcome, Table};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::available_after_healing::Calm;
 use crate::{Clue, Clues, Verdict};
@@ -34,14 +34,14 @@ struct Member {
     last: Time,
     /// When it subscribed, and when each overlong transaction ended.
     joined: Vec<Time>,
-    wants: BTreeSet<u32>,
+    wants: SortedSet<u32>,
     /// Each of its assignments, with its start time.
-    had: Vec<(Time, BTreeSet<u32>)>,
+    had: Vec<(Time, SortedSet<u32>)>,
 }
 
 impl Member {
     /// A change at `time` itself belongs to the disturbance that ends the quiet period.
-    fn had_before(&self, time: Time) -> Option<&BTreeSet<u32>> {
+    fn had_before(&self, time: Time) -> Option<&SortedSet<u32>> {
         self.had.iter().rev().find(|(since, _)| *since < time).map(|(_, had)| had)
     }
 }
@@ -58,7 +58,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, longer: Duration, clues: &mut Cl
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
         for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer < stretch[1] - stretch[0]) {
             let (settled, end) = (stretch[0] + SETTLED + longer, stretch[1]);
-            for group in members.iter().filter_map(|(_, member)| member.group).collect::<BTreeSet<u32>>() {
+            for group in members.iter().filter_map(|(_, member)| member.group).collect::<SortedSet<u32>>() {
                 let present = || {
                     members.iter().filter(|(_, one)| one.group == Some(group) && one.first < settled && end <= one.last)
                 };
@@ -108,7 +108,7 @@ fn unowned<'a>(
     group: u32,
     end: Time,
 ) -> Option<(String, Clue)> {
-    let (mut wanted, mut had) = (BTreeSet::new(), BTreeSet::new());
+    let (mut wanted, mut had) = (SortedSet::new(), SortedSet::new());
     for (_, member) in present {
         wanted.extend(&member.wants);
         had.extend(member.had_before(end).into_iter().flatten());
@@ -144,7 +144,7 @@ fn last_owner(members: &[(u32, Member)], group: u32, key: u32) -> Option<(u32, T
 /// Every member with its process. A process that subscribes again, as after it was fenced, is a new member.
 fn members(table: &Table) -> Vec<(u32, Member)> {
     let time = |row: &Row| row.told.and_then(|completion| completion.time).or(row.asked.time).unwrap_or_default();
-    let mut members: BTreeMap<u32, Member> = BTreeMap::new();
+    let mut members: SortedMap<u32, Member> = SortedMap::new();
     let mut ended = Vec::new();
     for row in table.answered().iter().map(|&operation| table.row(operation)) {
         match (row.kind, table.detail(row)) {
@@ -185,6 +185,8 @@ fn members(table: &Table) -> Vec<(u32, Member)> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     /// When a member joins whose transaction begins at 1 s and takes this long.

@@ -5,10 +5,9 @@
 //! for a committed record: with acks=all, or in a transaction from which a consumer read. Offsets acknowledged within
 //! an indeterminate send count too.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, NONE, Row, Sent, Table};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::anomaly::Terms;
 use crate::ledger::Ledger;
@@ -27,7 +26,7 @@ pub(crate) struct Logs {
     /// Records that were read at yet another offset: record, offset, operation.
     pub(crate) moved: Vec<(u32, i64, u32)>,
     /// The record and offset of each entry in `moved`.
-    elsewhere: BTreeSet<(u32, i64)>,
+    elsewhere: SortedSet<(u32, i64)>,
     /// Records seen at the offset of another record: key, offset, record, operation.
     pub(crate) contests: Vec<(u32, i64, u32, u32)>,
 }
@@ -77,7 +76,7 @@ impl Logs {
             readers: vec![NONE; records],
             own_reads: Vec::new(),
             moved: Vec::new(),
-            elsewhere: BTreeSet::new(),
+            elsewhere: SortedSet::new(),
             contests: Vec::new(),
         };
         logs.make_room(table);
@@ -104,7 +103,7 @@ impl Logs {
         for (&key, holes) in &table.holes {
             logs.logs[key as usize].holes = apart(holes.clone());
         }
-        let contested: BTreeSet<(u32, i64)> = logs.contests.iter().map(|&(key, offset, ..)| (key, offset)).collect();
+        let contested: SortedSet<(u32, i64)> = logs.contests.iter().map(|&(key, offset, ..)| (key, offset)).collect();
         for (key, log) in (0..).zip(&mut logs.logs) {
             log.count(|offset, record| !is_refused(table, record) || contested.contains(&(key, offset)));
         }
@@ -114,8 +113,8 @@ impl Logs {
     /// Determines the log start offsets.
     fn begin(&mut self, table: &Table) {
         // By key: the line at which the last deletion of unknown extent ended, and the line of the last lookup.
-        let mut doubts: BTreeMap<u32, u64> = BTreeMap::new();
-        let mut asked: BTreeMap<u32, u64> = BTreeMap::new();
+        let mut doubts: SortedMap<u32, u64> = SortedMap::new();
+        let mut asked: SortedMap<u32, u64> = SortedMap::new();
         for row in table.rows().iter().filter(|row| row.outcome != Outcome::Fail) {
             match table.detail(row) {
                 Some(Detail::Ends(ends)) if row.outcome == Outcome::Ok => {

@@ -14,10 +14,9 @@
 //! `info` send that got no offset may be missing, and those of a `fail` send must be. A record that no consumer tried
 //! to read makes the outcome unknown.
 
-use std::collections::BTreeMap;
-
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, Moment, Row, Sent};
+use model::sorted::SortedMap;
 
 use super::anomaly::{Anomaly, SURVIVE, WHOLE};
 use super::case::Case;
@@ -245,7 +244,7 @@ fn in_doubt(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     let since = case.row(witness).told;
     let mut missing = Vec::new();
     // By key, the offset of the last record so far that has one.
-    let mut previous = BTreeMap::new();
+    let mut previous = SortedMap::new();
     for &sent in case.table.sends(row) {
         let key = case.table.records.key(sent.record);
         if let Some(place) = case.logs.place(sent.record) {

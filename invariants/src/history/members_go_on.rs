@@ -9,7 +9,6 @@
 //! is also excused if a fault damaged the only copy of `__consumer_offsets` between commit and lookup. So is any start
 //! if a clock was wrong in that time and the group's generations started over, showing that it expired.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -17,6 +16,7 @@ use evidence::history::{Detail, Kind};
 use evidence::internal::Replaced;
 use evidence::{Excuse, Excused, Key, Outcome};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::case::Case;
 use crate::ledger::Reread;
@@ -49,8 +49,8 @@ struct Commit {
 struct Member {
     polled: u64,
     group: u32,
-    has: BTreeSet<u32>,
-    given: BTreeMap<u32, (u32, u64)>,
+    has: SortedSet<u32>,
+    given: SortedMap<u32, (u32, u64)>,
 }
 
 /// When a group had members with partitions.
@@ -60,7 +60,7 @@ struct Activity {
     /// The times without any that were long enough for its offsets to expire.
     gaps: Vec<Range<u64>>,
     /// The last generation that assigned each key.
-    generations: BTreeMap<u32, i64>,
+    generations: SortedMap<u32, i64>,
     /// When a key got a new owner without a higher generation.
     restarts: Vec<Time>,
 }
@@ -114,7 +114,7 @@ fn last_completed(commits: &[Commit], time: u64) -> Option<&Commit> {
 
 pub(crate) fn judge(
     case: &Case<'_>,
-    remade: &BTreeSet<String>,
+    remade: &SortedSet<String>,
     retention: Duration,
     wrong_clocks: &[Range<Time>],
     damaged_offsets: Option<&Excused>,
@@ -198,8 +198,8 @@ pub(crate) fn judge(
     Verdict { promise: NAME, outcome, detail, at: None }
 }
 
-fn commits(case: &Case<'_>) -> BTreeMap<(u32, u32), Vec<Commit>> {
-    let mut commits: BTreeMap<(u32, u32), Vec<Commit>> = BTreeMap::new();
+fn commits(case: &Case<'_>) -> SortedMap<(u32, u32), Vec<Commit>> {
+    let mut commits: SortedMap<(u32, u32), Vec<Commit>> = SortedMap::new();
     for row in case.table.rows().iter().filter(|row| row.kind == Kind::Commit && row.outcome != Outcome::Fail) {
         let Some(Detail::Offsets { group, offsets }) = case.table.detail(row) else { continue };
         let completion = row.told.filter(|_| row.outcome == Outcome::Ok);
@@ -211,10 +211,10 @@ fn commits(case: &Case<'_>) -> BTreeMap<(u32, u32), Vec<Commit>> {
     commits
 }
 
-fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, BTreeMap<u32, Activity>) {
+fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, SortedMap<u32, Activity>) {
     let table = case.table;
     let mut members = vec![Member::default(); table.process_count()];
-    let (mut beginnings, mut groups) = (Vec::new(), BTreeMap::<u32, Activity>::new());
+    let (mut beginnings, mut groups) = (Vec::new(), SortedMap::<u32, Activity>::new());
     for (operation, row) in table.answered().iter().map(|&operation| (operation, table.row(operation))) {
         let (Some(completion), process) = (row.told, row.process) else { continue };
         let member = &mut members[process as usize];

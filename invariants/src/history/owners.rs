@@ -6,10 +6,9 @@
 //! report an earlier generation, as long as it cannot commit. After a group's partition of
 //! `__consumer_offsets` has lost records, its generation ids repeat. That excuses a conflict with an id from before.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, Row};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::anomaly::{Anomaly, OWNER};
 use super::case::Case;
@@ -26,12 +25,12 @@ struct Hold {
 /// The owners, by group and key.
 #[derive(Default)]
 struct Holds {
-    owners: BTreeMap<(u32, u32), BTreeMap<u32, Hold>>,
-    by_process: BTreeMap<u32, BTreeSet<(u32, u32)>>,
+    owners: SortedMap<(u32, u32), SortedMap<u32, Hold>>,
+    by_process: SortedMap<u32, SortedSet<(u32, u32)>>,
     /// Processes that end at the current time. Their clients may continue at once as new processes.
-    ending: BTreeSet<u32>,
+    ending: SortedSet<u32>,
     /// The first assignment of each new highest generation, by group. A sleeping member may report an old one late.
-    reached: BTreeMap<(u32, i64), u32>,
+    reached: SortedMap<(u32, i64), u32>,
 }
 
 /// An operation that changes or depends on ownership.
@@ -124,7 +123,7 @@ fn take(case: &mut Case<'_>, holds: &mut Holds, turn: Turn) {
     if reached == turn.operation {
         holds.reached.insert((group, generation), reached);
     }
-    let keys: BTreeSet<u32> = keys.iter().copied().collect();
+    let keys: SortedSet<u32> = keys.iter().copied().collect();
     // A later assignment may be complete or incremental. Assume that it is complete.
     let held = holds.by_process.get(&process).into_iter().flatten().copied();
     let left: Vec<(u32, u32)> = held.filter(|(other, key)| *other == group && !keys.contains(key)).collect();

@@ -10,10 +10,9 @@
 //! result counts as missing only if consumers should have seen it: it was decided before the result of a later input.
 //! Unknown or deleted inputs need no result.
 
-use std::collections::BTreeMap;
-
 use evidence::history::{Kind, Moment};
 use evidence::{Outcome, Table, Value};
+use model::sorted::SortedMap;
 use serde::Deserialize;
 
 use super::anomaly::{Anomaly, RESULTS};
@@ -29,7 +28,7 @@ struct Made {
 }
 
 /// Result records, by pipeline, input key and input offset.
-type Results = BTreeMap<(String, u32), BTreeMap<i64, Vec<u32>>>;
+type Results = SortedMap<(String, u32), SortedMap<i64, Vec<u32>>>;
 
 pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
     let results = results(case);
@@ -41,7 +40,7 @@ pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
         let committed = |case: &Case<'_>, records: &[u32]| -> Vec<u32> {
             records.iter().copied().filter(|&record| is_committed(case, record)).collect()
         };
-        let of: BTreeMap<i64, (Vec<u32>, &Vec<u32>)> =
+        let of: SortedMap<i64, (Vec<u32>, &Vec<u32>)> =
             of.iter().map(|(offset, records)| (*offset, (committed(case, records), records))).collect();
         let whole: Vec<(i64, Option<Moment>)> = of
             .iter()

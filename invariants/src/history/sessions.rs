@@ -14,10 +14,9 @@
 //!   offset below an earlier one.
 //! - `committed-too-far`: a consumer commits past records that it has not read.
 
-use std::collections::BTreeMap;
-
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, NONE, Row, Sent};
+use model::sorted::SortedMap;
 
 use super::anomaly::{Anomaly, ENDS, ORDER};
 use super::case::Case;
@@ -44,7 +43,7 @@ struct Session {
     is_subscribed: bool,
     /// It reports every assignment.
     tells_assignments: bool,
-    keys: BTreeMap<u32, Place>,
+    keys: SortedMap<u32, Place>,
     /// The last poll, if it was empty.
     empty: Option<u32>,
 }
@@ -124,7 +123,7 @@ pub(super) fn judge(case: &mut Case<'_>) -> SessionResults {
         }
     }
     // The order of a pipelined producer spans its processes.
-    let mut producers = BTreeMap::new();
+    let mut producers = SortedMap::new();
     for (operation, row) in (0..).zip(table.rows()).filter(|(_, row)| row.kind == Kind::Send) {
         let client = *case.ledger.client(row);
         if client.is_pipelined {

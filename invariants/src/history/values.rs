@@ -7,10 +7,9 @@
 //!   its records may appear at any time.
 //! - `precommitted-read`: a transaction reads its own writes.
 
-use std::collections::BTreeMap;
-
 use evidence::Outcome;
 use evidence::history::Kind;
+use model::sorted::SortedMap;
 
 use super::anomaly::{Anomaly, DUPLICATE, INVENTED, OFFSETS, ORDER, REFUSED, WHOLE};
 use super::case::Case;
@@ -34,7 +33,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
 fn one_record_an_offset(case: &mut Case<'_>) {
     let known: usize = (0..case.table.keys.len() as u32).map(|key| case.logs.of(key).known().count()).sum();
     case.judged(&ORDER, known as u64);
-    let mut contests: BTreeMap<(u32, i64), BTreeMap<u32, u32>> = BTreeMap::new();
+    let mut contests: SortedMap<(u32, i64), SortedMap<u32, u32>> = SortedMap::new();
     for &(key, offset, record, operation) in &case.logs.contests {
         contests.entry((key, offset)).or_default().entry(record).or_insert(operation);
     }
@@ -54,7 +53,7 @@ fn one_record_an_offset(case: &mut Case<'_>) {
 }
 
 /// Records read at several offsets: each further offset and the operation that read it.
-type Moved = BTreeMap<u32, BTreeMap<i64, u32>>;
+type Moved = SortedMap<u32, SortedMap<i64, u32>>;
 
 fn one_offset_a_record(case: &mut Case<'_>) -> Moved {
     let mut moved = Moved::new();

@@ -9,13 +9,13 @@
 //! | a group's offsets go back | a loss in its partition of `__consumer_offsets` |
 //! | an input has two results | that, a loss of inputs or of a transaction, or the expiry of the group's offset |
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use evidence::history::{Kind, Row, Sent};
 use evidence::internal::Replaced;
 use evidence::{Acks, Excuse, Outcome};
 use model::Time;
+use model::sorted::SortedSet;
 
 use super::{Ledger, period};
 use crate::history::{Anomaly, Gravity, Terms};
@@ -233,7 +233,7 @@ impl<'a> Ledger<'a> {
         self.lost_group(group, during).or_else(|| {
             let writers = self.table.rows().iter().filter(|row| row.kind == Kind::Txn).map(|row| self.client(row));
             let members = writers.filter(|client| client.group.is_none_or(|own| own == group));
-            let ids: BTreeSet<Option<&str>> = members.map(|client| client.transactional_id).collect();
+            let ids: SortedSet<Option<&str>> = members.map(|client| client.transactional_id).collect();
             ids.into_iter().find_map(|id| self.lost_state(TRANSACTIONS, id, during))
         })
     }

@@ -7,6 +7,7 @@ use evidence::history::{Kind, Row, Sent};
 use evidence::internal::{Discarded, Note};
 use evidence::{Acks, Excuse, History, Key, Outcome, Process, Table};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use serde::Serialize;
 
 use super::{Allowance, Ledger, period};
@@ -140,7 +141,7 @@ impl Figures {
             *figures.duplicated.entry(allowed_by).or_default().entry(table.keys.key(key)).or_default() += 1;
         }
         let named = counter.sends().filter(|(row, _)| case.ledger.client(row).name.is_some());
-        let keys: BTreeSet<u32> = named.map(|(_, sent)| table.records.key(sent.record)).collect();
+        let keys: SortedSet<u32> = named.map(|(_, sent)| table.records.key(sent.record)).collect();
         figures.accounted = keys.into_iter().map(|key| table.keys.key(key)).collect();
         figures
     }
@@ -258,9 +259,9 @@ impl<'a> Counter<'a> {
     }
 
     fn failed(&self, history: &History) -> Vec<Failure> {
-        let errors: BTreeMap<u64, &str> =
+        let errors: SortedMap<u64, &str> =
             history.operations.iter().filter_map(|line| Some((line.index, line.error.as_deref()?))).collect();
-        let mut failed: BTreeMap<&str, Failure> = BTreeMap::new();
+        let mut failed: SortedMap<&str, Failure> = SortedMap::new();
         for (row, _) in self.sends().filter(|(row, sent)| row.kind == Kind::Send && !has_succeeded(row, *sent)) {
             let error = errors.get(&row.last_line()).copied().unwrap_or("the producer ended before a response");
             let first = row.told.unwrap_or(row.asked).time.unwrap_or_default();
@@ -272,7 +273,7 @@ impl<'a> Counter<'a> {
     }
 
     fn lost(&self) -> Vec<Loss> {
-        let mut losses: BTreeMap<_, Loss> = BTreeMap::new();
+        let mut losses: SortedMap<_, Loss> = SortedMap::new();
         for &(sent, allowance) in self.case.lost.iter().filter(|(sent, _)| self.is_workload[sent.record as usize]) {
             let Some((row, _)) = self.ledger.send(sent.record) else { continue };
             let (key, election) = (self.table.records.key(sent.record), self.ledger.discarded(row, sent));
@@ -294,8 +295,8 @@ impl<'a> Counter<'a> {
     }
 
     /// Sorted, for each class of records.
-    pub(super) fn waits<K: Ord>(&self, class: impl Fn(u32) -> K) -> BTreeMap<K, Vec<Wait>> {
-        let mut late: BTreeMap<(&Process, Time), (u64, u64)> = BTreeMap::new();
+    pub(super) fn waits<K: Ord>(&self, class: impl Fn(u32) -> K) -> SortedMap<K, Vec<Wait>> {
+        let mut late: SortedMap<(&Process, Time), (u64, u64)> = SortedMap::new();
         for note in &self.table.notes {
             if let Note::Late { process, due, interval_ns, unsent } = note {
                 late.insert((process, *due), (*interval_ns, *unsent));
@@ -303,8 +304,8 @@ impl<'a> Counter<'a> {
         }
         // A transaction also lasts as long as its client works, so it counts only where there is nothing else.
         let plain = self.sends().filter(|(row, _)| row.kind == Kind::Send);
-        let plain: BTreeSet<K> = plain.map(|(_, sent)| class(sent.record)).collect();
-        let mut all: BTreeMap<K, Vec<Wait>> = BTreeMap::new();
+        let plain: SortedSet<K> = plain.map(|(_, sent)| class(sent.record)).collect();
+        let mut all: SortedMap<K, Vec<Wait>> = SortedMap::new();
         for row in self.table.rows().iter().filter(|_| self.table.is_timed()) {
             let class = self.table.sends(row).first().map(|sent| class(sent.record));
             let Some(class) = class.filter(|class| row.kind == Kind::Send || !plain.contains(class)) else { continue };
@@ -328,7 +329,7 @@ impl<'a> Counter<'a> {
     }
 
     fn count_unread(&self, figures: &mut Figures) {
-        let (mut readers, mut topics) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<&str>>::new());
+        let (mut readers, mut topics) = (SortedMap::new(), SortedMap::<String, SortedSet<&str>>::new());
         for note in &self.table.notes {
             if let Note::Consumer { client, group, topics: own, .. } = note {
                 let reader = group.as_ref().map_or(client.clone(), |group| format!("group {group}"));
@@ -337,15 +338,15 @@ impl<'a> Counter<'a> {
             }
         }
         let nothing = || vec![false; self.table.records.len()];
-        let (mut got, mut is_read) = (BTreeMap::new(), nothing());
+        let (mut got, mut is_read) = (SortedMap::new(), nothing());
         for (client, _, record) in self.deliveries() {
             is_read[record as usize] = true;
             if let Some(reader) = client.and_then(|client| readers.get(client)) {
                 got.entry(reader).or_insert_with(nothing)[record as usize] = true;
             }
         }
-        let lost: BTreeSet<u32> = self.case.lost.iter().map(|(sent, _)| sent.record).collect();
-        let mut unread: BTreeMap<&String, Unread> = BTreeMap::new();
+        let lost: SortedSet<u32> = self.case.lost.iter().map(|(sent, _)| sent.record).collect();
+        let mut unread: SortedMap<&String, Unread> = SortedMap::new();
         for (row, sent) in self.sends().filter(|(row, sent)| self.is_acknowledged(row, *sent)) {
             let key = self.table.records.key(sent.record);
             let (name, log, is_lost) = (self.table.keys.get(key), self.case.logs.of(key), lost.contains(&sent.record));

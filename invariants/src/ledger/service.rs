@@ -7,6 +7,7 @@ use evidence::history::Kind;
 use evidence::internal::Note;
 use evidence::{History, Outcome, Table};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::figures::{Counter, has_succeeded};
 use super::{Figures, Wait, period};
@@ -49,8 +50,8 @@ pub struct Service {
 
 #[derive(Default)]
 struct Reader<'a> {
-    clients: BTreeSet<&'a str>,
-    topics: BTreeSet<&'a str>,
+    clients: SortedSet<&'a str>,
+    topics: SortedSet<&'a str>,
 }
 
 /// A record that was sent, except in an aborted transaction.
@@ -69,7 +70,7 @@ impl Service {
     pub fn of(history: &History, table: &Table, started: &dyn Fn(&str) -> Option<Time>) -> Service {
         let case = judge(Case::new(table, &|_, _| None));
         let counter = Counter::new(&case);
-        let mut readers: BTreeMap<&str, Reader<'_>> = BTreeMap::new();
+        let mut readers: SortedMap<&str, Reader<'_>> = SortedMap::new();
         for note in &table.notes {
             if let Note::Consumer { client, group, topics, .. } = note {
                 let reader = readers.entry(group.as_ref().unwrap_or(client)).or_default();
@@ -113,8 +114,8 @@ impl<'a> Counter<'a> {
 
     /// For each partition that has any, in the order in which they were sent. Probes are included.
     fn written(&self) -> Vec<Vec<Written>> {
-        let lost: BTreeSet<u32> = self.case.lost.iter().map(|(sent, _)| sent.record).collect();
-        let mut partitions: BTreeMap<u32, Vec<Written>> = BTreeMap::new();
+        let lost: SortedSet<u32> = self.case.lost.iter().map(|(sent, _)| sent.record).collect();
+        let mut partitions: SortedMap<u32, Vec<Written>> = SortedMap::new();
         for row in self.table.rows().iter().filter(|row| row.told.is_some()) {
             for &sent in self.table.sends(row).iter().filter(|_| row.kind == Kind::Send || row.outcome == Outcome::Ok) {
                 partitions.entry(self.table.records.key(sent.record)).or_default().push(Written {
@@ -190,7 +191,7 @@ impl Delays {
         is_workload: &[bool],
     ) {
         let read_at = |one: &Written| first_reads[one.record as usize];
-        let reads: BTreeSet<Time> = records.iter().filter_map(read_at).collect();
+        let reads: SortedSet<Time> = records.iter().filter_map(read_at).collect();
         // A record that is never read waits until a later one is.
         let mut passed = period.end;
         for one in records.iter().rev() {

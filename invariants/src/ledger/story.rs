@@ -1,9 +1,8 @@
 //! The story of one record: how it was sent, where it was durable, what removed it, and who read it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::history::{Kind, Row, Sent};
 use evidence::{Acks, Entry, Harm, Key, NodeName, Outcome, Table, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId, Time};
 use serde::Serialize;
 
@@ -65,7 +64,7 @@ impl<'a> Ledger<'a> {
             _ => "is not told its offset".to_owned(),
         };
         steps.extend(row.told.map(|_| step(period(row).end, format!("{} {result}", name(row)))));
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for poll in self.table.rows() {
             let reads = self.table.lists(poll).flat_map(|(_, reads)| reads).filter(|read| read.record == sent.record);
             let reader = || if self.client(poll).is_probe { "the final check".into() } else { name(poll) };
@@ -81,7 +80,7 @@ impl<'a> Ledger<'a> {
 /// Follows the first batch that is appended at `offset`.
 fn of_replicas(entries: &[Entry], id: PartitionId, offset: Offset) -> Vec<Step> {
     // The nodes that have it, and whether they have synced it.
-    let mut copies: BTreeMap<&NodeName, bool> = BTreeMap::new();
+    let mut copies: SortedMap<&NodeName, bool> = SortedMap::new();
     let (mut steps, mut own_epoch, mut is_committed) = (Vec::new(), None, false);
     for entry in entries {
         let (node, copy) = (&entry.node, copies.get(&entry.node).copied());

@@ -8,10 +8,11 @@
 //! A stall is excused if no core replica is in sync or [electable](World::is_electable), or if a disk fault stopped a
 //! core node and the rest are below `min.insync.replicas`, no majority, or had less than [`NOTICED`] without it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Effect, Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
 use super::replaced_disks::ReplacedDisks;
@@ -27,18 +28,18 @@ const NOTICED: Duration = Duration::from_secs(30);
 pub(crate) struct ConvergesAfterHealing {
     partitions: BTreeMap<PartitionId, State>,
     /// Deleted topics, which reappear when a node replays the metadata log.
-    removed: BTreeSet<TopicId>,
+    removed: SortedSet<TopicId>,
     controller: Option<(LeaderEpoch, NodeId)>,
     /// The metadata offset and digest of each node's current process.
-    applied: BTreeMap<NodeId, (Offset, u64)>,
+    applied: SortedMap<NodeId, (Offset, u64)>,
     /// Nodes that stopped with an error: when and why.
-    gave_up: BTreeMap<NodeId, (Time, String)>,
+    gave_up: SortedMap<NodeId, (Time, String)>,
     /// Replicas in a failed or full log directory.
-    lost: BTreeSet<(NodeId, PartitionId)>,
+    lost: SortedSet<(NodeId, PartitionId)>,
     replaced: ReplacedDisks,
     now: Time,
     quiet: Option<Quiet>,
-    allowed: BTreeSet<String>,
+    allowed: SortedSet<String>,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -48,19 +49,19 @@ pub(crate) struct ConvergesAfterHealing {
 struct State {
     version: (LeaderEpoch, PartitionEpoch),
     leader: Option<BrokerId>,
-    in_sync: BTreeSet<BrokerId>,
+    in_sync: SortedSet<BrokerId>,
     /// The assignment, its partition epoch, and the replicas being added.
-    replicas: BTreeSet<BrokerId>,
+    replicas: SortedSet<BrokerId>,
     placed: PartitionEpoch,
-    adding: BTreeSet<BrokerId>,
+    adding: SortedSet<BrokerId>,
 }
 
 #[derive(Clone)]
 struct Quiet {
     began: Time,
-    core: BTreeSet<NodeId>,
+    core: SortedSet<NodeId>,
     /// Partitions of which a record was acknowledged since it began.
-    acked: BTreeSet<PartitionId>,
+    acked: SortedSet<PartitionId>,
 }
 
 /// Something that has not converged.
@@ -85,7 +86,7 @@ impl ConvergesAfterHealing {
     /// What has not converged yet. Empty outside a quiet phase.
     pub(crate) fn stalls(&self, world: &World) -> Vec<Stall> {
         let Some(quiet) = &self.quiet else { return Vec::new() };
-        let whole: BTreeSet<NodeId> =
+        let whole: SortedSet<NodeId> =
             quiet.core.iter().copied().filter(|node| !self.gave_up.contains_key(node)).collect();
         let mut stalls = Vec::new();
         if let Some(what) = self.metadata_stall(&whole, world) {
@@ -113,7 +114,7 @@ impl ConvergesAfterHealing {
         state.leader.is_none() && state.in_sync.len() == 1 && state.in_sync.iter().all(is_replaced)
     }
 
-    fn metadata_stall(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<String> {
+    fn metadata_stall(&self, whole: &SortedSet<NodeId>, world: &World) -> Option<String> {
         let Some((_, controller)) = self.controller.filter(|(_, node)| whole.contains(node)) else {
             return Some("no healthy node is the active controller".into());
         };
@@ -127,12 +128,12 @@ impl ConvergesAfterHealing {
         partition: PartitionId,
         state: &State,
         quiet: &Quiet,
-        whole: &BTreeSet<NodeId>,
+        whole: &SortedSet<NodeId>,
         world: &World,
     ) -> Option<String> {
         let name = world.words(partition);
         let is_here = |broker: &BrokerId| self.is_here(*broker, partition, whole, world);
-        let members: BTreeSet<BrokerId> = state.replicas.iter().copied().filter(is_here).collect();
+        let members: SortedSet<BrokerId> = state.replicas.iter().copied().filter(is_here).collect();
         let Some(leader) = state.leader.filter(|leader| members.contains(leader)) else {
             if self.is_on_replaced_disks(partition, state) {
                 return Some(format!(
@@ -192,7 +193,7 @@ impl ConvergesAfterHealing {
     }
 
     /// Suspects first a replica that is in sync although it is gone, or the reverse.
-    fn clue_of(&self, partition: PartitionId, state: &State, whole: &BTreeSet<NodeId>, world: &World) -> Option<Clue> {
+    fn clue_of(&self, partition: PartitionId, state: &State, whole: &SortedSet<NodeId>, world: &World) -> Option<Clue> {
         let is_misplaced = |id: &BrokerId| self.is_here(*id, partition, whole, world) != state.in_sync.contains(id);
         match state.replicas.iter().copied().find(is_misplaced).or(state.leader.filter(|_| state.adding.is_empty())) {
             Some(broker) => Some(world.stalled(partition, world.node_of(broker)?)),
@@ -201,13 +202,13 @@ impl ConvergesAfterHealing {
     }
 
     /// Whether this broker is in the core and its log of the partition is usable.
-    fn is_here(&self, broker: BrokerId, partition: PartitionId, whole: &BTreeSet<NodeId>, world: &World) -> bool {
+    fn is_here(&self, broker: BrokerId, partition: PartitionId, whole: &SortedSet<NodeId>, world: &World) -> bool {
         let has_lost = |node| self.lost.contains(&(node, partition)) && world.faults.is_active(Effect::Disk, node);
         world.node_of(broker).is_some_and(|node| whole.contains(&node) && !has_lost(node))
     }
 
     /// Why a partition may be permanently unavailable.
-    fn excuse(&self, partition: PartitionId, state: &State, whole: &BTreeSet<NodeId>, world: &World) -> Option<Cause> {
+    fn excuse(&self, partition: PartitionId, state: &State, whole: &SortedSet<NodeId>, world: &World) -> Option<Cause> {
         let name = world.words(partition);
         let is_here = |broker: &BrokerId| self.is_here(*broker, partition, whole, world);
         let may_lead = |broker: &BrokerId| state.in_sync.contains(broker) || world.is_electable(partition, *broker);
@@ -227,7 +228,7 @@ impl ConvergesAfterHealing {
     }
 
     /// An excuse if stopped voters have cost the quorum its majority.
-    fn lost_quorum(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<Cause> {
+    fn lost_quorum(&self, whole: &SortedSet<NodeId>, world: &World) -> Option<Cause> {
         let voters = world.voters();
         let running = voters.iter().filter(|node| whole.contains(node)).count();
         let (gone, (_, reason)) = self.gave_up.iter().find(|(node, _)| voters.contains(node))?;
@@ -328,7 +329,7 @@ impl Invariant for ConvergesAfterHealing {
             }
             What::QuietBegan { core } => {
                 let core = core.iter().filter_map(|name| before.known_node(name)).collect();
-                self.quiet = Some(Quiet { began: entry.time, core, acked: BTreeSet::new() });
+                self.quiet = Some(Quiet { began: entry.time, core, acked: SortedSet::new() });
             }
             What::QuietEnded => return self.end(before),
             _ => {}
@@ -355,7 +356,7 @@ fn cause_suffix(cause: Option<String>) -> String {
     cause.map_or(String::new(), |cause| format!(" ({cause})"))
 }
 
-fn brokers(ids: &BTreeSet<BrokerId>) -> String {
+fn brokers(ids: &SortedSet<BrokerId>) -> String {
     let words: Vec<String> = ids.iter().map(|id| format!("broker {id}")).collect();
     if words.is_empty() { "no broker".into() } else { words.join(" and ") }
 }

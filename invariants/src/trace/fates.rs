@@ -1,11 +1,11 @@
 //! What became of each batch, according to the trace. These notes are the brokers' side of the [ledger](crate::ledger).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
 use evidence::internal::{Discarded, Note, Replaced};
 use evidence::{Annotation, Effect, Entry, Excuse, NodeName, Order, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, LeaderEpoch, Offset, PartitionId, ProducerId, Time};
 
 use super::shadow::Batch;
@@ -22,13 +22,13 @@ const FOREVER: Time = Time(u64::MAX);
 
 #[derive(Default)]
 pub(crate) struct Fates {
-    logs: BTreeMap<PartitionId, Log>,
+    logs: SortedMap<PartitionId, Log>,
     /// The clients that each fault hits, or none if it can hit every client.
-    faults: BTreeMap<u32, (Range<Time>, Option<Vec<NodeName>>)>,
+    faults: SortedMap<u32, (Range<Time>, Option<Vec<NodeName>>)>,
     /// When servers were down, also without a fault.
     outages: Vec<(NodeId, Range<Time>)>,
     /// Since when each topic has a setting by which it may refuse a well-formed record.
-    refusing: BTreeMap<String, Time>,
+    refusing: SortedMap<String, Time>,
 }
 
 #[derive(Default)]
@@ -43,13 +43,13 @@ struct Log {
     /// This many of them were committed or discarded at the last election.
     settled: usize,
     /// Each leader's node, and the time and the event of its start.
-    leaders: BTreeMap<LeaderEpoch, (NodeId, Time, u64)>,
+    leaders: SortedMap<LeaderEpoch, (NodeId, Time, u64)>,
     starts: Vec<(Time, i64)>,
-    expired: BTreeSet<Time>,
+    expired: SortedSet<Time>,
     /// Where and when the batch with sequence 0 of each producer epoch was last written.
-    first_batches: BTreeMap<(ProducerId, i16), (Offset, Time)>,
+    first_batches: SortedMap<(ProducerId, i16), (Offset, Time)>,
     /// The last reset of each replica, unless the partition was tiered: the leader then sends its producer state.
-    resets: BTreeMap<NodeId, Offset>,
+    resets: SortedMap<NodeId, Offset>,
     /// From one write of a first batch to the next, by a replica whose reset had skipped it.
     skipped_producers: Vec<Range<Time>>,
     /// The replaced leaders that have missed a deletion: the offsets that they kept, and when they stepped down.
@@ -226,7 +226,7 @@ impl Fates {
     /// The notes about these partitions. `unacknowledged` are the clients that send with `acks=0`.
     pub(crate) fn notes(
         &self,
-        keys: &BTreeMap<PartitionId, String>,
+        keys: &SortedMap<PartitionId, String>,
         unacknowledged: &[&str],
         world: &World,
     ) -> Vec<Note> {
@@ -322,7 +322,7 @@ impl Log {
         let committed = committed.filter(|batch| !state.destroyed_unacknowledged.contains(batch));
         let mut all: Vec<_> = committed.map(|batch| ((batch.crc, batch.end.0 - batch.base.0), batch.base.0)).collect();
         all.sort_unstable();
-        let mut repeated: BTreeMap<u32, _> = all
+        let mut repeated: SortedMap<u32, _> = all
             .chunk_by(|one, next| one.0 == next.0)
             .filter(|same| 1 < same.len())
             .map(|same| {
@@ -335,7 +335,7 @@ impl Log {
     }
 
     fn discarded(&self, id: PartitionId, key: &str, world: &World) -> impl Iterator<Item = Discarded> {
-        let mut all: BTreeMap<_, Discarded> = BTreeMap::new();
+        let mut all: SortedMap<_, Discarded> = SortedMap::new();
         for Acknowledged { batch, at, by, discarded_in, was_committed } in &self.acknowledged {
             let Some((epoch, state)) = discarded_in.zip(world.partition(id)) else { continue };
             let excuse = if *was_committed {
@@ -374,15 +374,15 @@ impl Log {
         client: NodeId,
         periods: &[Range<Time>],
         world: &World,
-    ) -> BTreeMap<Option<Allowance>, Vec<Time>> {
-        let Some(state) = world.partition(id) else { return BTreeMap::new() };
+    ) -> SortedMap<Option<Allowance>, Vec<Time>> {
+        let Some(state) = world.partition(id) else { return SortedMap::new() };
         let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
-        let mut ends: BTreeMap<u32, Offset> = committed.map(|batch| (batch.crc, batch.end)).collect();
+        let mut ends: SortedMap<u32, Offset> = committed.map(|batch| (batch.crc, batch.end)).collect();
         for (sent, stored) in &self.recompressed {
             ends.extend(ends.get(stored).copied().map(|end| (*sent, end)));
         }
         // The high watermark falls when committed records are lost. Only the advances that have lasted count.
-        let mut lasting = BTreeSet::new();
+        let mut lasting = SortedSet::new();
         for &(at, to) in state.advances.iter().rev() {
             if lasting.first().is_none_or(|(lowest, _)| to < *lowest) {
                 lasting.insert((to, at));
@@ -390,7 +390,7 @@ impl Log {
         }
         let sent: Vec<(Time, u32)> =
             self.sent.iter().filter(|(by, ..)| *by == client).map(|&(_, at, crc)| (at, crc)).collect();
-        let (mut dropped, mut next_commit) = (BTreeMap::<_, Vec<Time>>::new(), FOREVER);
+        let (mut dropped, mut next_commit) = (SortedMap::<_, Vec<Time>>::new(), FOREVER);
         for (index, (at, crc)) in sent.iter().enumerate().rev() {
             if let Some(&end) = ends.get(crc) {
                 next_commit = lasting
@@ -424,7 +424,7 @@ fn may_hand_over(world: &World, partition: PartitionId, leader: NodeId, batch: &
 }
 
 /// Whether `node` still leads an older epoch than the last of `leaders`.
-fn is_deposed<T>(leaders: &BTreeMap<LeaderEpoch, T>, partition: PartitionId, node: NodeId, world: &World) -> bool {
+fn is_deposed<T>(leaders: &SortedMap<LeaderEpoch, T>, partition: PartitionId, node: NodeId, world: &World) -> bool {
     let leading = world.replica(partition, node).and_then(|replica| replica.leading);
     leading.is_some_and(|epoch| leaders.range(epoch.next()..).next().is_some())
 }

@@ -1,7 +1,6 @@
 //! Explains a missing state change by finding the first node that failed to act.
 
-use std::collections::BTreeSet;
-
+use model::sorted::SortedSet;
 use model::{BrokerId, PartitionId, Time};
 
 use super::{NodeId, World};
@@ -60,8 +59,8 @@ pub(super) fn of_being_out_of_sync(
 /// Why there is no leader, although `members` are up.
 pub(super) fn of_having_no_leader(
     partition: PartitionId,
-    in_sync: &BTreeSet<BrokerId>,
-    members: &BTreeSet<BrokerId>,
+    in_sync: &SortedSet<BrokerId>,
+    members: &SortedSet<BrokerId>,
     controller: Option<NodeId>,
     world: &World,
 ) -> Option<String> {

@@ -3,22 +3,21 @@
 //! The controller does not elect such a replica, even as the last in-sync one, because it cannot know what that disk
 //! held. Until the broker registers with its new disk, the controller places new replicas on the old one too.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Annotation, Effect, Harm, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerEpoch, BrokerId, Event, PartitionId};
 
 use super::{NodeId, World};
 
 #[derive(Clone, Default)]
 pub(super) struct ReplacedDisks {
-    replicas: BTreeSet<(PartitionId, BrokerId)>,
+    replicas: SortedSet<(PartitionId, BrokerId)>,
     /// The latest registration of each broker. Nodes that replay the metadata log report older ones.
-    epochs: BTreeMap<BrokerId, BrokerEpoch>,
+    epochs: SortedMap<BrokerId, BrokerEpoch>,
     /// Brokers that have not registered since they lost a disk.
-    unregistered: BTreeSet<BrokerId>,
+    unregistered: SortedSet<BrokerId>,
     /// Replicas whose log has never been opened. No file shows which disk the metadata has them on.
-    unopened: BTreeSet<(PartitionId, BrokerId)>,
+    unopened: SortedSet<(PartitionId, BrokerId)>,
 }
 
 impl ReplacedDisks {

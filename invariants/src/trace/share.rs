@@ -11,13 +11,13 @@ mod one_holder;
 mod only_committed;
 mod writes_are_bounded;
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 pub(super) use confirmed_is_final::ConfirmedIsFinal;
 pub(super) use delivery_counts::DeliveryCounts;
 pub(super) use every_record_is_finished::EveryRecordIsFinished;
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareProgress, ShareStep, Time};
 pub(super) use one_holder::OneHolder;
 pub(super) use only_committed::OnlyCommitted;
@@ -51,7 +51,7 @@ pub(super) struct Leader<'a> {
 
 #[derive(Clone, Default)]
 pub(super) struct PerSharePartition<R> {
-    rules: BTreeMap<(PartitionId, i32, String), Checked<R>>,
+    rules: SortedMap<(PartitionId, i32, String), Checked<R>>,
     judged: u64,
 }
 
@@ -59,7 +59,7 @@ pub(super) struct PerSharePartition<R> {
 struct Checked<R> {
     rule: R,
     /// The last start offset of each leader.
-    starts: BTreeMap<LeaderEpoch, Option<Offset>>,
+    starts: SortedMap<LeaderEpoch, Option<Offset>>,
     first_event: Option<Time>,
 }
 

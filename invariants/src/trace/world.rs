@@ -42,6 +42,7 @@ use std::sync::Arc;
 use evidence::audit::Audit;
 use evidence::{Annotation, Excused, NodeName};
 use model::remote::RemoteEvent;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, LeaderEpoch, MetadataVersion, Offset, PartitionId, Time, TopicId};
 
 pub(crate) use self::excuses::Excusable;
@@ -72,7 +73,7 @@ pub(crate) struct World {
     /// That of the entry that is being observed, decoded once for all invariants.
     pub(crate) annotation: Option<Annotation>,
     /// The partitions of `__transaction_state` that may have each producer's state.
-    transaction_logs: BTreeMap<model::ProducerId, BTreeSet<PartitionId>>,
+    transaction_logs: SortedMap<model::ProducerId, SortedSet<PartitionId>>,
     unclean_election: bool,
     pub(crate) flush_on_commit: bool,
     /// A stated claim: so many replicas have each record that is acknowledged with `acks=all`.
@@ -99,22 +100,22 @@ pub(crate) struct World {
     pub(crate) faults: Faults,
     /// The excuses that the running check has used.
     excused: RefCell<Vec<Excused>>,
-    nodes: BTreeMap<NodeName, NodeId>,
+    nodes: SortedMap<NodeName, NodeId>,
     names: Vec<NodeName>,
     /// Whether each node's first entry was its start, so that it is fully traced. `None` before its first entry.
     seen_from_start: Vec<Option<bool>>,
-    brokers: BTreeMap<BrokerId, NodeId>,
+    brokers: SortedMap<BrokerId, NodeId>,
     /// Each partition's index in `known`.
-    places: BTreeMap<PartitionId, usize>,
+    places: SortedMap<PartitionId, usize>,
     known: Vec<Known>,
     /// Caches the last index looked up, which is nearly always the next one too.
     recent: Cell<usize>,
     /// Topic ids by log directory name. A reused name maps to its latest topic.
     directories: BTreeMap<String, TopicId>,
     /// Includes deleted topics.
-    topic_names: BTreeMap<TopicId, String>,
+    topic_names: SortedMap<TopicId, String>,
     /// When each deleted topic was deleted.
-    removed: BTreeMap<TopicId, Time>,
+    removed: SortedMap<TopicId, Time>,
     /// The voters reported by the last node to join the quorum.
     joined: BTreeSet<BrokerId>,
     /// The voters in each node's metadata log.
@@ -122,15 +123,15 @@ pub(crate) struct World {
     /// The latest quorum leader.
     controller: Option<NodeId>,
     /// When each node last started.
-    started: BTreeMap<NodeId, Time>,
+    started: SortedMap<NodeId, Time>,
     /// The nodes whose latest process has not joined the quorum yet.
-    starting: BTreeSet<NodeId>,
+    starting: SortedSet<NodeId>,
     /// Logs that have had a failed disk, a full disk or damaged files.
-    pub(crate) troubled: BTreeMap<(PartitionId, NodeId), Time>,
+    pub(crate) troubled: SortedMap<(PartitionId, NodeId), Time>,
     /// The replicas on each node's disk when the operator last saved it.
-    saved: BTreeMap<NodeId, (Time, BTreeMap<PartitionId, Replica>)>,
+    saved: SortedMap<NodeId, (Time, SortedMap<PartitionId, Replica>)>,
     /// The start and end offsets of the old logs that the run began with, by topic name and partition.
-    imported: BTreeMap<(String, i32), (Offset, Offset)>,
+    imported: SortedMap<(String, i32), (Offset, Offset)>,
     pub(crate) orders: Orders,
     pub(crate) kept: Vec<Kept>,
     pub(crate) doomed: Vec<Doomed>,

@@ -3,9 +3,8 @@
 //! A crash leads to a fenced broker, that to a new leader in the metadata, that to a follower which learns where its
 //! log parts, and that to a truncation. Each link is the nearest one; the page follows them one after the other.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, NodeName, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId};
 
 use crate::names::Names;
@@ -14,21 +13,21 @@ use crate::names::Names;
 pub(super) struct Causes<'a> {
     names: &'a Names,
     fault: Option<u64>,
-    faults: BTreeMap<u32, u64>,
+    faults: SortedMap<u32, u64>,
     /// The last thing that befell a node's process.
-    lives: BTreeMap<NodeName, u64>,
+    lives: SortedMap<NodeName, u64>,
     /// Registered, fenced or unfenced.
-    standing: BTreeMap<BrokerId, u64>,
+    standing: SortedMap<BrokerId, u64>,
     last_standing: Option<u64>,
-    proposed: BTreeMap<PartitionId, u64>,
-    changed: BTreeMap<(PartitionId, LeaderEpoch), u64>,
-    in_sync: BTreeMap<PartitionId, Vec<BrokerId>>,
-    leader: BTreeMap<PartitionId, (u64, Option<BrokerId>)>,
+    proposed: SortedMap<PartitionId, u64>,
+    changed: SortedMap<(PartitionId, LeaderEpoch), u64>,
+    in_sync: SortedMap<PartitionId, Vec<BrokerId>>,
+    leader: SortedMap<PartitionId, (u64, Option<BrokerId>)>,
     /// Batches as the first replica, the leader, appended them.
-    appended: BTreeMap<(PartitionId, Offset), u64>,
+    appended: SortedMap<(PartitionId, Offset), u64>,
     /// The last of its kind on a node, of a partition.
-    last: BTreeMap<(Step, NodeName, PartitionId), u64>,
-    quorum: BTreeMap<LeaderEpoch, u64>,
+    last: SortedMap<(Step, NodeName, PartitionId), u64>,
+    quorum: SortedMap<LeaderEpoch, u64>,
     vote: Option<u64>,
 }
 
@@ -49,17 +48,17 @@ impl<'a> Causes<'a> {
         Causes {
             names,
             fault: None,
-            faults: BTreeMap::new(),
-            lives: BTreeMap::new(),
-            standing: BTreeMap::new(),
+            faults: SortedMap::new(),
+            lives: SortedMap::new(),
+            standing: SortedMap::new(),
             last_standing: None,
-            proposed: BTreeMap::new(),
-            changed: BTreeMap::new(),
-            in_sync: BTreeMap::new(),
-            leader: BTreeMap::new(),
-            appended: BTreeMap::new(),
-            last: BTreeMap::new(),
-            quorum: BTreeMap::new(),
+            proposed: SortedMap::new(),
+            changed: SortedMap::new(),
+            in_sync: SortedMap::new(),
+            leader: SortedMap::new(),
+            appended: SortedMap::new(),
+            last: SortedMap::new(),
+            quorum: SortedMap::new(),
             vote: None,
         }
     }

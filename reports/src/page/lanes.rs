@@ -1,8 +1,7 @@
 //! What lasts: faults, the lives of nodes, and who leads a partition and is in sync.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 use serde::Serialize;
 
@@ -34,7 +33,7 @@ pub(super) struct State {
 /// Faults in the order in which they began.
 pub(super) fn faults(entries: &[Entry], end: Time) -> Vec<Stretch> {
     // One id may begin and end again and again; its ends lie here last first.
-    let mut ends: BTreeMap<u32, Vec<Time>> = BTreeMap::new();
+    let mut ends: SortedMap<u32, Vec<Time>> = SortedMap::new();
     for entry in entries.iter().rev() {
         if let What::FaultEnded { id } = entry.what {
             ends.entry(id).or_default().push(entry.time);
@@ -53,8 +52,8 @@ pub(super) fn faults(entries: &[Entry], end: Time) -> Vec<Stretch> {
 }
 
 /// Each node's life, by its number, for nodes that have one.
-pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usize, Vec<Stretch>> {
-    let mut lanes: BTreeMap<usize, Vec<Stretch>> = BTreeMap::new();
+pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> SortedMap<usize, Vec<Stretch>> {
+    let mut lanes: SortedMap<usize, Vec<Stretch>> = SortedMap::new();
     for entry in entries {
         let (state, label) = match &entry.what {
             What::NodeStarted | What::NodeResumed => ("up", "up".into()),
@@ -92,9 +91,9 @@ pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usi
 }
 
 /// Each partition's state in the newest metadata that any node has; for the metadata log, the quorum's leader.
-pub(super) fn states(entries: &[Entry], names: &Names) -> BTreeMap<PartitionId, Vec<State>> {
-    let mut states: BTreeMap<PartitionId, Vec<State>> = BTreeMap::new();
-    let mut newest: BTreeMap<PartitionId, PartitionEpoch> = BTreeMap::new();
+pub(super) fn states(entries: &[Entry], names: &Names) -> SortedMap<PartitionId, Vec<State>> {
+    let mut states: SortedMap<PartitionId, Vec<State>> = SortedMap::new();
+    let mut newest: SortedMap<PartitionId, PartitionEpoch> = SortedMap::new();
     let mut voters: Vec<BrokerId> = Vec::new();
     let number = |id: BrokerId| names.number(&names.node(id));
     for entry in entries {

@@ -13,9 +13,8 @@
 //! A transactional batch appears twice: as an append, and then as part of its producer's transaction. The variant
 //! distinguishes batches with the same offset and epoch but other records: 0 is the first that any node appended there.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use super::micros;
@@ -30,12 +29,12 @@ const BATCH_RECORDS_MAX: usize = 10_000;
 pub(super) struct Log {
     pub(super) numbers: Vec<i64>,
     last: u64,
-    variants: BTreeMap<(Offset, LeaderEpoch), Vec<u32>>,
+    variants: SortedMap<(Offset, LeaderEpoch), Vec<u32>>,
 }
 
 /// Of every partition that has a log.
-pub(super) fn logs(entries: &[Entry], names: &Names) -> BTreeMap<PartitionId, Log> {
-    let mut logs: BTreeMap<PartitionId, Log> = BTreeMap::new();
+pub(super) fn logs(entries: &[Entry], names: &Names) -> SortedMap<PartitionId, Log> {
+    let mut logs: SortedMap<PartitionId, Log> = SortedMap::new();
     let number = |id: BrokerId| names.number(&names.node(id)) as i64;
     for entry in entries {
         let What::Witnessed(event) = &entry.what else { continue };
@@ -90,8 +89,8 @@ pub(super) fn logs(entries: &[Entry], names: &Names) -> BTreeMap<PartitionId, Lo
 
 impl Log {
     /// Of each record, by "offset epoch variant".
-    pub(super) fn letters(&self, letters: &Letters<'_>) -> BTreeMap<String, String> {
-        let mut all = BTreeMap::new();
+    pub(super) fn letters(&self, letters: &Letters<'_>) -> SortedMap<String, String> {
+        let mut all = SortedMap::new();
         for ((base, epoch), variants) in &self.variants {
             for (variant, crc) in variants.iter().enumerate() {
                 let records = letters.of_batch(base.0, *crc).into_iter();

@@ -1,9 +1,8 @@
 //! How far consumers had read at any moment, by what the brokers gave them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::history::{Detail, Kind};
 use evidence::{Key, Outcome, Table};
+use model::sorted::{SortedMap, SortedSet};
 
 /// Positions of all consumers of a page; more would make it slow.
 const POSITIONS_MAX: usize = 200_000;
@@ -13,8 +12,8 @@ const POSITIONS_MAX: usize = 200_000;
 pub(super) type Positions = Vec<i64>;
 
 /// The processes that began to read before a moment, in microseconds: who begins later looks at what a run has left.
-pub(super) fn consumers(table: &Table, until: u64) -> BTreeSet<u32> {
-    let mut known: BTreeSet<u32> = BTreeSet::new();
+pub(super) fn consumers(table: &Table, until: u64) -> SortedSet<u32> {
+    let mut known: SortedSet<u32> = SortedSet::new();
     for row in table.rows().iter().filter(|row| row.kind == Kind::Poll) {
         if row.asked.time.is_some_and(|time| super::micros(time) < until) {
             known.insert(row.process);
@@ -24,9 +23,9 @@ pub(super) fn consumers(table: &Table, until: u64) -> BTreeSet<u32> {
 }
 
 /// Of each partition, one list for each consumer that got anything from it.
-pub(super) fn positions(table: &Table, until: u64) -> BTreeMap<Key, Vec<Positions>> {
+pub(super) fn positions(table: &Table, until: u64) -> SortedMap<Key, Vec<Positions>> {
     let consumers = consumers(table, until);
-    let mut last: BTreeMap<(u32, u32), (u64, Positions)> = BTreeMap::new();
+    let mut last: SortedMap<(u32, u32), (u64, Positions)> = SortedMap::new();
     let mut count = 0;
     for row in table.rows() {
         // A client continues under a new process after an operation whose outcome is unknown.
@@ -60,7 +59,7 @@ pub(super) fn positions(table: &Table, until: u64) -> BTreeMap<Key, Vec<Position
             count += 1;
         }
     }
-    let mut of_keys: BTreeMap<Key, Vec<Positions>> = BTreeMap::new();
+    let mut of_keys: SortedMap<Key, Vec<Positions>> = SortedMap::new();
     for ((_, key), (_, positions)) in last {
         of_keys.entry(table.keys.key(key)).or_default().push(positions);
     }

@@ -1,9 +1,9 @@
 //! A run as the page's script draws it: names once, the rest as numbers. `script/data.js` has the same shape as types.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use evidence::{Entry, History, Table, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId, Time};
 use scenarios::internal::AnomalyKind;
 use serde::Serialize;
@@ -42,7 +42,7 @@ pub(super) struct View {
     focus: (u64, u64),
     nodes: Vec<String>,
     faults: Vec<Stretch>,
-    lives: BTreeMap<usize, Vec<Stretch>>,
+    lives: SortedMap<usize, Vec<Stretch>>,
     partitions: Vec<Partition>,
     marks: Vec<Mark>,
     rates: Option<Rates>,
@@ -66,7 +66,7 @@ struct Partition {
     states: Vec<State>,
     /// See `logs.rs`.
     log: Vec<i64>,
-    letters: BTreeMap<String, String>,
+    letters: SortedMap<String, String>,
     /// Acknowledged records that are gone: from, to, and the leader epoch that began without them.
     lost: Vec<(i64, i64, i32)>,
     /// See `readers.rs`.
@@ -171,12 +171,12 @@ fn partitions(
     letters: &Letters<'_>,
     omitted: &mut Vec<String>,
 ) -> (Vec<Partition>, Vec<PartitionId>) {
-    let mut lost: BTreeMap<PartitionId, Vec<(i64, i64, i32)>> = BTreeMap::new();
+    let mut lost: SortedMap<PartitionId, Vec<(i64, i64, i32)>> = SortedMap::new();
     for Loss { partition, from, to, epoch, .. } in losses(&run.entries) {
         lost.entry(partition).or_default().push((from.0, to.0, epoch.0));
     }
     let (mut states, mut logs) = (states(&run.entries, names), logs(&run.entries, names));
-    let known: BTreeSet<PartitionId> = states.keys().chain(logs.keys()).copied().collect();
+    let known: SortedSet<PartitionId> = states.keys().chain(logs.keys()).copied().collect();
     let mut ids: Vec<PartitionId> = known.into_iter().collect();
     let rank = |id: &PartitionId| {
         let name = names.partition(*id);
@@ -200,7 +200,7 @@ fn partitions(
             name: names.partition(*id),
             states: states.remove(id).unwrap_or_default(),
             log: if is_too_much { Vec::new() } else { log },
-            letters: if is_too_much { BTreeMap::new() } else { letters },
+            letters: if is_too_much { SortedMap::new() } else { letters },
             lost: lost.get(id).cloned().unwrap_or_default(),
             read: Vec::new(),
         }
@@ -241,7 +241,7 @@ fn marks(run: &Run, names: &Names, ids: &[PartitionId], findings: &[Finding]) ->
 /// The events that the page carries, and a sentence on those that it does not.
 fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, omitted: &mut Vec<String>) -> Events {
     let flow = flow_that_fits(run, names, center);
-    let places: BTreeMap<PartitionId, usize> = ids.iter().copied().zip(0..).collect();
+    let places: SortedMap<PartitionId, usize> = ids.iter().copied().zip(0..).collect();
     let (mut narrator, mut causes) = (Narrator::default(), Causes::new(names));
     let mut events = Events::default();
     let (mut last, mut cut) = ((0, 0), 0_u64);

@@ -1,7 +1,8 @@
 //! Sense: what the types allow and no run could do.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
+
+use model::sorted::SortedSet;
 
 use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
@@ -77,7 +78,7 @@ fn check(scenario: &Spec, needs_work: bool) -> Checked {
     if let Some(security) = &scenario.security {
         security::check(scenario, security)?;
     }
-    let names: BTreeSet<&str> = scenario.consumers.iter().filter_map(|one| one.group.as_deref()).collect();
+    let names: SortedSet<&str> = scenario.consumers.iter().filter_map(|one| one.group.as_deref()).collect();
     for (place, group) in scenario.groups.iter().enumerate() {
         if !names.contains(group.name.as_str()) {
             let help = format!("write group = \"{}\" under a [[consumers]]", group.name);
@@ -153,7 +154,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     }
     if let ChangeKind::Reassign(reassign) = &change.kind {
         reassign.to.iter().try_for_each(|broker| is_broker(scenario, here(key), *broker))?;
-        let distinct: BTreeSet<&u32> = reassign.to.iter().collect();
+        let distinct: SortedSet<&u32> = reassign.to.iter().collect();
         let least = declared.min_insync_replicas;
         // A cluster that grows may give its topics more replicas.
         let most = if scenario.late_brokers().is_empty() { declared.replicas } else { scenario.cluster.brokers };
@@ -285,7 +286,7 @@ fn assignment(scenario: &Spec, place: usize, topic: &Topic) -> Checked {
     for (index, brokers) in assignment.iter().enumerate() {
         let here = || path!["topics", place, "assignment", index];
         brokers.iter().try_for_each(|broker| is_broker(scenario, here(), *broker))?;
-        let distinct: BTreeSet<&u32> = brokers.iter().filter(|broker| !late.contains(broker)).collect();
+        let distinct: SortedSet<&u32> = brokers.iter().filter(|broker| !late.contains(broker)).collect();
         if brokers.is_empty() || distinct.len() != brokers.len() || brokers.len() != topic.replicas as usize {
             let message =
                 format!("partition {index} needs {} different brokers that run from the start", topic.replicas.max(1));

@@ -1,6 +1,6 @@
 //! Checks of operator faults: each must be possible in its cluster, and the invariants must be able to judge its run.
 
-use std::collections::BTreeSet;
+use model::sorted::SortedSet;
 
 use super::{Checked, LOG_DIRS_MAX, between, is_broker, may_vote, wrong};
 use crate::change::{Change, ChangeKind};
@@ -63,7 +63,7 @@ pub(super) fn operator(scenario: &Spec, path: Vec<Step>, fault: &OperatorFault) 
 fn lists(scenario: &Spec, path: &[Step], voters: Option<&[u32]>, log_dirs: Option<&[u32]>) -> Checked {
     let here = |key: &str| [path, &[key.into()]].concat();
     for (key, list) in [("voters", voters), ("log_dirs", log_dirs)] {
-        if list.is_some_and(|list| list.is_empty() || list.iter().collect::<BTreeSet<_>>().len() < list.len()) {
+        if list.is_some_and(|list| list.is_empty() || list.iter().collect::<SortedSet<_>>().len() < list.len()) {
             return wrong(here(key), format!("`{key}` is empty or repeats a number"), "write a list such as [1, 2]");
         }
     }

@@ -1,8 +1,7 @@
 //! The one configuration that all nodes of an imported cluster get.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use config::keys::Key;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::Input;
 use super::properties::ServerFile;
@@ -21,7 +20,7 @@ pub(super) fn shared(input: &mut Input<'_>) -> ConfigTable {
     crate::like::set_defaults(&mut defaults, Cluster::default().brokers);
     let default = |name: &str| Key::named(name)?.value(&defaults).map(|text| ConfigValue::of_text(&text));
     let mut config = ConfigTable::new();
-    for name in input.servers.iter().flat_map(|server| server.config.keys()).collect::<BTreeSet<_>>() {
+    for name in input.servers.iter().flat_map(|server| server.config.keys()).collect::<SortedSet<_>>() {
         let is_of_controllers = ["broker.session.", "controller.", "auto.leader.", "leader.imbalance."]
             .iter()
             .any(|start| name.starts_with(start));
@@ -60,7 +59,7 @@ pub(super) fn shared(input: &mut Input<'_>) -> ConfigTable {
     // kafka-topics also prints inherited settings, which would then override a change to the cluster.
     let inherited = topic_settings()
         .filter_map(|(setting, key)| Some((setting, config.get(key).cloned().or_else(|| default(key))?)));
-    let inherited: BTreeMap<&str, ConfigValue> = inherited.collect();
+    let inherited: SortedMap<&str, ConfigValue> = inherited.collect();
     for topic in input.topics.values_mut() {
         topic.settings.retain(|name, value| inherited.get(name.as_str()) != Some(value));
     }
@@ -79,7 +78,7 @@ pub(super) fn check_internal_topics(input: &mut Input<'_>, topology: &Topology, 
     for (name, topic) in input.topics.iter().filter(|(name, _)| INTERNAL.contains(&name.as_str())) {
         let least = topic.settings.get(IN_SYNC_MIN).or(config.get(IN_SYNC_MIN));
         let least: usize = least.and_then(|least| least.to_string().parse().ok()).unwrap_or(1);
-        let mut causes = BTreeSet::new();
+        let mut causes = SortedSet::new();
         for replicas in topic.partitions.values() {
             let racks = || replicas.iter().filter_map(|broker| topology.rack(*broker));
             let is_needed = |rack: &&str| racks().filter(|other| other != rack).count() < least;

@@ -6,7 +6,7 @@
 //! ```
 //! Other lines, such as prompts and warnings, are skipped. The partition counts show whether anything is missing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{ImportError, Input, Line, some_of};
 use crate::check::{BROKERS_MAX, is_topic_name};
@@ -29,14 +29,14 @@ const SETTINGS: [&str; 8] = [
 const SAVE_IT: &str =
     "save the whole output, without wrapped lines: kafka-topics --bootstrap-server … --describe > topics.txt";
 
-pub(super) type Topics<'a> = BTreeMap<String, Described<'a>>;
+pub(super) type Topics<'a> = SortedMap<String, Described<'a>>;
 
 pub(super) struct Described<'a> {
     line: Line<'a>,
     count: u32,
     pub(super) settings: ConfigTable,
     /// The replicas of each partition.
-    pub(super) partitions: BTreeMap<u32, Vec<u32>>,
+    pub(super) partitions: SortedMap<u32, Vec<u32>>,
     pub(super) under_replicated: usize,
 }
 
@@ -47,7 +47,7 @@ pub(super) fn is_in(text: &str) -> bool {
 
 pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Result<(), ImportError> {
     let Input { topics, notes, .. } = input;
-    let (mut checked, mut follows_header) = (BTreeSet::new(), false);
+    let (mut checked, mut follows_header) = (SortedSet::new(), false);
     for (number, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.trim().is_empty()) {
         let line = Line(file, number);
         let Some(name) = field(text, "Topic:").filter(|_| text.contains("Partition")) else {
@@ -63,7 +63,7 @@ pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Resu
         follows_header = text.contains("PartitionCount:");
         if let Some(count) = number("PartitionCount:").filter(|count| 0 < *count) {
             let settings = settings(line, text, &mut checked)?;
-            let new = Described { line, count, settings, partitions: BTreeMap::new(), under_replicated: 0 };
+            let new = Described { line, count, settings, partitions: SortedMap::new(), under_replicated: 0 };
             if let Some(Described { line: Line(file, first), .. }) = topics.insert(name.into(), new) {
                 return Err(line.error(format!("topic {name} is also at {file}:{first}"), "describe each topic once"));
             }
@@ -80,7 +80,7 @@ pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Resu
         // A partition that is being reassigned counts as it will be.
         let removed = brokers(text, "Removing Replicas:").unwrap_or_default();
         replicas.retain(|broker| !removed.contains(broker));
-        let distinct = replicas.iter().collect::<BTreeSet<_>>().len();
+        let distinct = replicas.iter().collect::<SortedSet<_>>().len();
         if distinct != replicas.len() || !(1..=BROKERS_MAX as usize).contains(&distinct) {
             return Err(line.error(format!("a partition needs 1 to {BROKERS_MAX} different replicas"), SAVE_IT));
         }
@@ -91,7 +91,7 @@ pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Resu
     }
     let known = topic_settings().map(|(name, _)| name).chain(["remote.storage.enable"]);
     let unused = known.filter(|name| checked.contains(&((*name).into(), String::new())));
-    let unused = some_of(unused.collect::<BTreeSet<_>>(), usize::MAX);
+    let unused = some_of(unused.collect::<SortedSet<_>>(), usize::MAX);
     notes.extend((!unused.is_empty()).then(|| format!("Not used from {file}: {unused}.")));
     Ok(())
 }
@@ -114,7 +114,7 @@ fn brokers(line: &str, label: &str) -> Option<Vec<u32>> {
 }
 
 /// `checked` has the pairs that are known to be valid, because most topics repeat them, and the unused names.
-fn settings(line: Line<'_>, text: &str, checked: &mut BTreeSet<(String, String)>) -> Result<ConfigTable, ImportError> {
+fn settings(line: Line<'_>, text: &str, checked: &mut SortedSet<(String, String)>) -> Result<ConfigTable, ImportError> {
     let list = text.split_once("Configs:").map_or("", |(_, list)| list);
     let mut pairs: Vec<(&str, String)> = Vec::new();
     for part in list.split(',').filter_map(|part| part.split_whitespace().next()) {

@@ -1,9 +1,8 @@
 //! Reads a properties file. Its keys show whether it is that of a server, a producer or a consumer.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use config::keys::Key;
 use config::{Config, Severity, canonical_name};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{ImportError, Input, Line, some_of, spring};
 use crate::cluster::{ConfigValue, configure};
@@ -43,7 +42,7 @@ const ALIASES: [(&str, &str); 7] = [
 
 const NAMED_MAX: usize = 25;
 
-type Entries<'a> = BTreeMap<String, (Line<'a>, String)>;
+type Entries<'a> = SortedMap<String, (Line<'a>, String)>;
 
 pub(super) struct ServerFile<'a> {
     pub(super) name: &'a str,
@@ -51,7 +50,7 @@ pub(super) struct ServerFile<'a> {
     pub(super) is_broker: bool,
     pub(super) is_controller: bool,
     pub(super) rack: Option<String>,
-    pub(super) voters: BTreeSet<u32>,
+    pub(super) voters: SortedSet<u32>,
     /// The number of `controller.quorum.bootstrap.servers`, which have no ids.
     pub(super) quorum_size: usize,
     pub(super) has_zookeeper: bool,
@@ -62,7 +61,7 @@ pub(super) struct ClientFile<'a> {
     pub(super) name: &'a str,
     pub(super) client: Client,
     pub(super) config: ConfigTable,
-    pub(super) lines: BTreeMap<&'static str, Line<'a>>,
+    pub(super) lines: SortedMap<&'static str, Line<'a>>,
 }
 
 pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Result<(), ImportError> {
@@ -204,7 +203,7 @@ fn server<'a>(
         Some((line, id)) => Some(id.parse().map_err(|_| invalid(line, "node.id"))?),
         None => None,
     };
-    let mut voters = BTreeSet::new();
+    let mut voters = SortedSet::new();
     if let Some((line, list)) = entries.get("controller.quorum.voters").filter(|(_, list)| list.contains('@')) {
         let ids = list.split(',').map(|voter| voter.split_once('@')?.0.trim().parse().ok());
         voters = ids.collect::<Option<_>>().ok_or_else(|| invalid(line, "controller.quorum.voters"))?;
@@ -248,7 +247,7 @@ fn client_file<'a>(
     entries: &Entries<'a>,
     notes: &mut Vec<String>,
 ) -> Result<ClientFile<'a>, ImportError> {
-    let mut read = ClientFile { name: file, client, config: ConfigTable::new(), lines: BTreeMap::new() };
+    let mut read = ClientFile { name: file, client, config: ConfigTable::new(), lines: SortedMap::new() };
     // A key with a prefix overrides one without.
     let mut entries: Vec<_> = entries.iter().filter(|(_, (_, text))| !["", "null"].contains(&text.as_str())).collect();
     entries.sort_by_key(|(name, _)| name.len());

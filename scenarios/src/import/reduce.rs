@@ -5,7 +5,7 @@
 //! 3. Fewer brokers in each rack. Every replica stays in its rack.
 //! 4. One partition for each leader and racks of the followers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::topology::Topology;
 use super::{ImportError, Input, some_of};
@@ -77,7 +77,7 @@ fn topics(input: &mut Input<'_>) -> Vec<Topic> {
     }));
     let mut topics = Vec::new();
     for (name, described) in input.topics.extract_if(.., |name, _| !INTERNAL.contains(&name.as_str())) {
-        let mut by_factor: BTreeMap<usize, Vec<Vec<u32>>> = BTreeMap::new();
+        let mut by_factor: SortedMap<usize, Vec<Vec<u32>>> = SortedMap::new();
         described
             .partitions
             .into_values()
@@ -110,7 +110,7 @@ impl Reduced {
     /// Followers with the same `kind` count as the same.
     fn keep_one_of_each<K: Ord>(&mut self, kind: impl Fn(&Topology, u32) -> K) {
         for topic in &mut self.topics {
-            let mut seen = BTreeSet::new();
+            let mut seen = SortedSet::new();
             topic.assignment.retain(|replicas| {
                 let mut followers: Vec<K> =
                     replicas[1..].iter().map(|follower| kind(&self.topology, *follower)).collect();
@@ -127,7 +127,7 @@ impl Reduced {
             Some(ConfigValue::Number(milliseconds @ 0..)) => *milliseconds,
             _ => i64::MAX,
         });
-        let mut merged: BTreeMap<_, Topic> = BTreeMap::new();
+        let mut merged: SortedMap<_, Topic> = SortedMap::new();
         for topic in std::mem::take(&mut self.topics) {
             let settings = topic.settings.iter().filter(|(name, _)| !RETENTION.contains(&name.as_str()));
             let settings: Vec<String> = settings.map(|(name, value)| format!("{name}={value}")).collect();
@@ -146,8 +146,8 @@ impl Reduced {
         self.topics = merged.into_values().collect();
     }
 
-    fn per_rack(&self, brokers: &[u32]) -> BTreeMap<Option<&str>, usize> {
-        let mut counts = BTreeMap::new();
+    fn per_rack(&self, brokers: &[u32]) -> SortedMap<Option<&str>, usize> {
+        let mut counts = SortedMap::new();
         brokers.iter().for_each(|broker| *counts.entry(self.topology.rack(*broker)).or_default() += 1);
         counts
     }
@@ -170,10 +170,10 @@ impl Reduced {
                 "put the brokers into fewer racks with --rack, or describe fewer topics",
             ));
         }
-        let mut racks: BTreeMap<Option<&str>, Vec<u32>> = BTreeMap::new();
+        let mut racks: SortedMap<Option<&str>, Vec<u32>> = SortedMap::new();
         topology.brokers.iter().for_each(|broker| racks.entry(topology.rack(*broker)).or_default().push(*broker));
         // Each broker's substitutes, in the order in which they are tried.
-        let mut substitutes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+        let mut substitutes: SortedMap<u32, Vec<u32>> = SortedMap::new();
         for (rack, brokers) in racks {
             let mut kept = brokers[..needed[&rack]].to_vec();
             for broker in brokers {

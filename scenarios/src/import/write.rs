@@ -1,7 +1,6 @@
 //! Writes an imported cluster as a scenario with comments.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use serde::Serialize;
 use toml::Value;
 
@@ -24,7 +23,7 @@ struct Writer<'a> {
     lines: Vec<String>,
     notes: Vec<String>,
     /// The file behind the `config` in a line, by that line's number.
-    sources: BTreeMap<usize, &'a ClientFile<'a>>,
+    sources: SortedMap<usize, &'a ClientFile<'a>>,
 }
 
 pub(super) fn scenario(
@@ -35,7 +34,7 @@ pub(super) fn scenario(
     for client in Client::ALL {
         if input.clients.iter().all(|file| file.client != client) {
             let config = allowed_session(&config).filter(|_| client == Client::Consumer).into_iter().collect();
-            input.clients.push(ClientFile { name: "Kafka's defaults", client, config, lines: BTreeMap::new() });
+            input.clients.push(ClientFile { name: "Kafka's defaults", client, config, lines: SortedMap::new() });
         }
     }
     let mut writer = Writer { notes: std::mem::take(&mut input.notes), ..Writer::default() };
@@ -64,7 +63,7 @@ pub(super) fn scenario(
     );
     let of = |client| input.clients.iter().filter(move |file| file.client == client);
     of(Client::Producer).for_each(|file| writer.producers(file, &cluster, &config));
-    let mut groups = BTreeMap::new();
+    let mut groups = SortedMap::new();
     of(Client::Consumer).for_each(|file| writer.consumers(file, &cluster, &racks, &mut groups));
     writer.finish()
 }
@@ -110,7 +109,7 @@ impl<'a> Writer<'a> {
         if racks.is_empty() {
             return racks;
         }
-        let distinct = BTreeSet::from_iter(racks.clone());
+        let distinct = SortedSet::from_iter(racks.clone());
         let known: Vec<Option<&str>> = controllers.iter().map(|id| topology.rack((*id)?)).collect();
         if known.contains(&None) {
             self.notes
@@ -172,7 +171,7 @@ impl<'a> Writer<'a> {
         file: &'a ClientFile<'a>,
         cluster: &Reduced,
         racks: &[&str],
-        groups: &mut BTreeMap<String, bool>,
+        groups: &mut SortedMap<String, bool>,
     ) {
         let mut config = file.config.clone();
         let group = config.remove("group.id").map_or(format!("group-{}", groups.len() + 1), |group| group.to_string());
@@ -223,7 +222,7 @@ impl<'a> Writer<'a> {
         self.comment(
             "Written by `trial import`. `trial sweep FILE` tries the usual incidents; see docs/own-cluster.md.",
         );
-        let (mut notes, mut seen) = (std::mem::take(&mut self.notes), BTreeSet::new());
+        let (mut notes, mut seen) = (std::mem::take(&mut self.notes), SortedSet::new());
         notes.sort_by_key(|note| note.starts_with("Not used"));
         notes.iter().filter(|note| seen.insert(*note)).for_each(|note| self.comment(note));
         Ok(format!("{}\n\n{body}\n", self.lines.join("\n")))

@@ -1,8 +1,9 @@
 //! Refuses the combinations of properties that Kafka refuses, and names the properties that have no effect.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use config::keys::Key;
+use model::sorted::{SortedMap, SortedSet};
 use toml::de::DeTable;
 
 use super::Client;
@@ -73,17 +74,17 @@ fn consumer(scenario: &Spec, place: usize) -> Checked {
 
 /// The classic members of a group need one in common.
 fn assignors(scenario: &Spec) -> Checked {
-    let mut common: BTreeMap<&String, (BTreeSet<String>, bool)> = BTreeMap::new();
+    let mut common: SortedMap<&String, (SortedSet<String>, bool)> = SortedMap::new();
     for (place, consumer) in scenario.consumers.iter().enumerate() {
         let (stated, implied) =
-            (scenario.consumer_properties(place), BTreeMap::from_iter(scenario.implied_properties(place)));
+            (scenario.consumer_properties(place), SortedMap::from_iter(scenario.implied_properties(place)));
         let strategy = match &stated {
             Some(properties) => properties.is_classic().then(|| properties.text(STRATEGY)),
             None if implied.contains_key("group.protocol") => None,
             None => Some(implied.get(STRATEGY).map_or("range", String::as_str)),
         };
         let Some((group, strategy)) = consumer.group.as_ref().zip(strategy) else { continue };
-        let own: BTreeSet<String> = strategy.split(',').map(String::from).collect();
+        let own: SortedSet<String> = strategy.split(',').map(String::from).collect();
         let (shared, has_properties) = common.entry(group).or_insert_with(|| (own.clone(), false));
         shared.retain(|name| own.contains(name));
         *has_properties |= stated.is_some();

@@ -303,6 +303,7 @@ fn quiet(profile: Profile) -> impl Strategy<Value = Quiet> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+
     use std::time::Duration;
 
     use proptest::test_runner::Config;

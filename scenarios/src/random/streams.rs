@@ -1,9 +1,9 @@
 //! Random streams groups: some of the groups of consumers and pipelines use the streams protocol instead of theirs.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use evidence::Excuse;
+use model::sorted::SortedSet;
 use proptest::bool::weighted;
 use proptest::option;
 use proptest::sample::select;
@@ -26,7 +26,7 @@ pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
     let drawn = (weighted(0.25), weighted(0.7), select(&[1, 2, 2][..]), select(&[0, 1, 1, 2][..]));
     let (is_used, stateful, threads, standby_replicas) = sample(seed, b"streams ", drawn);
     let of_consumers = scenario.consumers.iter().filter_map(|consumer| consumer.group.clone());
-    let names: BTreeSet<String> = of_consumers.chain(scenario.pipelines.iter().map(|one| one.name.clone())).collect();
+    let names: SortedSet<String> = of_consumers.chain(scenario.pipelines.iter().map(|one| one.name.clone())).collect();
     if !is_used || names.is_empty() || excluded(Excuse::OldRelease, super::has_earlier_release(scenario)) {
         return;
     }

@@ -1,12 +1,11 @@
 //! Unrolls a repeating fault into the single faults that happened, each with its time, duration and target.
 
-use std::collections::BTreeMap;
-
 use super::{Happened, items, read, with};
 use crate::fault::{FaultKind, FaultSpec, When};
 use crate::scenario::Scenario;
 use crate::spec::Spec;
 use crate::words::{Range, Selector};
+use model::sorted::SortedMap;
 use toml::{Table, Value};
 
 /// The scenario with every fault as it happened. None if there would be more than `most`, or if nothing would change.
@@ -48,7 +47,7 @@ fn single_fault(all: &[FaultSpec], faults: &[Value], one: &Happened) -> Option<V
     }
     // Where chance chose one, it is named.
     if let [name] = one.whom.as_slice() {
-        let names: BTreeMap<Option<&str>, &Selector> = fault.kind.selectors().into_iter().collect();
+        let names: SortedMap<Option<&str>, &Selector> = fault.kind.selectors().into_iter().collect();
         let is_drawn = |selector: &Selector| {
             fault.trigger.as_ref().is_some_and(|trigger| trigger.same_node)
                 || matches!(

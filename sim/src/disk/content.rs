@@ -4,9 +4,9 @@
 //! content of each sector overwritten since. So an append costs only its bytes, and a sync copies nothing.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::Harm;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::Survivors;
 use super::damage::{Damage, Lying};
@@ -25,7 +25,7 @@ pub(super) struct Content {
     syncs: Vec<(SyncId, Snapshot)>,
     syncs_begun: u64,
     /// On-device content of sectors that a failed sync lost. The page cache considers them clean.
-    stuck: BTreeMap<u64, Vec<u8>>,
+    stuck: SortedMap<u64, Vec<u8>>,
     damage: Damage,
     /// An unlinked file does not count as used space.
     is_unlinked: bool,
@@ -157,7 +157,7 @@ impl Content {
         let written = self.written_by(id);
         // Lazy, because these faults are rare and files are long.
         let untouched = LazyCell::new(|| {
-            let written: BTreeSet<&u64> = written.iter().collect();
+            let written: SortedSet<&u64> = written.iter().collect();
             self.clean_sectors().filter(|sector| !written.contains(sector)).collect::<Vec<u64>>()
         });
         let (mut harms, mut lies) = (Vec::new(), Vec::new());
@@ -305,7 +305,7 @@ impl Content {
 
     /// Evicts clean sectors from the page cache, so that reads see the device's content.
     pub(super) fn forget_cache(&mut self) {
-        let dirty: BTreeSet<u64> = self.unsafe_sectors().into_iter().collect();
+        let dirty: SortedSet<u64> = self.unsafe_sectors().into_iter().collect();
         self.damage.forget_cache(&mut self.seen, |sector| dirty.contains(&sector));
     }
 

@@ -7,9 +7,8 @@
 //!
 //! The disk reports only latent errors. A broker can detect the rest only by checksums.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::Harm;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::content::{SECTOR, bounds, replace};
 use super::pages::Pages;
@@ -18,10 +17,10 @@ use crate::streams::Stream;
 #[derive(Default)]
 pub(super) struct Damage {
     /// The correct content of corrupted sectors.
-    pristine: BTreeMap<u64, Vec<u8>>,
-    unreadable: BTreeSet<u64>,
+    pristine: SortedMap<u64, Vec<u8>>,
+    unreadable: SortedSet<u64>,
     /// On-device content after lost or misdirected writes. The page cache still shows the correct content.
-    lies: BTreeMap<u64, Vec<u8>>,
+    lies: SortedMap<u64, Vec<u8>>,
 }
 
 /// A device that lies about a share of what it writes.
@@ -125,7 +124,7 @@ impl Damage {
 
     /// Evicts clean sectors from the page cache, exposing the device's content.
     pub(super) fn forget_cache(&mut self, seen: &mut Pages, is_dirty: impl Fn(u64) -> bool) {
-        let (dirty, clean): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        let (dirty, clean): (SortedMap<_, _>, SortedMap<_, _>) =
             std::mem::take(&mut self.lies).into_iter().partition(|(sector, _)| is_dirty(*sector));
         self.lies = dirty;
         for (sector, image) in clean {

@@ -3,8 +3,9 @@
 //! An image has what a process would read, synced or not, as after a process crash. Injected faults are not part of it:
 //! damaged sectors are exported as they should be.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use model::sorted::SortedMap;
 
 use super::{DiskState, Inode};
 
@@ -27,8 +28,8 @@ pub enum DiskChange<'a> {
 /// The directories and files of one disk.
 #[derive(Clone, Debug, Default)]
 pub struct DiskImage {
-    names: BTreeMap<String, Option<u64>>,
-    files: BTreeMap<u64, Vec<u8>>,
+    names: SortedMap<String, Option<u64>>,
+    files: SortedMap<u64, Vec<u8>>,
 }
 
 /// Tracks a disk, and reports how it differs from an image.
@@ -36,9 +37,9 @@ pub struct DiskExport {
     disk: DiskState,
     /// The names as the disk listed them last time. Comparing these is cheaper than comparing paths.
     listed: Vec<(Box<str>, Box<str>, Option<Inode>)>,
-    names: BTreeMap<String, Option<u64>>,
+    names: SortedMap<String, Option<u64>>,
     /// Each file by its number, with its length in the image.
-    files: BTreeMap<u64, (Inode, usize)>,
+    files: SortedMap<u64, (Inode, usize)>,
     next_file: u64,
 }
 
@@ -77,7 +78,7 @@ impl DiskState {
     pub fn restore(&self, mut image: DiskImage) -> DiskExport {
         let state = &mut *self.0.state.lock();
         let next_file = image.files.last_key_value().map_or(0, |(file, _)| file.wrapping_add(1));
-        let mut files = BTreeMap::new();
+        let mut files = SortedMap::new();
         // Directories sort before their contents. A name that cannot be created is removed by the first export.
         for (path, file) in &image.names {
             let Some(file) = file else {
@@ -139,9 +140,9 @@ impl DiskExport {
         }
         self.listed =
             state.names.entries().map(|(path, name, inode)| (path.into(), name.into(), inode.cloned())).collect();
-        let mut numbers: BTreeMap<_, u64> =
+        let mut numbers: SortedMap<_, u64> =
             self.files.iter().map(|(file, (inode, _))| (Arc::as_ptr(inode), *file)).collect();
-        let (mut names, mut files) = (BTreeMap::new(), BTreeMap::new());
+        let (mut names, mut files) = (SortedMap::new(), SortedMap::new());
         for (directory, name, inode) in &self.listed {
             let file = inode.as_ref().map(|inode| {
                 let file = *numbers.entry(Arc::as_ptr(inode)).or_insert(self.next_file);
@@ -168,6 +169,8 @@ fn write(file: u64, inode: &Inode, range: std::ops::Range<usize>, out: &mut impl
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use host::{Disk, File};
 
     use super::*;

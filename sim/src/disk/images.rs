@@ -2,7 +2,7 @@
 //!
 //! Adjacent sectors are stored together, because most overwrites are contiguous: recovery rewrites a log's tail.
 
-use std::collections::BTreeMap;
+use model::sorted::SortedMap;
 
 use super::content::{SECTOR, bounds};
 use super::pages::Pages;
@@ -10,7 +10,7 @@ use super::pages::Pages;
 #[derive(Default)]
 pub(super) struct Images {
     /// Runs of consecutive sectors, keyed by the first. The last may be short or empty if the file ended there.
-    stretches: BTreeMap<u64, Vec<u8>>,
+    stretches: SortedMap<u64, Vec<u8>>,
 }
 
 impl Images {
@@ -69,6 +69,8 @@ fn sectors_in(stretch: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use proptest::prelude::*;
 
     use super::*;

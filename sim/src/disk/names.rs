@@ -1,11 +1,11 @@
 //! Names of files and directories: as processes see them, and as the device has them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::Inode;
 use super::Survivors;
@@ -18,7 +18,7 @@ pub(super) struct Names {
     /// Unsynced changes, in order.
     journal: Vec<Entry>,
     changes: u64,
-    pub(super) locks: BTreeSet<String>,
+    pub(super) locks: SortedSet<String>,
 }
 
 struct Entry {
@@ -176,7 +176,7 @@ impl Tree {
     fn drop_unreachable(&mut self) {
         // Parents come before their children in the order of names.
         self.0.sort_unstable_keys();
-        let mut reachable = BTreeSet::from([String::new()]);
+        let mut reachable = SortedSet::from([String::new()]);
         for (path, directory) in &self.0 {
             if directory.is_there && reachable.contains(directory_of(path)) {
                 reachable.insert(path.to_string());
@@ -369,7 +369,7 @@ impl Names {
 
     /// Keeps a prefix of each directory's unsynced changes.
     pub(super) fn lose_power(&mut self, survivors: Survivors, stream: &mut Stream) {
-        let mut left: BTreeMap<String, u64> = BTreeMap::new();
+        let mut left: SortedMap<String, u64> = SortedMap::new();
         for entry in &self.journal {
             *left.entry(entry.directory().to_owned()).or_default() += 1;
         }

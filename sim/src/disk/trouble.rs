@@ -5,10 +5,11 @@
 //! until it resumes, though the page cache can still be read and written. A *slow* device multiplies the time of each
 //! sync, but still passes every health check.
 
-use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::io;
 use std::task::{Poll, Waker};
+
+use model::sorted::SortedSet;
 
 use super::{DiskState, Operation, Scope};
 use crate::digest::{Kind, fingerprint};
@@ -22,7 +23,7 @@ pub(super) struct Trouble {
     /// Where they fail.
     scopes: [Scope; 3],
     /// Directories whose disk has failed completely.
-    dead: BTreeSet<String>,
+    dead: SortedSet<String>,
     is_stalled: bool,
     waiting: Vec<Waker>,
     slowness: u32,
@@ -34,7 +35,7 @@ impl Default for Trouble {
             next: [0; 3],
             by_chance: [None, None, None],
             scopes: [Scope::Everything, Scope::Everything, Scope::Everything],
-            dead: BTreeSet::new(),
+            dead: SortedSet::new(),
             is_stalled: false,
             waiting: Vec::new(),
             slowness: 1,

@@ -4,6 +4,7 @@
 //! simulation, so a wrong program would pass. With glibc they are noticed here.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 
 /// Prefix of the error of a process that did what cannot be simulated.
 pub const UNSUPPORTED: &str = "cannot simulate ";

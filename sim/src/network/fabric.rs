@@ -4,7 +4,7 @@ mod ending;
 mod links;
 mod severance;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::task::Waker;
@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use crate::confined::{Confined, Taken};
 use bytes::Bytes;
+use model::sorted::SortedMap;
 use model::{Endpoint, Time};
 
 pub(super) use ending::Half;
@@ -42,7 +43,7 @@ pub(super) struct State {
     clock: Clock,
     digest: Digest,
     stream: Stream,
-    names: BTreeMap<String, NodeIndex>,
+    names: SortedMap<String, NodeIndex>,
     machines: Vec<Machine>,
     /// `links[from][to]`.
     links: Vec<Vec<Link>>,
@@ -53,9 +54,9 @@ pub(super) struct State {
     free: Vec<usize>,
     serial: u64,
     /// Addresses that stand for others.
-    pub(super) aliases: BTreeMap<Endpoint, Endpoint>,
+    pub(super) aliases: SortedMap<Endpoint, Endpoint>,
     /// By the number of their fault.
-    pub(super) delays: BTreeMap<u32, Delay>,
+    pub(super) delays: SortedMap<u32, Delay>,
     pub(super) capture: Option<Capture>,
 }
 
@@ -65,7 +66,7 @@ pub(super) type Delay = Box<dyn Fn(NodeIndex, &[u8]) -> Option<Duration> + Send>
 struct Machine {
     name: String,
     has_power: bool,
-    listeners: BTreeMap<u16, Listening>,
+    listeners: SortedMap<u16, Listening>,
     next_port: u16,
 }
 
@@ -97,7 +98,7 @@ impl Fabric {
             clock: clock.clone(),
             digest,
             stream,
-            names: BTreeMap::new(),
+            names: SortedMap::new(),
             machines: Vec::new(),
             links: Vec::new(),
             default: LinkSettings::LOCAL,
@@ -105,8 +106,8 @@ impl Fabric {
             connections: Vec::new(),
             free: Vec::new(),
             serial: 0,
-            aliases: BTreeMap::new(),
-            delays: BTreeMap::new(),
+            aliases: SortedMap::new(),
+            delays: SortedMap::new(),
             capture: None,
         };
         Fabric { clock, hooks, state: Arc::new(Confined::new(state)) }
@@ -156,7 +157,7 @@ impl State {
         self.machines.push(Machine {
             name: name.to_owned(),
             has_power: true,
-            listeners: BTreeMap::new(),
+            listeners: SortedMap::new(),
             next_port: FREE_PORTS.start,
         });
         self.cards.push(Card { outward: Queue::new(None), inward: Queue::new(None) });

@@ -18,7 +18,6 @@ mod fabric;
 mod link;
 mod stream;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,6 +29,7 @@ pub(crate) use fabric::Fabric;
 pub use fabric::Knock;
 use fabric::Severance;
 pub use link::{LinkSettings, Links};
+use model::sorted::SortedMap;
 pub use stream::{SimConnection, SimListener, SimReader, SimWriter, Transfer, Wiretap};
 
 use crate::digest::NodeIndex;
@@ -45,7 +45,7 @@ pub struct Network {
 struct Faults {
     next: u32,
     /// Active faults.
-    lasting: BTreeMap<u32, (Links, Bar)>,
+    lasting: SortedMap<u32, (Links, Bar)>,
 }
 
 /// What a link fault blocks.

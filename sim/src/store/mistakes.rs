@@ -3,15 +3,14 @@
 //! Fault model. One at a time. Before the first upload they have no effect, because whichever store the brokers see
 //! then becomes the cluster's. A clone is modelled by what it does to the store; it has no brokers.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 use model::remote::RemoteObject;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::StoreTrouble;
 use crate::digest::NodeIndex;
 
-pub(super) type Objects = BTreeMap<String, Bytes>;
+pub(super) type Objects = SortedMap<String, Bytes>;
 
 /// The directory in which running brokers leave their marks.
 pub(super) const MARKS: &str = "/brokers/";
@@ -27,7 +26,7 @@ pub(super) struct Mistakes {
     removed: Objects,
     added: Vec<String>,
     /// For each node, how often it has listed the clone's mark.
-    sightings: BTreeMap<NodeIndex, u64>,
+    sightings: SortedMap<NodeIndex, u64>,
 }
 
 pub(super) fn is_segment(name: &str) -> bool {
@@ -53,7 +52,7 @@ impl Mistakes {
     }
 
     fn expire_first_segments(&mut self, objects: &mut Objects) {
-        let mut directories = BTreeSet::new();
+        let mut directories = SortedSet::new();
         for name in objects.keys().cloned().collect::<Vec<_>>() {
             if let Some((directory, object)) = name.rsplit_once('/')
                 && let Some(RemoteObject::Segment(segment)) = RemoteObject::parse(object)

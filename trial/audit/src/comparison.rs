@@ -2,12 +2,12 @@
 //!
 //! Only keys and values count. Headers and timestamps differ between any two runs.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -74,7 +74,7 @@ impl Comparison {
 impl Baseline {
     /// A comparison that names a topic comes before one of all topics.
     pub(crate) fn of_all(comparisons: &[Comparison], traffic: &Traffic, logs: &Logs) -> Result<Vec<Baseline>, String> {
-        let written: BTreeSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
+        let written: SortedSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
         if let Some(topic) = comparisons.iter().filter_map(Comparison::topic).find(|topic| !written.contains(topic)) {
             return Err(format!("the application wrote nothing to {topic} in the run without faults"));
         }
@@ -82,7 +82,7 @@ impl Baseline {
             let comparison =
                 comparisons.iter().filter(|one| one.covers(topic)).max_by_key(|one| one.topic.is_some())?;
             let records = logs.committed_records(traffic, topic);
-            let keys: BTreeSet<_> = records.values().map(|one| &one.record.key).collect();
+            let keys: SortedSet<_> = records.values().map(|one| &one.record.key).collect();
             let is_table = logs.of_topic(topic).any(|(_, log)| log.is_compacted)
                 || keys.len() < records.len() && !keys.contains(&None);
             let mode = comparison.mode.unwrap_or(if is_table { Mode::LastValue } else { Mode::SameRecords });
@@ -114,14 +114,14 @@ impl Baseline {
         let sides =
             || (0..).zip([&entries, &self.entries]).flat_map(|(side, all)| all.iter().map(move |one| (side, one)));
         if self.mode == Mode::LastValue {
-            let mut values: BTreeMap<_, [&Option<String>; 2]> = BTreeMap::new();
+            let mut values: SortedMap<_, [&Option<String>; 2]> = SortedMap::new();
             sides().for_each(|(side, (key, value))| values.entry(key).or_insert([&None; 2])[side] = value);
             let different = values.into_iter().filter(|(_, [now, then])| now != then);
             return different
                 .map(|(key, [now, then])| format!("key {}: {}; without faults {}", show(key), show(now), show(then)))
                 .collect();
         }
-        let mut counts: BTreeMap<&Entry, [usize; 2]> = BTreeMap::new();
+        let mut counts: SortedMap<&Entry, [usize; 2]> = SortedMap::new();
         sides().for_each(|(side, entry)| counts.entry(entry).or_default()[side] += 1);
         let describe = |((key, value), [now, then]): (&Entry, [usize; 2])| {
             format!("key {} with value {}: {}; without faults {then}", show(key), show(value), counted(now, "record"))
@@ -136,7 +136,7 @@ impl Baseline {
         match self.mode {
             Mode::SameRecords => entries.collect(),
             Mode::LastValue => {
-                entries.collect::<BTreeMap<_, _>>().into_iter().filter(|(_, value)| value.is_some()).collect()
+                entries.collect::<SortedMap<_, _>>().into_iter().filter(|(_, value)| value.is_some()).collect()
             }
         }
     }

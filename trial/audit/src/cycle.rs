@@ -1,8 +1,7 @@
 //! One processing cycle of an application: its requests from one commit to the next.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::wire::Key;
 
 use crate::traffic::Traffic;
@@ -37,7 +36,7 @@ impl Cycle {
     /// The cycle of median length, among those before the drain.
     pub fn of(traffic: &Traffic) -> Cycle {
         let end = traffic.drain.as_ref().map_or(Time(u64::MAX), |drain| drain.at);
-        let mut committed = BTreeMap::new();
+        let mut committed = SortedMap::new();
         let commits = traffic.commits.iter().filter(|commit| {
             let offsets = commit.offsets.iter();
             let steps = offsets.map(|(partition, offset)| {
@@ -46,7 +45,7 @@ impl Cycle {
             0 < steps.filter(|is_new| *is_new).count() && commit.sent < end
         });
         let commits = commits.map(|commit| (commit.sent, None));
-        let fetches: BTreeSet<_> = traffic
+        let fetches: SortedSet<_> = traffic
             .reads
             .iter()
             .filter(|read| !read.offsets.is_empty())
@@ -62,7 +61,7 @@ impl Cycle {
         let cycles = requests.split_inclusive(is_commit).skip(1).filter(|cycle| cycle.last().is_some_and(is_commit));
         let mut cycles: Vec<_> = cycles.collect();
         cycles.sort_by_key(|cycle| cycle.len());
-        let (median, mut counts) = (cycles.get(cycles.len() / 2).copied(), BTreeMap::new());
+        let (median, mut counts) = (cycles.get(cycles.len() / 2).copied(), SortedMap::new());
         let steps = median.unwrap_or(&requests).iter().map(|(_, api)| {
             let request = api.map_or("commit".into(), |api| format!("{api:?}"));
             let number = *counts.entry(request.clone()).and_modify(|count| *count += 1).or_insert(1);

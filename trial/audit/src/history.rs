@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use evidence::{Acks, Action, Claims, History, Key, MicroOperation, Offsets, Operation, Outcome, Process, Value};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::records::Record;
 
 use crate::findings::sequences::conflicts;
@@ -63,13 +64,13 @@ struct Builder<'a> {
     topics: BTreeSet<Arc<str>>,
     lines: Vec<Operation>,
     /// A client has many requests in flight, and a process only one. By client: its processes, with when each is free.
-    slots: BTreeMap<usize, Slots>,
+    slots: SortedMap<usize, Slots>,
     values: Values<'a>,
 }
 
 #[derive(Default)]
 struct Slots {
-    free_from: BTreeSet<(Time, usize)>,
+    free_from: SortedSet<(Time, usize)>,
     count: usize,
 }
 
@@ -78,9 +79,9 @@ struct Values<'a> {
     /// In the order of their values.
     aliases: Vec<Alias>,
     /// By partition, offset and hash.
-    placed: BTreeMap<(&'a Partition, i64, u64), i64>,
+    placed: SortedMap<(&'a Partition, i64, u64), i64>,
     /// By partition and hash: records that may have been written at an unknown offset.
-    in_doubt: BTreeMap<(&'a Partition, u64), VecDeque<i64>>,
+    in_doubt: SortedMap<(&'a Partition, u64), VecDeque<i64>>,
 }
 
 /// How an operation ended: none if it never did.
@@ -91,7 +92,7 @@ impl<'a> Builder<'a> {
         let traffic = self.traffic;
         // The first attempt of each send, and the one that decides its outcome.
         let mut sends: Vec<[&Send; 2]> = Vec::new();
-        let mut by_sequence = BTreeMap::new();
+        let mut by_sequence = SortedMap::new();
         let mut attempts: Vec<&Send> =
             traffic.sends.iter().filter(|send| self.topics.contains(&send.partition.topic)).collect();
         attempts.sort_by_key(|send| send.sent);
@@ -103,8 +104,8 @@ impl<'a> Builder<'a> {
                 None => sends.push([send, send]),
             }
         }
-        let mut in_transactions: BTreeMap<usize, Vec<MicroOperation>> = BTreeMap::new();
-        let reused: BTreeSet<_> = conflicts(traffic).map(|sends| (&sends[0].partition, sends[0].sequence)).collect();
+        let mut in_transactions: SortedMap<usize, Vec<MicroOperation>> = SortedMap::new();
+        let reused: SortedSet<_> = conflicts(traffic).map(|sends| (&sends[0].partition, sends[0].sequence)).collect();
         for [first, decisive] in sends {
             let is_in_transaction = |index: usize| {
                 decisive.outcome.is_success()
@@ -154,7 +155,7 @@ impl<'a> Builder<'a> {
             (one.connection, one.sent, one.received) == (other.connection, other.sent, other.received)
         };
         // By connection: when its last poll ended. By connection and partition: where the next poll continues.
-        let (mut free_from, mut positions) = (BTreeMap::new(), BTreeMap::new());
+        let (mut free_from, mut positions) = (SortedMap::new(), SortedMap::new());
         for reads in traffic.reads.chunk_by(is_same_fetch) {
             let (mut polled, mut moved) = (BTreeMap::new(), Vec::new());
             for read in reads.iter().filter(|read| self.topics.contains(&read.partition.topic)) {
@@ -283,7 +284,7 @@ impl<'a> Values<'a> {
         let stored = logs.iter().flat_map(|logs| &logs.partitions);
         let stored = stored
             .flat_map(|(partition, log)| log.records.iter().map(move |(offset, one)| (partition, *offset, one.hash)));
-        let unknown: BTreeSet<_> = read.chain(stored).filter(|place| !self.placed.contains_key(place)).collect();
+        let unknown: SortedSet<_> = read.chain(stored).filter(|place| !self.placed.contains_key(place)).collect();
         for place @ (partition, offset, hash) in unknown {
             if let Some(value) = self.in_doubt.get_mut(&(partition, hash)).and_then(VecDeque::pop_front) {
                 self.placed.insert(place, value);

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::Time;
+use model::sorted::SortedMap;
 use protocol::records::{Record, StoredRecord};
 
 use crate::traffic::{Hashed, Partition, Traffic};
 
 /// The records of a topic, by partition and offset.
-pub(crate) type Records<'a> = BTreeMap<(&'a Partition, i64), &'a Hashed>;
+pub(crate) type Records<'a> = SortedMap<(&'a Partition, i64), &'a Hashed>;
 
 /// What the cluster holds at the end of a session.
 #[derive(Debug, Default)]
@@ -27,7 +28,7 @@ pub struct Logs {
 pub struct Log {
     pub(crate) offsets: std::ops::Range<i64>,
     pub(crate) is_compacted: bool,
-    pub(crate) records: BTreeMap<i64, Hashed>,
+    pub(crate) records: SortedMap<i64, Hashed>,
     /// Records that expired before their group had committed them. The application cannot be asked to process those.
     pub(crate) expired_unread: Vec<std::ops::Range<i64>>,
 }

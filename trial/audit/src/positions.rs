@@ -1,12 +1,13 @@
 //! How far each partition has been written, fetched and committed. The tap keeps this current, so that a test can
 //! look at it often without reading all the traffic again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use crate::traffic::{Partition, Traffic};
 
@@ -16,23 +17,23 @@ pub(crate) const COMMIT_INTERVAL_MAX: Duration = Duration::from_secs(35);
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
     /// The offset after the last record that is known to be committed.
-    pub(crate) ends: BTreeMap<Partition, i64>,
+    pub(crate) ends: SortedMap<Partition, i64>,
     /// The partitions that the feed has written to.
-    pub(crate) fed: BTreeSet<Partition>,
-    pub(crate) written: BTreeMap<Partition, Written>,
+    pub(crate) fed: SortedSet<Partition>,
+    pub(crate) written: SortedMap<Partition, Written>,
     /// By process: from its first fetch offset to the highest offset that it has reached.
-    pub(crate) fetched: BTreeMap<Partition, BTreeMap<u32, Range<i64>>>,
+    pub(crate) fetched: SortedMap<Partition, SortedMap<u32, Range<i64>>>,
     /// The groups that have been assigned a partition, or have committed an offset for it.
-    pub(crate) readers: BTreeMap<Partition, BTreeMap<Arc<str>, Reader>>,
+    pub(crate) readers: SortedMap<Partition, SortedMap<Arc<str>, Reader>>,
     /// The groups that have committed any offset.
-    pub(crate) committing: BTreeSet<Arc<str>>,
+    pub(crate) committing: SortedSet<Arc<str>>,
     /// When the application first fetched a record.
     pub(crate) first_input: Option<Time>,
     /// When it last fetched a record, or had one accepted.
     pub(crate) last_work: Option<Time>,
     /// By process: when it last fetched a record, and when it last had an output or a new offset committed.
-    pub(crate) last_inputs: BTreeMap<u32, Time>,
-    pub(crate) last_results: BTreeMap<u32, Time>,
+    pub(crate) last_inputs: SortedMap<u32, Time>,
+    pub(crate) last_results: SortedMap<u32, Time>,
     /// Some producer waits for its responses.
     pub(crate) has_acks: bool,
     /// The topics that were written without waiting for the followers.
@@ -42,7 +43,7 @@ pub(crate) struct Positions {
     /// That of the last member that joined a group.
     pub(crate) session_timeout: Option<Duration>,
     /// The last one that each process has initialized.
-    pub(crate) transactional_ids: BTreeMap<u32, Arc<str>>,
+    pub(crate) transactional_ids: SortedMap<u32, Arc<str>>,
     /// The longest rebalance timeout of a group member.
     pub(crate) poll_interval: Option<Duration>,
     /// The indexes of the JoinGroup and SyncGroup exchanges.
@@ -60,7 +61,7 @@ pub(crate) struct Written {
 #[derive(Debug)]
 pub(crate) struct Reader {
     since: Time,
-    processes: BTreeSet<u32>,
+    processes: SortedSet<u32>,
     pub(crate) committed: Option<i64>,
     /// When `committed` last changed, before the application was told to stop.
     pub(crate) advanced: Option<Time>,
@@ -99,7 +100,7 @@ impl Traffic {
         partition: &Partition,
         now: Time,
     ) -> &mut Reader {
-        let new = Reader { since: now, processes: BTreeSet::new(), committed: None, advanced: None };
+        let new = Reader { since: now, processes: SortedSet::new(), committed: None, advanced: None };
         let reader = self.positions.readers.entry(partition.clone()).or_default().entry(group.clone()).or_insert(new);
         reader.processes.insert(self.clients[client].process);
         reader
@@ -153,7 +154,7 @@ impl Traffic {
 
     /// The groups that have read a partition, or been assigned one.
     pub fn reading_groups(&self) -> BTreeSet<Arc<str>> {
-        self.positions.readers.values().flat_map(BTreeMap::keys).cloned().collect()
+        self.positions.readers.values().flat_map(SortedMap::keys).cloned().collect()
     }
 
     /// The latest one of each process, the newest process first.

@@ -1,10 +1,11 @@
 //! Whether the application has recovered from a fault or finished its work, as far as the traffic shows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedMap;
 use protocol::wire::Key;
 
 use crate::checks::Checks;
@@ -30,7 +31,7 @@ const LONG_REBALANCE: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub struct Mark {
     pub(crate) at: Time,
-    pub(crate) ends: BTreeMap<Partition, i64>,
+    pub(crate) ends: SortedMap<Partition, i64>,
 }
 
 impl Mark {
@@ -149,7 +150,7 @@ pub fn timeouts_end(traffic: &Traffic, before: Time, now: Time) -> Time {
         .filter_map(|join| Some(join.outcome.at().unwrap_or(now)).filter(|ended| join.sent + LONG_REBALANCE <= *ended));
     let open = traffic.transactions.iter().filter(|one| one.state == TransactionState::Open);
     let transactions = open.filter_map(|one| gone(one.client).and(Some(one.began + one.timeout? + ABORT_DELAY_MAX)));
-    let held = traffic.shares.values().flat_map(BTreeMap::values).filter(|record| !record.is_settled());
+    let held = traffic.shares.values().flat_map(SortedMap::values).filter(|record| !record.is_settled());
     let locks = held.filter_map(|record| record.deliveries.last().filter(|last| last.locked < before));
     sessions
         .chain(rebalances)
@@ -215,7 +216,7 @@ pub fn is_idle(traffic: &Traffic, since: Time, now: Time) -> bool {
     };
     last_progress(traffic).map_or(since, |last| last.max(since)) + STUCK <= now
         && !traffic.exchanges.iter().any(is_held)
-        && !traffic.shares.values().flat_map(BTreeMap::values).any(is_locked)
+        && !traffic.shares.values().flat_map(SortedMap::values).any(is_locked)
 }
 
 fn joins(traffic: &Traffic) -> impl DoubleEndedIterator<Item = &Exchange> {

@@ -1,15 +1,15 @@
 //! The records that share consumers were given, and what they said about them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use model::{AcknowledgeType, Time};
 
 use crate::traffic::Partition;
 
 /// By group and partition, and then by offset.
-pub(crate) type Shares = BTreeMap<(Arc<str>, Partition), BTreeMap<i64, SharedRecord>>;
+pub(crate) type Shares = SortedMap<(Arc<str>, Partition), SortedMap<i64, SharedRecord>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct SharedRecord {

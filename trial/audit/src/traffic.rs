@@ -1,11 +1,12 @@
 //! What external clients sent and received, as the gateway saw it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 use protocol::records::Record;
 use protocol::wire::Key;
@@ -30,12 +31,12 @@ pub struct Partition {
 #[derive(Debug, Default)]
 pub struct Traffic {
     pub(crate) clients: Vec<Client>,
-    pub(crate) processes: BTreeMap<u32, Process>,
+    pub(crate) processes: SortedMap<u32, Process>,
     pub(crate) exchanges: Vec<Exchange>,
     pub(crate) sends: Vec<Send>,
     pub(crate) reads: Vec<Read>,
     /// The committed records that were fetched, by offset, if they are kept.
-    pub(crate) fetched_records: Option<BTreeMap<Partition, BTreeMap<i64, Hashed>>>,
+    pub(crate) fetched_records: Option<SortedMap<Partition, SortedMap<i64, Hashed>>>,
     pub(crate) commits: Vec<Commit>,
     pub(crate) assignments: Vec<Assignment>,
     pub(crate) transactions: Vec<Transaction>,
@@ -43,16 +44,16 @@ pub struct Traffic {
     pub(crate) last_share_delivery: Option<Time>,
     pub(crate) positions: Positions,
     /// By API key: the first version that a client has sent and that the brokers do not serve.
-    pub(crate) unsupported: BTreeMap<i16, i16>,
+    pub(crate) unsupported: SortedMap<i16, i16>,
     /// By broker: its roles from each time on. Only a test has them.
-    pub(crate) roles: BTreeMap<u32, Vec<(Time, Vec<String>)>>,
+    pub(crate) roles: SortedMap<u32, Vec<(Time, Vec<String>)>>,
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
-    pub(crate) deleted_groups: BTreeSet<Arc<str>>,
+    pub(crate) deleted_groups: SortedSet<Arc<str>>,
     /// The session's faults. Findings refer to them by index.
     pub faults: Vec<InjectedFault>,
     /// By the index of a fault; none while it lasts. A fault without an entry took no time.
-    pub(crate) fault_ends: BTreeMap<usize, Option<Time>>,
+    pub(crate) fault_ends: SortedMap<usize, Option<Time>>,
     /// Times are shown relative to this.
     pub began: Time,
     /// Where the partitions ended when the application began to drain. Only a test has this.
@@ -205,7 +206,7 @@ pub(crate) struct Assignment {
     pub(crate) group: Arc<str>,
     pub(crate) member: Arc<str>,
     pub(crate) at: Time,
-    pub(crate) partitions: BTreeSet<Partition>,
+    pub(crate) partitions: SortedSet<Partition>,
 }
 
 #[derive(Debug)]

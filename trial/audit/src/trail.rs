@@ -1,6 +1,6 @@
 //! The requests that have fetched, written and committed the record of a finding.
 
-use std::collections::{BTreeMap, BTreeSet};
+use model::sorted::{SortedMap, SortedSet};
 
 use crate::traffic::{Commit, Hidden, Partition, Read, Send, Traffic};
 
@@ -13,7 +13,7 @@ pub(crate) struct Subject {
     /// Where the application was to read it.
     input: Option<(Partition, i64)>,
     /// The exchange and the partition of each attempt to write it, or its output.
-    sends: BTreeSet<(Option<usize>, Partition)>,
+    sends: SortedSet<(Option<usize>, Partition)>,
 }
 
 pub(crate) struct Trail<'a> {
@@ -44,7 +44,7 @@ impl<'a> Trail<'a> {
             .reads
             .extend(traffic.reads.iter().filter(|one| one.partition == *partition && one.offsets.contains(offset)));
         let process = |client: usize| traffic.clients[client].process;
-        let mut left: BTreeMap<_, _> =
+        let mut left: SortedMap<_, _> =
             trail.reads.iter().map(|one| (process(one.client), COMMIT_ATTEMPTS_MAX)).collect();
         for commit in &traffic.commits {
             if commit.offsets.iter().any(|(own, next)| own == partition && offset < next)
@@ -64,9 +64,9 @@ impl<'a> Trail<'a> {
     }
 
     /// Those of its requests, and of the ends of their transactions.
-    pub(crate) fn exchanges(&self, traffic: &Traffic) -> BTreeSet<usize> {
+    pub(crate) fn exchanges(&self, traffic: &Traffic) -> SortedSet<usize> {
         let sends = self.sends.iter().map(|send| (send.exchange, send.transaction));
-        let mut exchanges: BTreeSet<usize> = self.reads.iter().map(|read| read.exchange).collect();
+        let mut exchanges: SortedSet<usize> = self.reads.iter().map(|read| read.exchange).collect();
         for (exchange, transaction) in sends.chain(self.commits.iter().map(|one| (Some(one.exchange), one.transaction)))
         {
             exchanges.extend(exchange);

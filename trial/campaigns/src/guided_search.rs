@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use scenarios::{Generator, Spec, catalogue};
 use sim::{Stream, Streams};
 
@@ -46,9 +47,9 @@ pub(crate) struct GuidedSearch {
     fresh: u64,
     kept: Vec<CorpusEntry>,
     /// The number of each point, and how many runs passed it.
-    points: BTreeMap<String, (u32, u64)>,
+    points: SortedMap<String, (u32, u64)>,
     /// How many runs had each feature.
-    features: BTreeMap<Feature, u64>,
+    features: SortedMap<Feature, u64>,
     runs: u64,
 }
 
@@ -64,7 +65,7 @@ impl GuidedSearch {
     /// `first` are seeds that reached something new, in their order; `part` is which of several searches this is.
     pub(crate) fn new(profile: Generator, first: Vec<u64>, part: u64) -> GuidedSearch {
         let mut stream = Streams::new(part).stream("guide");
-        let (kept, points, features) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let (kept, points, features) = (Vec::new(), SortedMap::new(), SortedMap::new());
         let catalogue = catalogue().iter().filter_map(|file| file.spec().ok());
         let mut catalogue: Vec<Spec> =
             catalogue.filter(|one| one.length() <= LENGTH_MAX).map(without_expectations).collect();

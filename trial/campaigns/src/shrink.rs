@@ -3,9 +3,9 @@
 //! Steps are applied until none of them helps. A step that changes the cluster or its clients also changes the order
 //! of all events, so it is tried with a few more seeds. The caller runs the candidates, in this process or in others.
 
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use model::sorted::SortedSet;
 use scenarios::{Happened, Span, Spec, Step};
 
 use runner::Reason;
@@ -119,7 +119,7 @@ pub fn shrink_spec<E>(
 ) -> Result<Shrunk, E> {
     #[allow(clippy::disallowed_methods, reason = "a shrink has its time in the real world")]
     let began = Instant::now();
-    let mut shrinker = Shrinker { run, limits, began, runs: 0, rejected: BTreeSet::new() };
+    let mut shrinker = Shrinker { run, limits, began, runs: 0, rejected: SortedSet::new() };
     let (mut best, mut found) = shrinker.fixpoint(scenario, failure)?;
     // The faults as they came, one by one: often one or two of many were enough.
     if let Some(once) = best.unroll(&found.happened, UNROLLED_MAX)
@@ -145,7 +145,7 @@ struct Shrinker<R> {
     began: Instant,
     runs: u32,
     /// Scenarios that were tried in vain, with their seeds.
-    rejected: BTreeSet<String>,
+    rejected: SortedSet<String>,
 }
 
 impl<E, R: FnMut(&Spec, u64) -> Result<Seen, E>> Shrinker<R> {

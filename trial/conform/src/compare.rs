@@ -1,8 +1,9 @@
 //! Compares the subject's replies with the reference's, field by field.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use model::sorted::{SortedMap, SortedSet};
 use serde_json::{Value, json};
 
 use crate::intended::Intended;
@@ -211,7 +212,7 @@ impl Walk {
 
     /// Pairs the elements by their identity.
     fn lists(&mut self, path: &str, fields: &[Field], lists: [&Vec<Value>; 2], error: Option<&str>) {
-        let mut by_identity: BTreeMap<String, [Vec<&Value>; 2]> = BTreeMap::new();
+        let mut by_identity: SortedMap<String, [Vec<&Value>; 2]> = SortedMap::new();
         for (side, list) in lists.into_iter().enumerate() {
             list.iter().for_each(|item| by_identity.entry(identity(fields, item)).or_default()[side].push(item));
         }
@@ -249,7 +250,7 @@ impl Walk {
             | (topics @ Value::Array(_), count @ Value::String(_))
                 if partition_count(topics) == *count => {}
             (Value::Object(one), Value::Object(other)) => {
-                for name in one.keys().chain(other.keys()).collect::<BTreeSet<_>>() {
+                for name in one.keys().chain(other.keys()).collect::<SortedSet<_>>() {
                     let [expected, actual] = [one, other].map(|object| object.get(name).unwrap_or(&absent));
                     self.values(&join(path, name), expected, actual, error);
                 }

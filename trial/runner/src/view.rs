@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use evidence::{Entry, Harm, NodeName, OperatorStep, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 use scenarios::PartitionName;
 use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
@@ -13,30 +14,30 @@ use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 pub struct ClusterView {
     topics: Arc<BTreeMap<String, TopicId>>,
     /// Deleted topics. A later topic may have the same name.
-    removed: Arc<BTreeSet<TopicId>>,
-    partitions: Arc<BTreeMap<PartitionId, PartitionState>>,
+    removed: Arc<SortedSet<TopicId>>,
+    partitions: Arc<SortedMap<PartitionId, PartitionState>>,
     controller: Option<(LeaderEpoch, BrokerId)>,
     /// The voter set has changed, or is about to.
     have_voters_changed: bool,
     /// Nodes that stopped with an error and have not been restarted.
-    stopped_with_error: Arc<BTreeSet<String>>,
+    stopped_with_error: Arc<SortedSet<String>>,
     /// Nodes with a log directory that failed since their last start.
-    lost_directory: Arc<BTreeSet<String>>,
+    lost_directory: Arc<SortedSet<String>>,
     /// Nodes that have had a disk replaced by an empty one, or have set a damaged metadata log aside.
-    wiped: Arc<BTreeSet<NodeName>>,
+    wiped: Arc<SortedSet<NodeName>>,
     /// When a node that was wiped had applied all metadata again. None until then.
-    refetched_at: Arc<BTreeMap<NodeName, Option<Time>>>,
+    refetched_at: Arc<SortedMap<NodeName, Option<Time>>>,
     /// Logs that a process has opened and that still runs, by node.
-    opened: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
+    opened: Arc<SortedMap<String, SortedSet<PartitionId>>>,
     /// Logs that a node found damaged since it started, by node.
-    damaged: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
+    damaged: Arc<SortedMap<String, SortedSet<PartitionId>>>,
     /// Nodes that have hosted a replica or led the quorum since they started.
-    served: Arc<BTreeSet<NodeName>>,
+    served: Arc<SortedSet<NodeName>>,
     /// Nodes that run outside the cluster: what they report about it is ignored.
-    outsiders: Arc<BTreeSet<NodeName>>,
+    outsiders: Arc<SortedSet<NodeName>>,
     /// Where the metadata log ends that was last appended to by a leader, and up to where each node has synced its own.
     metadata_end: Offset,
-    metadata_synced: Arc<BTreeMap<NodeName, Offset>>,
+    metadata_synced: Arc<SortedMap<NodeName, Offset>>,
     /// The view at the last backup.
     backup: Option<Arc<ClusterView>>,
 }
@@ -48,13 +49,13 @@ pub struct PartitionState {
     pub leader: Option<BrokerId>,
     pub in_sync: BTreeSet<BrokerId>,
     /// The in-sync set, and former members until a leader has stopped waiting for them.
-    pub(crate) electable: BTreeSet<BrokerId>,
+    pub(crate) electable: SortedSet<BrokerId>,
     /// When each broker last left the in-sync set.
-    left_at: BTreeMap<BrokerId, Time>,
+    left_at: SortedMap<BrokerId, Time>,
     /// When a leader last added each broker to the in-sync set, with its log open.
-    pub(crate) caught_up_at: BTreeMap<BrokerId, Time>,
+    pub(crate) caught_up_at: SortedMap<BrokerId, Time>,
     /// When each broker last reset its log.
-    pub(crate) reset_at: BTreeMap<BrokerId, Time>,
+    pub(crate) reset_at: SortedMap<BrokerId, Time>,
     /// When the current leader epoch began; none in the first.
     elected_at: Option<Time>,
     /// When it last got a leader after having none.
@@ -64,7 +65,7 @@ pub struct PartitionState {
     /// During a reassignment the target replicas come first, then those that are being removed.
     pub replicas: Vec<BrokerId>,
     /// Replicas that a reassignment is adding.
-    pub(crate) adding: BTreeSet<BrokerId>,
+    pub(crate) adding: SortedSet<BrokerId>,
 }
 
 /// What a trace event changed in the view.
@@ -331,7 +332,12 @@ impl ClusterView {
         self.is_among(&self.damaged, node, partition)
     }
 
-    fn is_among(&self, logs: &BTreeMap<String, BTreeSet<PartitionId>>, node: &str, partition: &PartitionName) -> bool {
+    fn is_among(
+        &self,
+        logs: &SortedMap<String, SortedSet<PartitionId>>,
+        node: &str,
+        partition: &PartitionName,
+    ) -> bool {
         let id = self.id(partition);
         id.is_some_and(|id| logs.get(node).is_some_and(|logs| logs.contains(&id)))
     }

@@ -7,13 +7,14 @@ pub(crate) mod live;
 mod recorded;
 pub(crate) mod site;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use campaigns::play::Game;
 use evidence::What;
 use invariants::Outcome;
 use model::Event;
+use model::sorted::SortedMap;
 use reports::internal::{plain_fault, stage_data};
 use reports::{FindingKind, Run};
 use runner::{Branch, Runner};
@@ -109,7 +110,7 @@ impl LessonRun {
         let run = self.run();
         let (zero, length) = (self.finished.zero(), run.scenario.length());
         let mut timeline: Vec<TimelineEvent> = Vec::new();
-        let mut leaders = BTreeMap::new();
+        let mut leaders = SortedMap::new();
         for (number, starts) in (1..).zip(run.scenario.consumers.iter().map(|consumer| consumer.starts)) {
             // The trace does not have a value that was generated from a range.
             if let Some(starts) = starts.filter(|starts| starts.from == starts.to) {

@@ -8,12 +8,13 @@ pub(crate) mod inspect;
 pub(crate) mod report;
 mod summary;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use miette::miette;
 use model::Bug;
+use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
 use reports::{Finding, FindingKind, View, findings};
 use runner::Runner;
@@ -112,7 +113,7 @@ fn run_all(inputs: &[Input], broker: Option<&Broker>, arguments: &Arguments) -> 
     let (mut exit, mut reached) = (Exit::AsExpected, BTreeSet::new());
     let many = inputs.len() > 1 || arguments.seeds > 1;
     let mut summary = Summary::default();
-    let mut namesakes: BTreeMap<PathBuf, u32> = BTreeMap::new();
+    let mut namesakes: SortedMap<PathBuf, u32> = SortedMap::new();
     for input in inputs {
         let first = input.replay.seed;
         // Files of one name in different folders must not replace each other's reports.
@@ -147,7 +148,7 @@ fn one(
     arguments: &Arguments,
     many: bool,
     summary: &mut Summary,
-) -> miette::Result<(Exit, BTreeSet<String>)> {
+) -> miette::Result<(Exit, SortedSet<String>)> {
     let mut replay = input.replay.clone();
     replay.seed = seed;
     replay.options.record = arguments.twice || arguments.record.is_some();

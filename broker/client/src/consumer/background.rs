@@ -1,11 +1,11 @@
 //! A consumer's background tasks: metadata refreshes, connection attempts and offset lookups.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::{Host, buggify};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Endpoint, LeaderEpoch, Offset};
 use tokio::sync::oneshot;
 
@@ -27,8 +27,8 @@ pub(super) enum BackgroundResult<H: Host> {
 pub(super) struct BackgroundTasks<H: Host> {
     running: FuturesUnordered<BoxFuture<'static, BackgroundResult<H>>>,
     refreshing: bool,
-    connecting: BTreeSet<Endpoint>,
-    looking_up: BTreeMap<TopicPartition, Sought>,
+    connecting: SortedSet<Endpoint>,
+    looking_up: SortedMap<TopicPartition, Sought>,
 }
 
 impl<H: Host> Default for BackgroundTasks<H> {
@@ -36,8 +36,8 @@ impl<H: Host> Default for BackgroundTasks<H> {
         BackgroundTasks {
             running: FuturesUnordered::new(),
             refreshing: false,
-            connecting: BTreeSet::new(),
-            looking_up: BTreeMap::new(),
+            connecting: SortedSet::new(),
+            looking_up: SortedMap::new(),
         }
     }
 }

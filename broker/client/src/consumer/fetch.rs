@@ -3,13 +3,14 @@
 //! The consumer fetches from the leader or its preferred read replica (KIP-392). After any error it returns to the
 //! leader.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::Host;
+use model::sorted::SortedSet;
 use model::{BatchError, BatchHeader, BrokerId, Endpoint, Event, LeaderEpoch, Marker, Offset, PartitionId, Time};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use protocol::messages::fetch_response::{EpochEndOffset, PartitionData};
@@ -491,13 +492,13 @@ struct Aborted {
     /// First offset and producer id of those not reached yet, in descending order.
     to_come: Vec<(Offset, i64)>,
     /// Producers whose current transaction is aborted.
-    current: BTreeSet<i64>,
+    current: SortedSet<i64>,
 }
 
 impl Aborted {
     fn new(mut all: Vec<(Offset, i64)>) -> Aborted {
         all.sort_unstable_by(|one, other| other.cmp(one));
-        Aborted { to_come: all, current: BTreeSet::new() }
+        Aborted { to_come: all, current: SortedSet::new() }
     }
 
     /// True if the next batch belongs to an aborted transaction. A marker ends the transaction.

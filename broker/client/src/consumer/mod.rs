@@ -8,10 +8,10 @@ mod background;
 mod fetch;
 mod positions;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{BrokerId, Endpoint, LeaderEpoch, Offset, Time, Timestamp};
 use protocol::records::{DecodeError, StoredRecord};
 use thiserror::Error;
@@ -176,10 +176,10 @@ pub struct Consumer<H: Host> {
     host: H,
     config: ConsumerConfig,
     cluster: Cluster<H>,
-    assigned: BTreeMap<TopicPartition, Assigned>,
-    links: BTreeMap<Endpoint, Link<H>>,
+    assigned: SortedMap<TopicPartition, Assigned>,
+    links: SortedMap<Endpoint, Link<H>>,
     /// Sessions outlive connections, so that a new connection closes the old session on the broker.
-    sessions: BTreeMap<Endpoint, Session>,
+    sessions: SortedMap<Endpoint, Session>,
     background: BackgroundTasks<H>,
     /// Results not yet returned to the caller.
     found: Vec<Result<Polled, ConsumeError>>,
@@ -202,9 +202,9 @@ impl<H: Host> Consumer<H> {
             config,
             backoff: cluster.backoff(),
             cluster,
-            assigned: BTreeMap::new(),
-            links: BTreeMap::new(),
-            sessions: BTreeMap::new(),
+            assigned: SortedMap::new(),
+            links: SortedMap::new(),
+            sessions: SortedMap::new(),
             background: BackgroundTasks::default(),
             found: Vec::new(),
             refresh_needed: false,

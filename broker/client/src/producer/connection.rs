@@ -1,10 +1,11 @@
 //! The task that pipelines Produce requests to one broker, in order, and reports their outcomes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, timeout};
+use model::sorted::SortedMap;
 use model::{Endpoint, Offset, Time};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
@@ -226,7 +227,7 @@ impl<H: Host> ProduceConnection<H> {
 
 /// One request; it holds one batch of each partition at most.
 fn request(batches: &[Batch], acks: Acks, wait_max: Duration) -> ProduceRequest {
-    let mut topics = BTreeMap::<_, Vec<_>>::new();
+    let mut topics = SortedMap::<_, Vec<_>>::new();
     for batch in batches {
         let data = PartitionProduceData::default()
             .with_index(batch.partition.partition)

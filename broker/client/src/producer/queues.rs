@@ -1,9 +1,10 @@
 //! The producer's per-partition batch queues.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 
 use super::Reason;
@@ -18,7 +19,7 @@ pub(super) struct Queue {
     pub(super) ready: VecDeque<Batch>,
     pub(super) open: Option<OpenBatch>,
     /// The `Batch::sequence` of each batch in flight.
-    pub(super) in_flight: BTreeSet<u64>,
+    pub(super) in_flight: SortedSet<u64>,
     /// No attempt before this.
     pub(super) retry_at: Time,
     /// Why the last attempt wrote nothing, which also holds up the batches behind it.
@@ -29,7 +30,7 @@ pub(super) struct Queue {
 
 /// The queues by topic, then partition. Every record needs a lookup, so the nesting minimizes name comparisons.
 #[derive(Default)]
-pub(super) struct Queues(BTreeMap<Arc<str>, BTreeMap<i32, Queue>>);
+pub(super) struct Queues(SortedMap<Arc<str>, SortedMap<i32, Queue>>);
 
 impl Queues {
     /// The queue of a partition, which is made if there is none.

@@ -1,9 +1,10 @@
 //! The producer's background task: batches records, dispatches the batches to their leaders, and retries.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use host::{Host, Task, buggify};
+use model::sorted::SortedMap;
 use model::{BatchHeader, Endpoint, Event, PartitionId, ProducerId, Time, TopicId};
 use protocol::ErrorCode;
 use protocol::messages::{ApiKey, InitProducerIdRequest};
@@ -68,10 +69,10 @@ pub(super) struct Sender<H: Host> {
     buffer: Arc<Buffer>,
     queues: Queues,
     /// Records of topics whose partitions are not known yet.
-    unplaced: BTreeMap<Arc<str>, VecDeque<Submitted>>,
+    unplaced: SortedMap<Arc<str>, VecDeque<Submitted>>,
     /// Per topic, the partition for keyless records until its batch is closed.
-    sticky: BTreeMap<Arc<str>, i32>,
-    links: BTreeMap<Endpoint, Link>,
+    sticky: SortedMap<Arc<str>, i32>,
+    links: SortedMap<Endpoint, Link>,
     flushes: Vec<oneshot::Sender<()>>,
     next_place: u64,
     /// None if the producer is not idempotent.
@@ -113,9 +114,9 @@ impl<H: Host> Sender<H> {
             announced,
             buffer,
             queues: Queues::default(),
-            unplaced: BTreeMap::new(),
-            sticky: BTreeMap::new(),
-            links: BTreeMap::new(),
+            unplaced: SortedMap::new(),
+            sticky: SortedMap::new(),
+            links: SortedMap::new(),
             flushes: Vec::new(),
             next_place: 0,
             sequences,
@@ -365,7 +366,7 @@ impl<H: Host> Sender<H> {
         if self.queues.iter().all(|(_, _, queue)| queue.ready.is_empty()) {
             return false;
         }
-        let mut requests = BTreeMap::<Endpoint, (Vec<Batch>, usize)>::new();
+        let mut requests = SortedMap::<Endpoint, (Vec<Batch>, usize)>::new();
         for (topic, partition, queue) in self.queues.iter_mut() {
             let may_go = queue.in_flight.len() < self.config.in_flight_per_partition() && queue.retry_at <= now;
             if !may_go || queue.ready.is_empty() {

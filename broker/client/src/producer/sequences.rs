@@ -6,8 +6,7 @@
 //! ```
 //! A batch keeps its sequence number across retries. The batches themselves are stored elsewhere.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{Endpoint, ProducerId, sequence_after};
 
 use crate::TopicPartition;
@@ -30,7 +29,7 @@ pub(super) struct Stamp {
 pub(super) struct Sequences {
     /// `None` until the cluster assigns one.
     identity: Option<Identity>,
-    lines: BTreeMap<TopicPartition, Line>,
+    lines: SortedMap<TopicPartition, Line>,
 }
 
 /// The sequence state of one partition in one epoch.
@@ -66,7 +65,7 @@ impl Sequences {
 
     /// Switches to a new identity and restarts every partition's sequence.
     pub(super) fn go_on_as(&mut self, identity: Identity) {
-        *self = Sequences { identity: Some(identity), lines: BTreeMap::new() };
+        *self = Sequences { identity: Some(identity), lines: SortedMap::new() };
     }
 
     /// Continues where an earlier process of this producer has stopped.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use host::Host;
 use model::Offset;
+use model::sorted::SortedMap;
 use protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition as AlteredPartition, AlterShareGroupOffsetsRequestTopic as AlteredTopic,
 };
@@ -92,7 +93,7 @@ impl<H: Host> Admin<H> {
         name: &str,
         offsets: &BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), ClientError> {
-        let mut topics: BTreeMap<&str, Vec<AlteredPartition>> = BTreeMap::new();
+        let mut topics: SortedMap<&str, Vec<AlteredPartition>> = SortedMap::new();
         for (TopicPartition { topic, partition }, start) in offsets {
             let altered = AlteredPartition::default().with_partition_index(*partition).with_start_offset(start.0);
             topics.entry(topic).or_default().push(altered);

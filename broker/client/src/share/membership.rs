@@ -1,11 +1,11 @@
 //! The heartbeats of a share consumer. They have their own task, so they continue while the application works.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, Task, spawn, timeout};
 use model::PartitionId;
+use model::sorted::SortedSet;
 use protocol::ErrorCode;
 use protocol::messages::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, group_id, string, topic_id, topic_name,
@@ -19,7 +19,7 @@ use crate::group::Coordinator;
 const JOINING: i32 = 0;
 const LEAVING: i32 = -1;
 
-type Assignment = Result<BTreeSet<PartitionId>, ClientError>;
+type Assignment = Result<SortedSet<PartitionId>, ClientError>;
 
 pub(super) struct Membership {
     assignment: watch::Receiver<Assignment>,
@@ -30,7 +30,7 @@ pub(super) struct Membership {
 
 impl Membership {
     pub(super) fn start<H: Host>(member: Arc<Member<H>>) -> Membership {
-        let ((assign, assignment), (stay, leave)) = (watch::channel(Ok(BTreeSet::new())), oneshot::channel());
+        let ((assign, assignment), (stay, leave)) = (watch::channel(Ok(SortedSet::new())), oneshot::channel());
         let host = member.cluster.host().clone();
         Membership { assignment, stay, _task: spawn(&host, run(member, assign, leave)) }
     }
@@ -75,7 +75,7 @@ async fn run<H: Host>(member: Arc<Member<H>>, assign: watch::Sender<Assignment>,
             }
             Err(ClientError::Refused { code: ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch, .. }) => {
                 epoch = JOINING;
-                _ = assign.send_replace(Ok(BTreeSet::new()));
+                _ = assign.send_replace(Ok(SortedSet::new()));
                 backoff.next(host.entropy())
             }
             Err(error) => return drop(assign.send_replace(Err(error))),

@@ -4,11 +4,12 @@ mod admin;
 mod membership;
 mod session;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, timeout};
+use model::sorted::{SortedMap, SortedSet};
 use model::{AcknowledgeType, BrokerId, PartitionId, Time};
 
 pub use self::admin::ShareOffset;
@@ -81,7 +82,7 @@ pub struct ShareConsumer<H: Host> {
     member: Arc<Member<H>>,
     membership: Membership,
     records_max: i32,
-    sessions: BTreeMap<BrokerId, Session<H>>,
+    sessions: SortedMap<BrokerId, Session<H>>,
     last_leader: Option<BrokerId>,
     /// Fetches in a row without records. A fetch waits only once every leader has had none.
     empty_fetches: usize,
@@ -98,7 +99,7 @@ struct Member<H: Host> {
 }
 
 /// Partitions, with their names.
-type Assigned = BTreeMap<PartitionId, TopicPartition>;
+type Assigned = SortedMap<PartitionId, TopicPartition>;
 
 impl<H: Host> ShareConsumer<H> {
     /// Joins the group in the background.
@@ -112,7 +113,7 @@ impl<H: Host> ShareConsumer<H> {
             records_max: member.config.records_max,
             member,
             membership,
-            sessions: BTreeMap::new(),
+            sessions: SortedMap::new(),
             last_leader: None,
             empty_fetches: 0,
             refresh_at,
@@ -165,7 +166,7 @@ impl<H: Host> ShareConsumer<H> {
     async fn fetch(
         &mut self,
         leader: BrokerId,
-        leaders: &BTreeMap<BrokerId, Assigned>,
+        leaders: &SortedMap<BrokerId, Assigned>,
         remaining: Duration,
     ) -> Result<Vec<Delivery>, ConsumeError> {
         let share = self.member.config.fetch_wait_max / leaders.len() as u32;
@@ -181,14 +182,14 @@ impl<H: Host> ShareConsumer<H> {
     }
 
     /// The assigned partitions that have a known leader.
-    async fn leaders(&mut self) -> Result<BTreeMap<BrokerId, Assigned>, ClientError> {
+    async fn leaders(&mut self) -> Result<SortedMap<BrokerId, Assigned>, ClientError> {
         let Member { cluster, topics, .. } = &*self.member.clone();
         if self.refresh_at.take_if(|at| *at <= cluster.host().now()).is_some() {
             cluster.refresh(Some(topics)).await.err().filter(|error| !error.is_retriable()).map_or(Ok(()), Err)?;
         }
-        let assigned: BTreeSet<PartitionId> = self.membership.assignment()?;
-        let names: BTreeMap<_, _> = topics.iter().filter_map(|name| Some((cluster.topic_id(name)?, name))).collect();
-        let mut leaders: BTreeMap<BrokerId, Assigned> = BTreeMap::new();
+        let assigned: SortedSet<PartitionId> = self.membership.assignment()?;
+        let names: SortedMap<_, _> = topics.iter().filter_map(|name| Some((cluster.topic_id(name)?, name))).collect();
+        let mut leaders: SortedMap<BrokerId, Assigned> = SortedMap::new();
         for id in assigned {
             let partition =
                 names.get(&id.topic).map(|&name| TopicPartition { topic: name.clone(), partition: id.index });

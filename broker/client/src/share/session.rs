@@ -1,10 +1,11 @@
 //! A share session with one leader. It lasts as long as its connection, and so do the member's locks there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{AcknowledgeType, BrokerId, Offset, PartitionId, Time, TopicId};
 use protocol::ErrorCode;
 use protocol::messages::share_acknowledge_request::{self, AcknowledgePartition, AcknowledgeTopic};
@@ -28,9 +29,9 @@ pub(super) struct Session<H: Host> {
     /// Taken out during a request, so that a cancelled one closes the connection.
     open: Option<Open<H>>,
     /// Kept until their response has arrived.
-    pending: BTreeMap<PartitionId, Pending>,
+    pending: SortedMap<PartitionId, Pending>,
     /// Partitions with a failed acknowledgement that the application has not been told of.
-    pub(super) failures: BTreeMap<TopicPartition, ClientError>,
+    pub(super) failures: SortedMap<TopicPartition, ClientError>,
     pub(super) retry_at: Time,
     backoff: Backoff,
 }
@@ -44,7 +45,7 @@ struct Open<H: Host> {
 struct Pending {
     partition: TopicPartition,
     /// By first offset: the last offset and the type.
-    ranges: BTreeMap<i64, (i64, AcknowledgeType)>,
+    ranges: SortedMap<i64, (i64, AcknowledgeType)>,
 }
 
 #[derive(Default)]
@@ -75,7 +76,7 @@ macro_rules! batches {
 
 impl<H: Host> Session<H> {
     pub(super) fn new(member: Arc<Member<H>>, leader: BrokerId) -> Session<H> {
-        let (pending, failures, backoff) = (BTreeMap::new(), BTreeMap::new(), member.cluster.backoff());
+        let (pending, failures, backoff) = (SortedMap::new(), SortedMap::new(), member.cluster.backoff());
         Session { member, leader, open: None, pending, failures, retry_at: Time::ZERO, backoff }
     }
 
@@ -85,7 +86,7 @@ impl<H: Host> Session<H> {
     }
 
     fn pending_of(&mut self, id: PartitionId, partition: &TopicPartition) -> &mut Pending {
-        self.pending.entry(id).or_insert_with(|| Pending { partition: partition.clone(), ranges: BTreeMap::new() })
+        self.pending.entry(id).or_insert_with(|| Pending { partition: partition.clone(), ranges: SortedMap::new() })
     }
 
     pub(super) fn has_renewals(&self) -> bool {
@@ -289,8 +290,8 @@ fn error_of(code: i16, message: &Option<StrBytes>) -> Option<ClientError> {
 fn by_topic<'a, T>(
     ids: impl IntoIterator<Item = &'a PartitionId>,
     shape: impl Fn(&PartitionId) -> T,
-) -> BTreeMap<TopicId, Vec<T>> {
-    let mut topics: BTreeMap<TopicId, Vec<T>> = BTreeMap::new();
+) -> SortedMap<TopicId, Vec<T>> {
+    let mut topics: SortedMap<TopicId, Vec<T>> = SortedMap::new();
     ids.into_iter().for_each(|id| topics.entry(id.topic).or_default().push(shape(id)));
     topics
 }

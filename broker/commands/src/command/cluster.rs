@@ -9,7 +9,6 @@
 mod generated_file;
 mod secure;
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -19,6 +18,7 @@ use clap::Args;
 use config::{ENVIRONMENT_PREFIX, Sources, reference};
 use host::Host;
 use host::real::RealHost;
+use model::sorted::SortedMap;
 use model::{BrokerId, ClusterId, Endpoint};
 use server::{Config, Voter};
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
@@ -90,13 +90,13 @@ impl Cluster {
 
     /// Writes the configuration of each broker, and says where.
     #[allow(clippy::disallowed_methods, reason = "configurations are the operator's, not a broker's")]
-    fn configure(&self) -> Result<BTreeMap<BrokerId, PathBuf>, Failure> {
+    fn configure(&self) -> Result<SortedMap<BrokerId, PathBuf>, Failure> {
         let cannot = |error: std::io::Error| Failure::failed(format!("cannot use {}: {error}", self.data.display()));
         let data = std::path::absolute(&self.data).map_err(cannot)?;
         let voters: Vec<Voter> = (1..=self.brokers.min(VOTERS)).map(|id| self.voter(id)).collect();
         let cluster_id = self.cluster_id(&data, &voters, cannot)?;
         let secrets = self.secure.then(|| Secrets::open(&data)).transpose().map_err(cannot)?;
-        let mut files = BTreeMap::new();
+        let mut files = SortedMap::new();
         for id in 1..=self.brokers {
             let home = data.join(format!("broker-{id}"));
             let file = home.join("broker.toml");
@@ -195,9 +195,9 @@ enum News {
 /// The processes, from their start to the end of the last.
 struct Running {
     /// The arguments of `broker serve` for each broker.
-    arguments: BTreeMap<BrokerId, Vec<OsString>>,
+    arguments: SortedMap<BrokerId, Vec<OsString>>,
     /// Closing one tells its broker to stop.
-    inputs: BTreeMap<BrokerId, ChildStdin>,
+    inputs: SortedMap<BrokerId, ChildStdin>,
     news: mpsc::UnboundedReceiver<News>,
     not_ready: usize,
     /// One task for each process; ending it ends the process at once.
@@ -205,11 +205,11 @@ struct Running {
 }
 
 impl Running {
-    fn start(files: &BTreeMap<BrokerId, PathBuf>, overrides: &[String]) -> Result<Running, Failure> {
+    fn start(files: &SortedMap<BrokerId, PathBuf>, overrides: &[String]) -> Result<Running, Failure> {
         let program = std::env::current_exe()
             .map_err(|error| Failure::failed(format!("cannot find the path of this executable: {error}")))?;
         let (sender, news) = mpsc::unbounded_channel();
-        let mut inputs = BTreeMap::new();
+        let mut inputs = SortedMap::new();
         let mut processes = JoinSet::new();
         // They would give every broker the same id, port or directory.
         let is_ignored = |name: &OsString| name.to_string_lossy().starts_with(ENVIRONMENT_PREFIX);
@@ -218,7 +218,7 @@ impl Running {
             let names = ignored.join(std::ffi::OsStr::new(", "));
             eprintln!("warning: `broker cluster` ignores these environment variables: {}", names.display());
         }
-        let mut arguments = BTreeMap::new();
+        let mut arguments = SortedMap::new();
         for (&id, file) in files {
             let overrides = overrides.iter().flat_map(|setting| ["--override".into(), setting.into()]);
             let own: Vec<OsString> = ["--config".into(), file.into()].into_iter().chain(overrides).collect();

@@ -2,7 +2,6 @@
 
 mod share;
 
-use std::collections::BTreeMap;
 use std::io::{BufWriter, ErrorKind, Write, stdout};
 use std::pin::pin;
 use std::str::FromStr;
@@ -15,6 +14,7 @@ use client::{
 };
 use host::Host;
 use host::real::RealHost;
+use model::sorted::SortedMap;
 use model::{Offset, Timestamp};
 use tokio::signal::unix::{SignalKind, signal};
 use toml::value::Datetime;
@@ -247,7 +247,7 @@ pub(super) async fn ends(
     host: &RealHost,
     config: &ConsumerConfig,
     partitions: &[TopicPartition],
-) -> Result<BTreeMap<TopicPartition, Offset>, Failure> {
+) -> Result<SortedMap<TopicPartition, Offset>, Failure> {
     let known = available_ends(host, config, partitions, PATIENCE).await?;
     if known.len() < partitions.len() { Err(no_answer()) } else { Ok(known) }
 }
@@ -258,11 +258,11 @@ pub(super) async fn available_ends(
     config: &ConsumerConfig,
     partitions: &[TopicPartition],
     timeout: Duration,
-) -> Result<BTreeMap<TopicPartition, Offset>, Failure> {
+) -> Result<SortedMap<TopicPartition, Offset>, Failure> {
     let mut consumer = Consumer::new(host.clone(), config.clone());
     consumer.assign(partitions.iter().map(|partition| (partition.clone(), Position::Latest)));
     let deadline = host.now() + timeout;
-    let mut known = BTreeMap::new();
+    let mut known = SortedMap::new();
     loop {
         for partition in partitions {
             // A position moves on with the records that arrive while another partition is awaited.
@@ -282,7 +282,7 @@ struct Reading {
     host: RealHost,
     consumer: Consumer<RealHost>,
     /// None reads on for ever.
-    ends: Option<BTreeMap<TopicPartition, Offset>>,
+    ends: Option<SortedMap<TopicPartition, Offset>>,
     left: u64,
     read: u64,
     lines: Lines,

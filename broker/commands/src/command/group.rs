@@ -3,13 +3,14 @@
 mod alter;
 mod share;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use clap::{Args, Subcommand};
 use client::{Admin, ClientConfig, ClientError, Consumer, ConsumerConfig, GroupOffset, Position, TopicPartition};
 use host::real::RealHost;
 use model::Offset;
+use model::sorted::SortedSet;
 use protocol::ErrorCode;
 
 use super::cluster_access::{ClusterAccess, find_topic, refused};
@@ -115,7 +116,7 @@ async fn describe(host: RealHost, config: ClientConfig, name: String) -> Result<
     let admin = Admin::new(host.clone(), config.clone());
     let Some(group) = admin.group(&name).await.map_err(refused)? else { return share::describe(&admin, &name).await };
     let offsets = admin.group_offsets(&name).await.map_err(refused)?;
-    let mut partitions: BTreeSet<TopicPartition> = offsets.keys().cloned().collect();
+    let mut partitions: SortedSet<TopicPartition> = offsets.keys().cloned().collect();
     partitions.extend(group.members.iter().flat_map(|member| member.partitions.iter().cloned()));
     let partitions: Vec<_> = partitions.into_iter().collect();
     let timeout = config.operation_timeout;

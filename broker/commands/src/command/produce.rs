@@ -1,6 +1,6 @@
 //! `broker produce`: each line of the input becomes a record.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, stdin};
 use std::path::PathBuf;
@@ -12,6 +12,7 @@ use client::{Acks, Admin, ClientConfig, Message, Producer, ProducerConfig, SendE
 use host::Host;
 use host::real::RealHost;
 use model::Time;
+use model::sorted::SortedMap;
 use tokio::sync::mpsc;
 
 use super::cluster_access::{ClusterAccess, find_served_topic};
@@ -117,7 +118,7 @@ struct Tally {
     waiting: VecDeque<(u64, usize, Answer)>,
     waiting_bytes: usize,
     line: u64,
-    written: BTreeMap<i32, u64>,
+    written: SortedMap<i32, u64>,
     failed: usize,
 }
 
@@ -130,7 +131,7 @@ impl Tally {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             line: 0,
-            written: BTreeMap::new(),
+            written: SortedMap::new(),
             failed: 0,
         }
     }

@@ -3,7 +3,6 @@
 mod log_dir;
 mod replication_factor;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -11,6 +10,7 @@ use client::{Admin, ClientConfig, Move, Sizes, Target, TopicInfo, TopicPartition
 use host::Host;
 use host::real::RealHost;
 use model::BrokerId;
+use model::sorted::SortedSet;
 
 use super::cluster_access::{ClusterAccess, find_topic, refused};
 use crate::failure::Failure;
@@ -174,7 +174,7 @@ async fn check(
         return Err(Failure::bad_input(why));
     }
     let registered = admin.registered_brokers().await.map_err(refused)?;
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for id in to {
         if !seen.insert(id) {
             return Err(Failure::bad_input(format!("--to lists broker {id} twice")));

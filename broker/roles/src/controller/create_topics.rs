@@ -1,7 +1,6 @@
 //! CreateTopics: each topic is validated separately, and is either rejected or created in full.
 
-use std::collections::BTreeSet;
-
+use model::sorted::SortedSet;
 use model::{BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 
 use super::chance::Chance;
@@ -179,7 +178,7 @@ pub(super) fn check_replicas(draft: &Draft, index: i32, replicas: &[BrokerId], f
             replicas.len()
         ));
     }
-    if replicas.iter().collect::<BTreeSet<_>>().len() != replicas.len() {
+    if replicas.iter().collect::<SortedSet<_>>().len() != replicas.len() {
         return invalid(format!("the assignment of partition {index} includes a broker more than once"));
     }
     if let Some(unregistered) = replicas.iter().find(|replica| !draft.image.brokers.contains_key(replica)) {

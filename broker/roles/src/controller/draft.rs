@@ -1,7 +1,6 @@
 //! A decision under construction: its records, and the image with them applied.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug, DirectoryId, MetadataVersion, PartitionId, Planted};
 
 use super::record::{BrokerChange, PartitionChange, UnregisterBroker};
@@ -13,7 +12,7 @@ pub(super) struct Draft {
     pub(super) planted: Planted,
     defaults: TopicDefaults,
     /// The replica count of each log directory, computed on first use.
-    pub(super) held: Option<BTreeMap<DirectoryId, usize>>,
+    pub(super) held: Option<SortedMap<DirectoryId, usize>>,
     /// The newest metadata version that this release supports.
     newest: MetadataVersion,
 }

@@ -3,8 +3,7 @@
 //! An unclean election gives a leaderless partition to an out-of-sync replica, and loses the records that it lacks. It
 //! happens only on an operator's request or with `unclean.leader.election.enable`.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, PartitionId};
 
 use super::draft::{Draft, changed};
@@ -45,7 +44,7 @@ impl Controller {
     /// Gives partitions back to their preferred leaders, for each broker that leads too few of its own
     /// (`leader.imbalance.per.broker.percentage`).
     pub(super) fn balance_leaders(&self) -> Decision {
-        let mut own: BTreeMap<BrokerId, (usize, Vec<PartitionId>)> = BTreeMap::new();
+        let mut own: SortedMap<BrokerId, (usize, Vec<PartitionId>)> = SortedMap::new();
         for (id, partition) in self.image.partitions() {
             let Some(&preferred) = partition.replicas.first() else { continue };
             let (count, elsewhere) = own.entry(preferred).or_default();

@@ -7,6 +7,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use model::remote::RemoteLog;
+use model::sorted::SortedMap;
 use model::{
     BrokerEpoch, BrokerId, DirectoryId, Endpoint, LeaderEpoch, MetadataVersion, MetadataVersions, Offset,
     PartitionEpoch, PartitionId, ProducerId, TopicId,
@@ -29,9 +30,9 @@ pub struct Image {
     pub topics: BTreeMap<TopicId, Arc<Topic>>,
     pub topic_ids: BTreeMap<String, TopicId>,
     /// Dynamic broker settings. A broker of None means cluster-wide.
-    pub(super) broker_configs: Arc<BTreeMap<(Option<BrokerId>, String), String>>,
+    pub(super) broker_configs: Arc<SortedMap<(Option<BrokerId>, String), String>>,
     /// Only partitions that have some. A change of a partition removes its entry.
-    pub(super) eligible: Arc<BTreeMap<PartitionId, Vec<BrokerId>>>,
+    pub(super) eligible: Arc<SortedMap<PartitionId, Vec<BrokerId>>>,
     pub(super) remote_logs: Arc<BTreeMap<PartitionId, Arc<RemoteLog>>>,
     /// The quorum's voters; None while the configured set has never been changed.
     pub voters: Option<Arc<VoterSet>>,

@@ -54,9 +54,9 @@ mod throttled;
 mod tiering_rules;
 mod topic_settings;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, MetadataVersion, Planted, Time};
 
 pub use self::broker_settings::{
@@ -138,9 +138,9 @@ pub struct Controller {
     /// The cluster with all that was decided, committed or not.
     image: Image,
     /// Each broker's last heartbeat or registration. Not logged: a new controller gives every broker a full session.
-    heard: BTreeMap<BrokerId, Time>,
+    heard: SortedMap<BrokerId, Time>,
     /// Brokers that have registered here and are about to be unfenced.
-    starting: BTreeSet<BrokerId>,
+    starting: SortedSet<BrokerId>,
     started: Time,
     /// When leader balance was last checked.
     balanced: Time,
@@ -149,7 +149,7 @@ pub struct Controller {
 impl Controller {
     /// The active controller from `now` on. `image` has all that is in the log.
     pub fn new(settings: Settings, image: Image, now: Time) -> Controller {
-        Controller { settings, image, heard: BTreeMap::new(), starting: BTreeSet::new(), started: now, balanced: now }
+        Controller { settings, image, heard: SortedMap::new(), starting: SortedSet::new(), started: now, balanced: now }
     }
 
     /// Decides, renews sessions and applies the records. The caller must append them as one batch at the image's

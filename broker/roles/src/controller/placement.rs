@@ -3,8 +3,7 @@
 //! As in Kafka, a registered broker that is down can be given a replica, so that one failure does not stop the creation
 //! of topics. It is used only when too few brokers are active, never leads, and starts out of sync.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug};
 
 use super::chance::Chance;
@@ -20,7 +19,7 @@ pub(super) fn assign(
     chance: &mut Chance,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let image = &draft.image;
-    let (active, mut down): (BTreeMap<_, _>, BTreeMap<_, _>) = (image.brokers.iter())
+    let (active, mut down): (SortedMap<_, _>, SortedMap<_, _>) = (image.brokers.iter())
         .map(|(&broker, registration)| (broker, registration.rack.as_deref()))
         .partition(|(broker, _)| image.is_active(*broker));
     down.retain(|broker, _| !awaited.contains(broker));
@@ -50,7 +49,7 @@ pub(super) fn extend(image: &Image, chosen: &mut Vec<BrokerId>, candidates: &[Br
 
 /// There must be enough brokers.
 fn place(
-    brokers: &BTreeMap<BrokerId, Option<&str>>,
+    brokers: &SortedMap<BrokerId, Option<&str>>,
     partitions: usize,
     replicas: usize,
     chance: &mut Chance,
@@ -70,7 +69,7 @@ fn place(
 }
 
 fn choose(
-    brokers: &BTreeMap<BrokerId, Option<&str>>,
+    brokers: &SortedMap<BrokerId, Option<&str>>,
     circle: &[BrokerId],
     leader: usize,
     turn: usize,
@@ -104,8 +103,8 @@ fn fill<'a>(
 }
 
 /// The brokers, one of each rack in turn.
-fn alternating_racks(brokers: &BTreeMap<BrokerId, Option<&str>>) -> Vec<BrokerId> {
-    let mut racks: BTreeMap<Option<&str>, Vec<BrokerId>> = BTreeMap::new();
+fn alternating_racks(brokers: &SortedMap<BrokerId, Option<&str>>) -> Vec<BrokerId> {
+    let mut racks: SortedMap<Option<&str>, Vec<BrokerId>> = SortedMap::new();
     for (&broker, &rack) in brokers {
         racks.entry(rack).or_default().push(broker);
     }
@@ -115,6 +114,8 @@ fn alternating_racks(brokers: &BTreeMap<BrokerId, Option<&str>>) -> Vec<BrokerId
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     fn brokers(racks: &[Option<&'static str>]) -> BTreeMap<BrokerId, Option<&'static str>> {

@@ -4,8 +4,7 @@
 //! The directory with the fewest replicas wins. A broker that has the log elsewhere corrects the assignment
 //! (`assign_directories.rs`). A broker that reports no directories gets no assignment.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, DirectoryId, PartitionId};
 
 use super::draft::{Draft, changed};
@@ -56,7 +55,7 @@ impl Draft {
         }
         let image = &self.image;
         let held = self.held.get_or_insert_with(|| {
-            let mut held = BTreeMap::new();
+            let mut held = SortedMap::new();
             let places = image.partitions().flat_map(|(_, partition)| partition.directories.values());
             places.for_each(|place| *held.entry(*place).or_default() += 1);
             held

@@ -6,8 +6,7 @@
 //! ```
 //! No replica is removed until all new ones are in sync. Cancelling restores the original replicas.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug, PartitionId};
 
 use super::draft::Draft;
@@ -19,7 +18,7 @@ impl Controller {
     pub(super) fn reassign(&self, request: &Reassign) -> Decision {
         let mut draft = self.draft();
         // Of several valid entries for one partition the last counts, as in Kafka.
-        let mut changes = BTreeMap::new();
+        let mut changes = SortedMap::new();
         let results = request.partitions.iter().map(|asked| {
             let change = change(&draft, request, asked)?;
             changes.insert(PartitionId { topic: change.topic, index: change.index }, change);

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use model::sorted::SortedSet;
+
 pub fn repeated<T: Ord + Clone>(entries: impl IntoIterator<Item = T>) -> BTreeSet<T> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     entries.into_iter().filter(|entry| !seen.insert(entry.clone())).collect()
 }

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 
 use model::BrokerId;
+use model::sorted::SortedMap;
 
 use super::setting_values::{self, INT_MAX, Kind, bytes, count};
 use super::{Image, Refusal, Topic, tiering_rules};
@@ -321,7 +322,7 @@ impl TopicSetting {
 /// Topic defaults from one node's configuration, by broker key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicDefaults {
-    values: BTreeMap<&'static str, String>,
+    values: SortedMap<&'static str, String>,
     /// The broker whose dynamic settings override them.
     broker: Option<BrokerId>,
     /// Not about topics. This is the one part of the node's and the controller's settings that can gain a field without
@@ -398,6 +399,7 @@ pub(super) fn known(name: &str) -> Result<&'static TopicSetting, Refusal> {
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     fn one(name: &str, value: Option<&str>) -> Result<BTreeMap<String, String>, Refusal> {

@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Time, Timestamp};
 use uuid::Builder;
 
@@ -48,7 +49,7 @@ pub(super) struct Classic {
     awaited: BTreeMap<Name, Time>,
     phase: Phase,
     /// Members of the new generation that have not sent SyncGroup. Their deadline is `sync_by`.
-    unsynced: BTreeSet<Name>,
+    unsynced: SortedSet<Name>,
     sync_by: Option<Time>,
     /// When the group became empty, or its current generation began.
     since: Timestamp,
@@ -427,7 +428,7 @@ impl Classic {
             }
         }
         if self.phase == Phase::Completing && is_leader {
-            let mut assignments: BTreeMap<Name, Bytes> = sync.assignments.into_iter().collect();
+            let mut assignments: SortedMap<Name, Bytes> = sync.assignments.into_iter().collect();
             for (id, member) in &mut self.members {
                 member.assignment = assignments.remove(id).unwrap_or_default();
             }
@@ -599,7 +600,7 @@ impl Classic {
 
     /// Each member votes for the first of its protocols that all have.
     fn select_protocol(&self) -> Option<Name> {
-        let mut votes: BTreeMap<&Name, usize> = BTreeMap::new();
+        let mut votes: SortedMap<&Name, usize> = SortedMap::new();
         let is_common = |name: &Name| self.members.values().all(|member| member.knows(name));
         for member in self.members.values() {
             if let Some(first) = member.protocols.iter().find(|protocol| is_common(&protocol.name)) {

@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use assignors::Candidate;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Planted, Time, Timestamp, TopicId};
 use regex_lite::Regex;
 
@@ -421,7 +422,7 @@ impl Consumers {
         self.note_matches(wanted);
         let assignor = self.preferred_assignor().unwrap_or(step.default_assignor);
         let candidate = |(id, member): (&Name, &Member)| {
-            let topics = wanted.get(id).cloned().unwrap_or_default();
+            let topics = wanted.get(id).cloned().unwrap_or_default().into();
             // Static members come first, by instance id, so that a restart does not change their ranges.
             let instance = member.said.instance.clone().filter(|_| assignor == Assignor::Range);
             ((instance.is_none(), instance, id.clone()), Candidate { topics, had: member.target.clone() })
@@ -441,7 +442,7 @@ impl Consumers {
 
     /// The assignor that most members ask for.
     pub(super) fn preferred_assignor(&self) -> Option<Assignor> {
-        let mut votes: BTreeMap<Assignor, usize> = BTreeMap::new();
+        let mut votes: SortedMap<Assignor, usize> = SortedMap::new();
         for asked in self.members.values().filter_map(|member| member.said.assignor.as_deref()) {
             if let Some(assignor) = Assignor::by_name(asked) {
                 *votes.entry(assignor).or_default() += 1;
@@ -595,7 +596,7 @@ fn partition_count(cluster: &Image, topic: TopicId) -> i32 {
 
 /// Changes when a subscribed topic is created, is deleted or gains partitions.
 fn hash(wanted: &Wanted, cluster: &Image) -> u64 {
-    let topics: BTreeSet<TopicId> = wanted.values().flatten().copied().collect();
+    let topics: SortedSet<TopicId> = wanted.values().flatten().copied().collect();
     super::topics_hash::of(topics.into_iter().map(|topic| (topic, partition_count(cluster, topic) as usize)))
 }
 

@@ -35,11 +35,12 @@ pub mod streams;
 mod tests;
 mod topics_hash;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Marker, Planted, ProducerId, Time, Timestamp};
 
 pub use self::answer::{
@@ -175,12 +176,12 @@ pub enum Output {
 #[derive(Debug)]
 pub struct Groups {
     settings: Settings,
-    groups: BTreeMap<Name, Group>,
+    groups: SortedMap<Name, Group>,
     shares: ShareGroups,
     streams_settings: StreamsSettings,
     default_assignor: Assignor,
     /// Each group's next deadline.
-    due: BTreeSet<(Time, Name)>,
+    due: SortedSet<(Time, Name)>,
     check_offsets_at: Time,
     has_authorizer: bool,
 }
@@ -228,11 +229,11 @@ impl Groups {
         let check_offsets_at = now + settings.offsets_check_interval.min(FIRST_EXPIRY_CHECK);
         Groups {
             settings,
-            groups: BTreeMap::new(),
+            groups: SortedMap::new(),
             shares: ShareGroups::default(),
             streams_settings: StreamsSettings::default(),
             default_assignor: Assignor::default(),
-            due: BTreeSet::new(),
+            due: SortedSet::new(),
             check_offsets_at,
             has_authorizer: false,
         }
@@ -352,7 +353,7 @@ impl Groups {
     /// during a rebalance, because they are logged only when it completes.
     pub fn is_as_told(&self, replayed: &Groups) -> bool {
         let nothing = Group::default();
-        let names: BTreeSet<&Name> = self.groups.keys().chain(replayed.groups.keys()).collect();
+        let names: SortedSet<&Name> = self.groups.keys().chain(replayed.groups.keys()).collect();
         self.shares.matches(&replayed.shares)
             && names.into_iter().all(|name| {
                 let [here, there] = [self, replayed].map(|groups| groups.groups.get(name).unwrap_or(&nothing));

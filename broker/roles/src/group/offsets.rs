@@ -3,8 +3,7 @@
 //! An offset is kept while a member subscribes to its topic, and for `offsets.retention.minutes` after the commit or
 //! after the last member left, whichever is later. A group without members and offsets is deleted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Timestamp};
 
 use super::{
@@ -18,7 +17,7 @@ use crate::limits::NAME_BYTES_MAX;
 const FREE_METADATA_BYTES: usize = 64;
 
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Offsets(BTreeMap<Name, BTreeMap<i32, Committed>>);
+pub(super) struct Offsets(SortedMap<Name, SortedMap<i32, Committed>>);
 
 impl Offsets {
     pub(super) fn insert(&mut self, topic: Name, partition: i32, committed: Committed) {
@@ -51,7 +50,7 @@ impl Offsets {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let of_topic = |(topic, own): (&Name, &BTreeMap<i32, Committed>)| {
+        let of_topic = |(topic, own): (&Name, &SortedMap<i32, Committed>)| {
             let metadata: usize = own.values().map(|committed| buffer_bytes(committed.metadata.len())).sum();
             buffer_bytes(topic.len()) + tree_bytes::<(i32, Committed)>(own.len()) + metadata
         };
@@ -59,7 +58,7 @@ impl Offsets {
     }
 
     fn topics_bytes(count: usize) -> usize {
-        tree_bytes::<(Name, BTreeMap<i32, Committed>)>(count)
+        tree_bytes::<(Name, SortedMap<i32, Committed>)>(count)
     }
 
     /// The bytes that a commit would add.
@@ -68,7 +67,7 @@ impl Offsets {
             Some(known) => one.metadata.len().saturating_sub(known.metadata.len().max(FREE_METADATA_BYTES)),
             None => entry_bytes::<(i32, Committed)>() + buffer_bytes(one.metadata.len()),
         };
-        let new: BTreeSet<_> =
+        let new: SortedSet<_> =
             partitions.iter().map(|one| &one.topic).filter(|topic| !self.0.contains_key(*topic)).collect();
         let of_topics: usize =
             new.iter().map(|topic| buffer_bytes(topic.len()) + tree_bytes::<(i32, Committed)>(1)).sum();
@@ -102,7 +101,7 @@ impl Group {
 
     fn delete_topics(&mut self, name: &Name, is_deleted: impl Fn(&Name) -> bool, out: &mut Outputs) {
         let all = self.offsets.each().map(|(topic, partition, _)| (topic, partition)).chain(self.staged.partitions());
-        let deleted: BTreeSet<_> =
+        let deleted: SortedSet<_> =
             all.filter(|(topic, _)| is_deleted(topic)).map(|(topic, partition)| (topic.clone(), partition)).collect();
         deleted.into_iter().for_each(|(topic, partition)| self.delete_offset(name, topic, partition, out));
     }

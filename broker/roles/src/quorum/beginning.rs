@@ -21,8 +21,7 @@
 //! The leader knows two more things. If its log says the node is no voter, the node follows as an observer without
 //! awaiting a majority. If that id's voter still fetches, the node is a duplicate with a copied config, and stays out.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, LeaderEpoch, Offset, Time};
 
 use super::message::{Body, Refusal, Request, RequestId, Response, VoteRequest};
@@ -41,19 +40,19 @@ pub(super) struct Beginning {
     since: Time,
     ask_at: Time,
     /// The target and epoch of each probe in flight.
-    asked: BTreeMap<RequestId, (BrokerId, LeaderEpoch)>,
+    asked: SortedMap<RequestId, (BrokerId, LeaderEpoch)>,
     /// The highest epoch in any response.
     epoch: LeaderEpoch,
     /// Voters that remember an epoch.
-    remember: BTreeSet<BrokerId>,
+    remember: SortedSet<BrokerId>,
     /// Voters that have reported an empty log since probing began.
-    have_nothing: BTreeSet<BrokerId>,
+    have_nothing: SortedSet<BrokerId>,
     /// Some voter has records.
     is_old: bool,
     /// The leader that the last response named. Its own response is waited for.
     leader: Option<BrokerId>,
     /// Voters whose last response said that a process with this node's id is running.
-    objecting: BTreeSet<BrokerId>,
+    objecting: SortedSet<BrokerId>,
     /// When to report that the id is in use, if voters still object.
     report_at: Time,
     /// Until when a leader that does not respond is waited for. Each objection postpones it.
@@ -75,13 +74,13 @@ impl Quorum {
         (finds_nothing && self.is_voter() && VOTERS_MIN <= self.voters().len()).then(|| Beginning {
             since: self.now,
             ask_at: self.now,
-            asked: BTreeMap::new(),
+            asked: SortedMap::new(),
             epoch: LeaderEpoch::default(),
-            remember: BTreeSet::new(),
-            have_nothing: BTreeSet::new(),
+            remember: SortedSet::new(),
+            have_nothing: SortedSet::new(),
             is_old: false,
             leader: None,
-            objecting: BTreeSet::new(),
+            objecting: SortedSet::new(),
             report_at: self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE,
             wait_until: self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE,
             is_observer: false,

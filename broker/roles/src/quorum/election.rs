@@ -4,8 +4,7 @@
 //! first chance: a pre-vote that has its majority briefly waits for the other voters, one with a longer log stands at
 //! once, and the shorter one yields.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Bug, LeaderEpoch, Time};
 
 use super::message::{Request, RequestId, VoteRequest};
@@ -31,10 +30,10 @@ pub(super) struct Candidate {
 
 #[derive(Debug, Default)]
 struct Votes {
-    asked: BTreeMap<RequestId, BrokerId>,
-    granted: BTreeSet<BrokerId>,
+    asked: SortedMap<RequestId, BrokerId>,
+    granted: SortedSet<BrokerId>,
     /// Their requests failed, or this is the leader whose silence began the election.
-    unreachable: BTreeSet<BrokerId>,
+    unreachable: SortedSet<BrokerId>,
     /// A pre-vote has its majority, and waits for the other voters until its deadline.
     has_majority: bool,
 }

@@ -1,7 +1,6 @@
 //! The leader: serves fetches, tracks replica progress, commits, and resigns when no majority fetches from it.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug, Offset, Time};
 
 use super::membership::Pending;
@@ -17,7 +16,7 @@ pub(super) struct Leader {
     /// The offset of the first record in this epoch.
     pub(super) epoch_start: Offset,
     /// The other voters, and observers that have fetched. A node with a different disk is a different replica.
-    pub(super) progress: BTreeMap<Replica, Progress>,
+    pub(super) progress: SortedMap<Replica, Progress>,
     /// Changes of the voters that are not committed, by rising offset: one at a time.
     pub(super) changes: Vec<Pending>,
     /// When to resend BeginQuorumEpoch to configured voters that were removed.

@@ -1,8 +1,9 @@
 //! The leader: appends, follower fetches, the high watermark and produce responses.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use model::sorted::SortedMap;
 use model::{BrokerEpoch, BrokerId, Bug, Event, LeaderEpoch, Offset, Time};
 
 use super::handover::Successor;
@@ -35,7 +36,7 @@ pub(crate) struct Leader {
     pub(crate) change: Change,
     /// A proposal made since the last metadata update may still be accepted.
     pub(crate) has_doubt: bool,
-    pub(crate) followers: BTreeMap<BrokerId, Progress>,
+    pub(crate) followers: SortedMap<BrokerId, Progress>,
     pub(crate) successor: Option<Successor>,
     /// When a follower that is neither in sync nor eligible first fetched.
     pub(crate) out_of_sync_fetched_at: Option<Time>,

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use model::sorted::SortedMap;
 use model::{Bug, LeaderEpoch, Offset, PartitionId, Planted, ShareProgress, StateField, StateFields};
 use thiserror::Error;
 
@@ -78,7 +79,7 @@ pub enum StateError {
 pub struct ShareCoordinator {
     pub(super) states: BTreeMap<ShareKey, StoredState>,
     /// The number of updates since the last snapshot, for the share-partitions that have any.
-    pub(super) updates: BTreeMap<ShareKey, u16>,
+    pub(super) updates: SortedMap<ShareKey, u16>,
     /// Damaged records of the log were skipped.
     has_gaps: bool,
     pub(super) planted: Planted,
@@ -86,7 +87,7 @@ pub struct ShareCoordinator {
 
 impl ShareCoordinator {
     pub fn new(planted: Planted) -> ShareCoordinator {
-        ShareCoordinator { states: BTreeMap::new(), updates: BTreeMap::new(), has_gaps: false, planted }
+        ShareCoordinator { states: BTreeMap::new(), updates: SortedMap::new(), has_gaps: false, planted }
     }
 
     /// The record to append, if the operation needs one.

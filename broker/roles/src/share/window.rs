@@ -2,9 +2,9 @@
 //!
 //! They are kept as ranges, because compaction can leave billions of offsets between two records.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use model::sorted::SortedMap;
 use model::{DeliveryState, Offset, Time};
 
 use super::Version;
@@ -45,12 +45,12 @@ impl InFlight {
 pub(super) struct Window {
     start: Offset,
     /// By end offset. Each range starts where the previous one ends.
-    ranges: BTreeMap<Offset, InFlight>,
+    ranges: SortedMap<Offset, InFlight>,
 }
 
 impl Window {
     pub(super) fn new(start: Offset) -> Window {
-        Window { start, ranges: BTreeMap::new() }
+        Window { start, ranges: SortedMap::new() }
     }
 
     pub(super) fn offsets(&self) -> Range<Offset> {

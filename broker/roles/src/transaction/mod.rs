@@ -26,9 +26,10 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Event, FenceReason, Planted, ProducerId, Time, Timestamp};
 
 pub use self::ask::{Answer, Ask, Described, Listed, Refusal, Writer};
@@ -100,12 +101,12 @@ pub struct Markers {
 #[derive(Debug)]
 pub struct Transactions {
     settings: Settings,
-    by_id: BTreeMap<Name, Transaction>,
+    by_id: SortedMap<Name, Transaction>,
     /// Each id's next deadline.
-    due: BTreeSet<(Time, Name)>,
+    due: SortedSet<(Time, Name)>,
     expire_at: Time,
     /// While the log is replayed: ids whose last record lies before a gap.
-    in_doubt: BTreeSet<Name>,
+    in_doubt: SortedSet<Name>,
 }
 
 #[derive(Debug)]
@@ -130,10 +131,10 @@ impl Transactions {
     pub fn new(settings: Settings, now: Time) -> Transactions {
         Transactions {
             settings,
-            by_id: BTreeMap::new(),
-            due: BTreeSet::new(),
+            by_id: SortedMap::new(),
+            due: SortedSet::new(),
             expire_at: now + FIRST_EXPIRY_CHECK,
-            in_doubt: BTreeSet::new(),
+            in_doubt: SortedSet::new(),
         }
     }
 

@@ -2,11 +2,11 @@
 //!
 //! The response is not delayed. The connection starts no further request until the throttle time is over.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{FileRange, Host};
+use model::sorted::SortedSet;
 use model::{Bug, QuotaKey};
 use protocol::ErrorCode;
 use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -148,7 +148,7 @@ impl<H: Host> Meter<H> {
         cost: impl Fn(&T) -> (Option<&TopicName>, Option<usize>),
     ) -> Vec<T> {
         const KEY: QuotaKey = QuotaKey::ControllerMutationRate;
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let refused = topics.extract_if(.., |topic| {
             let (name, partitions) = cost(topic);
             let is_repeated = name.is_some_and(|name| !seen.insert(name.clone()));

@@ -1,12 +1,12 @@
 //! The stores of each TLS listener. They are loaded again when a file or a setting changes; open connections go on.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::Config;
 use host::{Host, Tls};
+use model::sorted::SortedMap;
 use model::{Store, Time, TlsSettings};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -20,7 +20,7 @@ const WARNING_DAYS: i64 = 14;
 
 pub(crate) struct Certificates {
     /// This includes the controllers' listener on a node that only connects to it.
-    by_listener: BTreeMap<String, Renewable>,
+    by_listener: SortedMap<String, Renewable>,
     /// True once the stores are those of current metadata, which may name others than the node's file.
     pub(crate) is_current: watch::Sender<bool>,
 }
@@ -71,7 +71,7 @@ impl Certificates {
     /// # Errors
     /// One sentence with the file and the remedy.
     pub(crate) fn load<H: Host>(config: &Config, host: &H) -> Result<Certificates, String> {
-        let mut all = BTreeMap::new();
+        let mut all = SortedMap::new();
         for name in config.listeners().map(|listener| listener.name).chain([config.controller_listener_name().into()]) {
             if let Some(source) = Source::read(config, host, &name)?.filter(|_| !all.contains_key(&name)) {
                 let tls = host.load_tls(&source.settings).map_err(|why| format!("listener {name}: {why}"))?;

@@ -3,13 +3,13 @@
 pub(crate) mod certificates;
 pub(crate) mod jwks;
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use config::Config;
 use config::security::{SaslMechanism, SettingError};
 use host::{Host, Tls};
+use model::sorted::SortedMap;
 use model::{ClientAuth, ScramCredential, ScramMechanism, Secret};
 use roles::controller::CredentialRecord;
 use security::{ClientCredentials, Mechanism, PrincipalRules, scram};
@@ -27,7 +27,7 @@ pub(crate) struct Authentication {
     /// `sasl.scram.initial.credentials`
     pub(crate) initial_users: Vec<CredentialRecord>,
     /// The SCRAM users that this node logs in as. Other nodes need them to form the quorum that has all the others.
-    pub(crate) own_users: BTreeMap<(String, ScramMechanism), (ScramCredential, Secret)>,
+    pub(crate) own_users: SortedMap<(String, ScramMechanism), (ScramCredential, Secret)>,
 }
 
 pub(crate) struct ListenerAuthentication {

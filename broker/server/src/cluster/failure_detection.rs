@@ -11,7 +11,6 @@
 //!
 //! Likewise, a broker that shuts down does not wait for the controller if too few voters are left to elect one.
 
-use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -21,6 +20,7 @@ use bytes::BytesMut;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use host::{Connection, Host, Reader, Task, spawn, timeout};
+use model::sorted::SortedMap;
 use model::{BrokerEpoch, BrokerId, Endpoint};
 use roles::controller::Command;
 use tokio::sync::mpsc;
@@ -44,7 +44,7 @@ pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
     }
     let (mut leadership, mut images) = (cluster.metadata.watch_leadership(), cluster.metadata.images());
     let own = cluster.config.node_id;
-    let mut watched: BTreeMap<Registration, Task> = BTreeMap::new();
+    let mut watched: SortedMap<Registration, Task> = SortedMap::new();
     let (report, mut gone) = mpsc::unbounded_channel();
     loop {
         let leads = leadership.borrow_and_update().leader == Some(own);

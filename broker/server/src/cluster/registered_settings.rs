@@ -1,9 +1,8 @@
 //! The keys that a broker reports on registration, as `KEY=VALUE` lines in a tagged field that earlier releases ignore.
 
-use std::collections::BTreeMap;
-
 use config::Config;
 use config::keys::Key;
+use model::sorted::SortedMap;
 use protocol::messages::BrokerRegistrationRequest;
 use roles::controller::RegisteredSettings;
 
@@ -34,7 +33,7 @@ pub(crate) fn attach(config: &Config, request: &mut BrokerRegistrationRequest) {
 /// Also returns a sentence for each value that does not fit the `controller`'s configuration.
 pub(crate) fn read(request: &BrokerRegistrationRequest, controller: &Config) -> (RegisteredSettings, Vec<String>) {
     let text = request.unknown_tagged_fields.get(&TAG).and_then(|bytes| str::from_utf8(bytes).ok());
-    let reported: BTreeMap<&str, &str> =
+    let reported: SortedMap<&str, &str> =
         text.unwrap_or_default().lines().filter_map(|line| line.split_once('=')).collect();
     let mut settings = RegisteredSettings::default();
     settings.syncs_before_ack = reported.get(FLUSH_POLICY).map(|policy| *policy == "commit");

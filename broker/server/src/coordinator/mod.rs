@@ -18,7 +18,6 @@ pub(crate) mod share;
 pub(crate) mod transaction;
 
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,6 +25,7 @@ use std::time::Duration;
 use config::Config;
 use host::{Host, timeout};
 use model::PartitionId;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use roles::controller::Image;
 pub use roles::controller::{GROUPS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
@@ -50,8 +50,8 @@ macro_rules! register {
         /// Every kind of coordinator.
         pub(crate) const KINDS: &[Kind] = &[$(<$role>::KIND),+];
 
-        fn shards_by_topic<H: Host>() -> BTreeMap<&'static str, Box<dyn AnyShards<H>>> {
-            BTreeMap::from([$((<$role>::KIND.topic, Box::new(Shards::<$role>(Mutex::default())) as _)),+])
+        fn shards_by_topic<H: Host>() -> SortedMap<&'static str, Box<dyn AnyShards<H>>> {
+            SortedMap::from([$((<$role>::KIND.topic, Box::new(Shards::<$role>(Mutex::default())) as _)),+])
         }
     };
 }
@@ -73,7 +73,7 @@ pub(crate) struct Coordinators<H: Host> {
     host: H,
     cluster: Arc<Cluster<H>>,
     replicas: Arc<ReplicaManager<H>>,
-    by_topic: BTreeMap<&'static str, Box<dyn AnyShards<H>>>,
+    by_topic: SortedMap<&'static str, Box<dyn AnyShards<H>>>,
     share_calls: share::CallLimits,
     pub(crate) limits: Arc<StateLimits>,
 }
@@ -203,7 +203,7 @@ async fn outcome_unless_stalled<H: Host, R: Role>(
 }
 
 /// The shards of one kind.
-struct Shards<R: Role>(Mutex<BTreeMap<PartitionId, Shard<R>>>);
+struct Shards<R: Role>(Mutex<SortedMap<PartitionId, Shard<R>>>);
 
 /// [`Shards`] without their role's type.
 trait AnyShards<H: Host>: Any + Send + Sync {

@@ -8,10 +8,9 @@
 //! A directory that belongs to another node or is in use stops the node. One whose disk fails is left out, unless it
 //! has the metadata or is the last one.
 
-use std::collections::BTreeMap;
-
 use config::Config;
 use host::{Disk, Host};
+use model::sorted::SortedMap;
 use model::{BrokerEpoch, BrokerId, Bug, ClusterId, DirectoryId};
 use thiserror::Error;
 
@@ -115,8 +114,8 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
     }
     paths.iter().try_for_each(|path| refuse_kafkas(host.disk(), path))?;
     let mut locks = Vec::new();
-    let mut found: BTreeMap<&str, Result<Option<Meta>, String>> = BTreeMap::new();
-    let mut clean_epochs: BTreeMap<&str, BrokerEpoch> = BTreeMap::new();
+    let mut found: SortedMap<&str, Result<Option<Meta>, String>> = SortedMap::new();
+    let mut clean_epochs: SortedMap<&str, BrokerEpoch> = SortedMap::new();
     for &path in &paths {
         let locked = match lock_and_read(config, host, path).await {
             Ok(locked) => {
@@ -146,7 +145,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
     let has_other_use = 1 < paths.len() || config.may_join_quorum;
     let is_reported_to_quorum = has_other_use || is_listed;
     let needs_id = has_other_use || !host.planted().has(Bug::OnlyDirectoryWithoutId);
-    let mut ids: BTreeMap<&str, DirectoryId> = BTreeMap::new();
+    let mut ids: SortedMap<&str, DirectoryId> = SortedMap::new();
     for &path in &paths {
         let Ok(meta) = &found[path] else { continue };
         if let Some((other, _)) = meta.as_ref().filter(|(cluster, _)| *cluster != cluster_id) {
@@ -280,7 +279,7 @@ fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), 
         return Ok(());
     }
     let disk = host.disk();
-    let mut seen: BTreeMap<String, &str> = BTreeMap::new();
+    let mut seen: SortedMap<String, &str> = SortedMap::new();
     for DataDirectory { path: other, .. } in logs.iter().filter(|directory| directory.failure.is_none()) {
         // One that cannot be listed will be missed as soon as anything is opened there.
         for name in partition_directories::partitions(disk, other).unwrap_or_default() {

@@ -104,6 +104,7 @@ pub(crate) fn from_tagged_fields(fields: &BTreeMap<i32, Bytes>) -> DirectoryEpoc
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     #[test]

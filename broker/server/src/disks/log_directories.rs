@@ -3,8 +3,7 @@
 //!
 //! A failed directory stays offline until the next start, because it is unknown which writes reached its disk.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
 use parking_lot::RwLock;
 use roles::controller;
@@ -28,10 +27,10 @@ struct State {
     /// How many replicas are in each, by its number.
     replica_counts: Vec<usize>,
     /// Replicas that are in a directory that failed.
-    lost: BTreeMap<PartitionId, DirectoryId>,
+    lost: SortedMap<PartitionId, DirectoryId>,
     /// Replicas that existed before this start and were found empty, until the metadata records that their data is
     /// lost.
-    missing: BTreeSet<PartitionId>,
+    missing: SortedSet<PartitionId>,
 }
 
 impl LogDirectories {
@@ -39,7 +38,7 @@ impl LogDirectories {
         let failures: Vec<Option<String>> = all.iter().map(|directory| directory.failure.clone()).collect();
         let failed = failures.iter().flatten().count();
         let state =
-            State { failures, replica_counts: vec![0; all.len()], lost: BTreeMap::new(), missing: BTreeSet::new() };
+            State { failures, replica_counts: vec![0; all.len()], lost: SortedMap::new(), missing: SortedSet::new() };
         LogDirectories { all, state: RwLock::new(state), failures: watch::Sender::new(failed) }
     }
 

@@ -4,9 +4,9 @@
 //! the request that got the last step can always finish, and partly received requests cannot block each other (the
 //! banker's algorithm).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::sorted::SortedMap;
 use model::{Bug, Planted};
 use tokio::sync::oneshot;
 
@@ -56,7 +56,7 @@ pub(super) struct Pool {
     planted: Planted,
     /// Bytes, by [`Class`].
     charged: [usize; 3],
-    queues: [BTreeMap<Place, Waiter>; 3],
+    queues: [SortedMap<Place, Waiter>; 3],
     state: usize,
     /// The part of `state` that counts against the budget.
     charged_state: usize,
@@ -97,7 +97,7 @@ impl Pool {
     }
 
     pub(super) fn usage(&self) -> Usage {
-        let (transfers, waiting) = (self.charged.iter().sum(), self.queues.iter().map(BTreeMap::len).sum());
+        let (transfers, waiting) = (self.charged.iter().sum(), self.queues.iter().map(SortedMap::len).sum());
         Usage { transfers, state: self.state, waiting, waits: self.waits, grants: self.grants }
     }
 

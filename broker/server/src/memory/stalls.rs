@@ -1,10 +1,10 @@
 //! Finds the connections that hold memory and make no progress while others wait for it.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedMap;
 
 use super::Account;
 
@@ -16,7 +16,7 @@ pub(crate) const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// By connection number: its progress at the last check, and since when it has been the same.
 #[derive(Default)]
-pub(crate) struct Stalls(BTreeMap<u64, ((u64, u64), Time)>);
+pub(crate) struct Stalls(SortedMap<u64, ((u64, u64), Time)>);
 
 impl Stalls {
     /// The numbers of the connections to close. `grants` is [`Usage::grants`](super::Usage::grants).

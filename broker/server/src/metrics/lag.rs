@@ -1,10 +1,10 @@
 //! The offsets and the lag of the groups that this broker coordinates.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use host::{Host, timeout};
+use model::sorted::SortedMap;
 use roles::group::share::ShareDescription;
 use roles::group::{Answer, Ask, Groups, Kind, Reader};
 use roles::share::ShareKey;
@@ -24,7 +24,7 @@ pub(super) struct GroupOffsets {
     /// Of the partitions that those groups consume.
     pub(super) ends: EndOffsets,
     pub(super) share_groups: Vec<ShareDescription>,
-    pub(super) share_offsets: BTreeMap<ShareKey, ShareOffset>,
+    pub(super) share_offsets: SortedMap<ShareKey, ShareOffset>,
 }
 
 pub(super) async fn collect<H: Host>(services: &Services<H>) -> GroupOffsets {

@@ -1,11 +1,11 @@
 //! The limits on new connections: their rate, and their rate and number per address and per listener.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{QuotaKey, Time};
 use parking_lot::Mutex;
 use protocol::Listeners;
@@ -23,7 +23,7 @@ const RATE_WINDOW: Duration = Duration::from_secs(1);
 /// Shared by all listeners of a node.
 #[derive(Default)]
 pub(crate) struct Admission {
-    open: Mutex<BTreeMap<IpAddr, usize>>,
+    open: Mutex<SortedMap<IpAddr, usize>>,
     window: Mutex<Window>,
 }
 

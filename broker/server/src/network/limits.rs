@@ -5,7 +5,6 @@
 //! clients are busy, one of the newest is evicted, so that most keep working. Connections from other nodes are never
 //! evicted; a new connection is refused only if all existing ones are from nodes.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -13,6 +12,7 @@ use std::time::Duration;
 
 use host::Host;
 use model::Time;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use protocol::messages::ApiKey;
 use tokio::sync::oneshot;
@@ -38,7 +38,7 @@ pub(crate) struct Connections {
 struct Open {
     next: u64,
     /// In the order of arrival. Removing an entry closes its connection.
-    slots: BTreeMap<u64, (Arc<Activity>, oneshot::Sender<Infallible>)>,
+    slots: SortedMap<u64, (Arc<Activity>, oneshot::Sender<Infallible>)>,
 }
 
 /// The activity of one connection, which decides whether it is evicted.

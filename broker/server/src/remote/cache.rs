@@ -1,10 +1,11 @@
 //! The chunks that consumers are reading, and the listings and indexes that lead to them. Its size has a fixed limit.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::remote::{RemoteLog, RemoteSegment};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId, Time};
 use storage::remote::{Chunk, SegmentIndex};
 
@@ -60,7 +61,7 @@ struct Slot {
 pub(super) struct Cache {
     bytes_max: usize,
     /// By the first offset of the chunk, or by the requested offset until it is loaded.
-    slots: BTreeMap<(PartitionId, Offset), Slot>,
+    slots: SortedMap<(PartitionId, Offset), Slot>,
     /// Newest first.
     pages: VecDeque<(PartitionId, Arc<[RemoteSegment]>)>,
     indexes: VecDeque<(PartitionId, RemoteSegment, Arc<SegmentIndex>)>,
@@ -69,7 +70,7 @@ pub(super) struct Cache {
 impl Cache {
     pub(super) fn new(bytes_max: usize) -> Cache {
         let bytes_max = bytes_max.min(BYTES_MAX);
-        Cache { bytes_max, slots: BTreeMap::new(), pages: VecDeque::new(), indexes: VecDeque::new() }
+        Cache { bytes_max, slots: SortedMap::new(), pages: VecDeque::new(), indexes: VecDeque::new() }
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -1,7 +1,6 @@
 //! What is wrong with tiered storage on this node at present, for the log, the metrics and `broker doctor`.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId, Time};
 use parking_lot::Mutex;
 
@@ -22,7 +21,7 @@ const PROBLEMS_MAX: usize = 1_000;
 
 #[derive(Default)]
 pub(crate) struct Health {
-    problems: Mutex<BTreeMap<Activity, String>>,
+    problems: Mutex<SortedMap<Activity, String>>,
     warning: Warning,
 }
 
@@ -59,7 +58,7 @@ impl Health {
         self.problems.lock().retain(|activity, _| !gone.contains(activity));
     }
 
-    pub(crate) fn problems(&self) -> BTreeMap<Activity, String> {
+    pub(crate) fn problems(&self) -> SortedMap<Activity, String> {
         self.problems.lock().clone()
     }
 }

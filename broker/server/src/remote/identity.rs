@@ -5,12 +5,12 @@
 //!   CLUSTER ID/brokers/INCARNATION_TASK INTERVAL IN MS      rewritten with another size in each interval
 //! ```
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use host::Host;
 use model::Time;
+use model::sorted::SortedMap;
 
 use super::{PAGE_OBJECTS, RemoteError, RemoteStore};
 
@@ -27,7 +27,7 @@ pub(crate) struct UserMark {
 
 /// The marks of processes that this cluster does not have: its own earlier ones, or those of a clone.
 #[derive(Default)]
-pub(crate) struct Users(BTreeMap<UserMark, Sighting>);
+pub(crate) struct Users(SortedMap<UserMark, Sighting>);
 
 struct Sighting {
     size: u64,
@@ -51,7 +51,7 @@ impl fmt::Display for UserMark {
 
 impl Users {
     /// Takes a listing. Returns the marks of processes that have stopped.
-    pub(crate) fn update(&mut self, listed: BTreeMap<UserMark, u64>, now: Time) -> Vec<UserMark> {
+    pub(crate) fn update(&mut self, listed: SortedMap<UserMark, u64>, now: Time) -> Vec<UserMark> {
         self.0.retain(|mark, _| listed.contains_key(mark));
         for (mark, size) in listed {
             let seen = self.0.entry(mark).or_insert(Sighting { size, since: now, changes: 0 });
@@ -99,7 +99,7 @@ impl<H: Host> RemoteStore<H> {
             .await?)
     }
 
-    pub(crate) async fn marks(&self) -> Result<BTreeMap<UserMark, u64>, RemoteError> {
+    pub(crate) async fn marks(&self) -> Result<SortedMap<UserMark, u64>, RemoteError> {
         Ok(self
             .list_own("brokers")
             .await?

@@ -9,7 +9,6 @@ mod listing;
 mod reads;
 mod time_lookup;
 
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,6 +18,7 @@ use bytes::Bytes;
 use config::Config;
 use host::{Host, ObjectStore, StoreRequest, timeout};
 use model::remote::{RemoteSegment, UploadId};
+use model::sorted::SortedSet;
 use model::{ClusterId, LeaderEpoch, Offset, PartitionId};
 use parking_lot::Mutex;
 use storage::remote::{Chunk, ChunkPlace, INDEX_BYTES_MAX, SegmentIndex};
@@ -85,7 +85,7 @@ pub(crate) struct RemoteStore<H: Host> {
     pub(crate) health: Health,
     pub(crate) counts: Counts,
     /// Partitions that have work before their next interval.
-    pub(crate) due: Mutex<BTreeSet<PartitionId>>,
+    pub(crate) due: Mutex<SortedSet<PartitionId>>,
     pub(crate) has_due: Notify,
 }
 

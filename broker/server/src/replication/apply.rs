@@ -1,10 +1,10 @@
 //! Applies metadata to this broker's partitions: opens and removes them, and assigns their leaders and settings.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use host::Host;
+use model::sorted::SortedSet;
 use model::{Bug, Event, Offset, PartitionId, TopicId};
 use roles::controller::{
     COPY_THROTTLE, DIRECTORY_THROTTLE, FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, REMOTE_FETCH_THROTTLE, Topic,
@@ -60,7 +60,7 @@ impl<H: Host> ReplicaManager<H> {
                 throttle.set(dynamic.or(Some(configured)));
             }
         }
-        let mut retried: BTreeSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();
+        let mut retried: SortedSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();
         retried.extend(self.stalls.take_outdated());
         let is_as_before = |topic: &Arc<Topic>| {
             has_same_defaults

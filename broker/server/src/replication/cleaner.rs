@@ -4,11 +4,11 @@
 //! requires, so that it does not slow down other I/O. A log with invalid records is skipped until restart. One whose
 //! compaction is aborted waits for `log.cleaner.backoff.ms`, and the others are compacted meanwhile.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, buggify};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, PartitionId, Time};
 use storage::{Step, StorageError};
 
@@ -42,8 +42,8 @@ struct Stats {
 }
 
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
-    let (host, mut uncleanable) = (&replicas.host, BTreeSet::new());
-    let mut retry_at: BTreeMap<PartitionId, Time> = BTreeMap::new();
+    let (host, mut uncleanable) = (&replicas.host, SortedSet::new());
+    let mut retry_at: SortedMap<PartitionId, Time> = SortedMap::new();
     let compacts_once = model::planted!(
         host.planted(),
         "log-compacted-once",

@@ -6,11 +6,11 @@
 //! The controller refuses a new directory for the last in-sync replica: its records are either still on the old disk or
 //! lost. Only the operator can tell which, so the broker logs an error at the start and repeats it periodically.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{DirectoryId, PartitionEpoch, PartitionId, TopicId};
 use protocol::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
 use protocol::messages::{
@@ -42,7 +42,7 @@ struct Assignments {
     /// The last image with nothing to report. Topics that have not changed since need no check.
     reported: Arc<Image>,
     /// The last in-sync replicas whose new directory was refused. Each is retried when its partition epoch changes.
-    refused: BTreeMap<PartitionId, PartitionEpoch>,
+    refused: SortedMap<PartitionId, PartitionEpoch>,
 }
 
 /// Runs for as long as the node lives.
@@ -215,7 +215,7 @@ fn report_rollback<H: Host>(replicas: &ReplicaManager<H>, image: &Image) -> bool
 /// Logs the directories that the metadata has replicas in and that this start did not find.
 fn warn_of_missing<H: Host>(replicas: &ReplicaManager<H>, image: &Image) {
     let own = replicas.config.node_id;
-    let mut missing: BTreeMap<DirectoryId, Vec<PartitionId>> = BTreeMap::new();
+    let mut missing: SortedMap<DirectoryId, Vec<PartitionId>> = SortedMap::new();
     let here = [replicas.directories.online_ids(), replicas.directories.offline_ids(), vec![ROLLED_BACK]].concat();
     for (id, partition) in image.partitions().filter(|(_, partition)| partition.replicas.contains(&own)) {
         if let Some(place) = partition.directories.get(&own).filter(|place| !here.contains(place)) {
@@ -247,7 +247,7 @@ fn names(image: &Image, partitions: &[PartitionId]) -> String {
 }
 
 fn directories(unreported: &[(DirectoryId, PartitionId)]) -> Vec<DirectoryData> {
-    let mut directories: BTreeMap<DirectoryId, BTreeMap<TopicId, Vec<PartitionData>>> = BTreeMap::new();
+    let mut directories: SortedMap<DirectoryId, SortedMap<TopicId, Vec<PartitionData>>> = SortedMap::new();
     for (directory, id) in unreported {
         let partition = PartitionData::default().with_partition_index(id.index);
         directories.entry(*directory).or_default().entry(id.topic).or_default().push(partition);

@@ -1,9 +1,9 @@
 //! Handles disk errors by taking as little offline as possible: one log, one log directory, or the whole node.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedSet;
 use model::{Bug, DirectoryId, Event, PartitionId};
 use storage::StorageError;
 
@@ -68,7 +68,7 @@ impl<H: Host> ReplicaManager<H> {
         gone.extend(self.unreported_moves_from(directory).into_iter().filter_map(|id| self.remove_partition(id)));
         gone.iter().for_each(|partition| partition.abandon());
         // And those that could not even be opened.
-        let mut replicas: BTreeSet<PartitionId> = self.failed.forget_in(directory).into_iter().collect();
+        let mut replicas: SortedSet<PartitionId> = self.failed.forget_in(directory).into_iter().collect();
         replicas.extend(gone.iter().map(|partition| partition.id));
         replicas.iter().for_each(|&id| self.mark_lost(id, self.directories.id(directory)));
         let replicas = replicas.into_iter().collect();

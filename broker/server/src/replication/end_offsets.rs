@@ -1,10 +1,10 @@
 //! The high watermarks of partitions anywhere in the cluster, from which lag is computed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use host::Host;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, PartitionId};
 use protocol::NO_ERROR;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -20,12 +20,12 @@ const LIST_OFFSETS_VERSION: i16 = 7;
 const LATEST: i64 = -1;
 
 #[derive(Default)]
-pub(crate) struct EndOffsets(BTreeMap<(String, i32), i64>);
+pub(crate) struct EndOffsets(SortedMap<(String, i32), i64>);
 
 impl EndOffsets {
-    pub(crate) async fn of<H: Host>(replicas: &ReplicaManager<H>, partitions: BTreeSet<(&str, i32)>) -> EndOffsets {
+    pub(crate) async fn of<H: Host>(replicas: &ReplicaManager<H>, partitions: SortedSet<(&str, i32)>) -> EndOffsets {
         let image = replicas.cluster.image();
-        let mut by_leader: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+        let mut by_leader: SortedMap<BrokerId, SortedMap<&str, Vec<i32>>> = SortedMap::new();
         for (topic, partition) in partitions {
             if let Some(leader) = partition_id(&image, topic, partition).and_then(|id| image.partition(id)?.leader) {
                 by_leader.entry(leader).or_default().entry(topic).or_default().push(partition);
@@ -45,7 +45,7 @@ async fn ends<H: Host>(
     replicas: &ReplicaManager<H>,
     image: &Image,
     leader: BrokerId,
-    topics: BTreeMap<&str, Vec<i32>>,
+    topics: SortedMap<&str, Vec<i32>>,
 ) -> Vec<((String, i32), i64)> {
     if leader != replicas.config.node_id {
         return request_ends(replicas, leader, &topics).await.unwrap_or_default();
@@ -62,7 +62,7 @@ async fn ends<H: Host>(
 async fn request_ends<H: Host>(
     replicas: &ReplicaManager<H>,
     leader: BrokerId,
-    topics: &BTreeMap<&str, Vec<i32>>,
+    topics: &SortedMap<&str, Vec<i32>>,
 ) -> Option<Vec<((String, i32), i64)>> {
     let endpoint = replicas.cluster.endpoint(leader)?;
     let partition = |&index: &i32| {

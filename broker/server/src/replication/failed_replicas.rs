@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug, Event, LeaderEpoch, PartitionId, Time};
 use parking_lot::Mutex;
 use protocol::messages::AlterPartitionResponse;
@@ -42,7 +43,7 @@ const DISK_FULL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The replicas of one broker that cannot do their part.
 pub(crate) struct FailedReplicas {
-    known: Mutex<BTreeMap<PartitionId, FailedReplica>>,
+    known: Mutex<SortedMap<PartitionId, FailedReplica>>,
     /// Wakes [`leave_in_sync_sets`] when a replica fails.
     failures: watch::Sender<()>,
     /// Wakes the task that applies metadata, which also repairs logs.

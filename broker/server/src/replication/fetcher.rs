@@ -14,6 +14,7 @@ use std::time::Duration;
 use client::{Ask, CallError, Channel, FetchSession};
 use config::Config;
 use host::{Host, Task, buggify};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, Offset, PartitionId, Time};
 use protocol::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
@@ -42,14 +43,14 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let mut applied = replicas.cluster.applied.subscribe();
     let mut moved = replicas.directories.changes();
-    let mut fetchers: BTreeMap<(BrokerId, usize), Task> = BTreeMap::new();
+    let mut fetchers: SortedMap<(BrokerId, usize), Task> = SortedMap::new();
     loop {
         let image = applied.borrow_and_update().clone();
         let own = replicas.config.node_id;
         // A process that was replaced must not fetch: leaders would count its log as that of the registered one.
         let is_registered = replicas.cluster.is_registered_in(&image);
         let directory = |id| replicas.partition(id).map_or(0, |partition| partition.directory());
-        let needed: BTreeSet<(BrokerId, usize)> = image
+        let needed: SortedSet<(BrokerId, usize)> = image
             .partitions()
             .filter(|(_, partition)| is_registered && partition.replicas.contains(&own))
             .filter_map(|(id, partition)| Some((partition.leader.filter(|&leader| leader != own)?, directory(id))))
@@ -415,6 +416,7 @@ fn process_partition<H: Host>(
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     #[test]

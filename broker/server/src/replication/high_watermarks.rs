@@ -6,12 +6,12 @@
 //!
 //! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut};
 use host::{Host, on_disk};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId, TopicId};
 use parking_lot::Mutex;
 use storage::StorageError;
@@ -26,14 +26,14 @@ const ENTRY_BYTES: usize = 28;
 /// The default of Kafka's `replica.high.watermark.checkpoint.interval.ms`.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-type Offsets = BTreeMap<PartitionId, Offset>;
+type Offsets = SortedMap<PartitionId, Offset>;
 
 /// The checkpoints of one node, by the number of their log directory.
 #[derive(Default)]
 pub(crate) struct HighWatermarks {
-    known: Mutex<BTreeMap<usize, Offsets>>,
+    known: Mutex<SortedMap<usize, Offsets>>,
     /// What the files have. Locked while one is written.
-    written: Arc<tokio::sync::Mutex<BTreeMap<usize, Offsets>>>,
+    written: Arc<tokio::sync::Mutex<SortedMap<usize, Offsets>>>,
 }
 
 impl HighWatermarks {

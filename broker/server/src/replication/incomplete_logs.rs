@@ -4,9 +4,8 @@
 //! says so. The log is opened once the partition has a leader: another in-sync replica, or any replica after an unclean
 //! election. Until then an operator can still restore the files.
 
-use std::collections::BTreeMap;
-
 use host::{Host, on_disk};
+use model::sorted::SortedMap;
 use model::{Event, PartitionId};
 use roles::controller::{Image, ROLLED_BACK, TopicSetting};
 
@@ -17,7 +16,7 @@ impl<H: Host> ReplicaManager<H> {
     /// Finds them at a start, before any log is opened.
     pub(super) async fn find_incomplete_logs(&self, directory: usize, image: &Image) {
         let (own, log_directory) = (self.config.node_id, self.directories.path(directory));
-        let mut assigned = BTreeMap::new();
+        let mut assigned = SortedMap::new();
         for (id, state) in image.partitions().filter(|(_, state)| state.replicas.contains(&own)) {
             let is_electable = state.in_sync.contains(&own) || image.eligible_replicas(id).contains(&own);
             let is_expected = is_electable && state.directories.get(&own).copied() == self.directories.id(directory);

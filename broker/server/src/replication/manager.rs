@@ -1,10 +1,10 @@
 //! The replica manager: the partitions on this broker, their log directories, and the failures of both.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use config::{Config, FlushPolicy};
 use host::{Host, ObjectStore};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Bug, Event, PartitionId, Time};
 use parking_lot::{Mutex, RwLock};
 use protocol::ErrorCode;
@@ -41,13 +41,13 @@ pub(crate) struct ReplicaManager<H: Host> {
     /// The topics that coordinators write.
     pub(super) internal_topics: Vec<&'static str>,
     pub(super) background: Queues,
-    partitions: RwLock<BTreeMap<PartitionId, Arc<Partition<H>>>>,
+    partitions: RwLock<SortedMap<PartitionId, Arc<Partition<H>>>>,
     /// Assigned partitions that could not be opened, for lack of space or file descriptors. They are retried.
-    pub(super) unopened: Mutex<BTreeSet<PartitionId>>,
+    pub(super) unopened: Mutex<SortedSet<PartitionId>>,
     /// Directories of removed partitions that could not be deleted. They are retried too.
     pub(super) leftovers: Mutex<Vec<Leftover>>,
     /// The log directories that have no stray partitions of unknown origin.
-    pub(super) cleared: Mutex<BTreeSet<usize>>,
+    pub(super) cleared: Mutex<SortedSet<usize>>,
     /// Held while the metadata mark of a log directory is written.
     pub(super) marking: AsyncMutex<()>,
     pub(crate) moves: Moves<H::Disk>,
@@ -63,9 +63,9 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(crate) throttles: Throttles,
     /// None without tiered storage.
     pub(crate) store: Option<Arc<RemoteStore<H>>>,
-    pub(crate) remote_sizes: Mutex<BTreeMap<PartitionId, tiering::Size>>,
+    pub(crate) remote_sizes: Mutex<SortedMap<PartitionId, tiering::Size>>,
     /// The objects of partitions that had no remote log in the metadata.
-    pub(super) forgotten_objects: Mutex<BTreeMap<PartitionId, tiering::Unexplained>>,
+    pub(super) forgotten_objects: Mutex<SortedMap<PartitionId, tiering::Unexplained>>,
     pub(super) high_watermarks: HighWatermarks,
     pub(super) recent: Arc<RecentBatches>,
     /// Shared while a log is being opened, exclusive during a clean shutdown.
@@ -75,7 +75,7 @@ pub(crate) struct ReplicaManager<H: Host> {
     /// When a disk error was last logged.
     pub(super) warned: Mutex<Option<Time>>,
     /// When each leader that this broker follows last responded.
-    leader_responses: Mutex<BTreeMap<BrokerId, Time>>,
+    leader_responses: Mutex<SortedMap<BrokerId, Time>>,
 }
 
 impl<H: Host> ReplicaManager<H> {
@@ -114,7 +114,7 @@ impl<H: Host> ReplicaManager<H> {
             counters,
             internal_topics,
             background,
-            partitions: RwLock::new(BTreeMap::new()),
+            partitions: RwLock::new(SortedMap::new()),
             unopened: Mutex::default(),
             leftovers: Mutex::default(),
             cleared: Mutex::default(),

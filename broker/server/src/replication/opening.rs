@@ -1,13 +1,13 @@
 //! Opens the logs of this broker's partitions, and closes them at shutdown. Work that may wait for a disk runs on that
 //! disk's threads, so that it delays no requests.
 
-use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
+use model::sorted::SortedSet;
 use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 use roles::replica::Replica;
@@ -57,7 +57,7 @@ impl<H: Host> ReplicaManager<H> {
         image: &Image,
         changed: &[Changed<'_>],
         is_first: bool,
-    ) -> BTreeSet<PartitionId> {
+    ) -> SortedSet<PartitionId> {
         let mut opening = Vec::new();
         for (topic, settings) in changed {
             for (index, state) in (0..).zip(&topic.partitions) {
@@ -89,7 +89,7 @@ impl<H: Host> ReplicaManager<H> {
         self.mark_directories(opening.iter().map(|one| one.directory).collect()).await;
         self.refuse_case_collisions(image, &mut opening).await;
         let opening: Vec<_> = opening.into_iter().map(|one| self.open_on_disk_thread(one)).collect();
-        let mut open = BTreeSet::new();
+        let mut open = SortedSet::new();
         let opened: Vec<_> = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE).collect().await;
         for (id, directory, opened) in opened {
             if let Err(error) = &opened {
@@ -145,7 +145,7 @@ impl<H: Host> ReplicaManager<H> {
             return;
         }
         let refused = opening.split_off(left);
-        let topics: BTreeSet<&str> = refused.iter().map(|one| one.topic).collect();
+        let topics: SortedSet<&str> = refused.iter().map(|one| one.topic).collect();
         let topics = topics.into_iter().collect::<Vec<_>>().join(", ");
         let (partitions, why) = (refused.len(), TooManyFiles { limit });
         tracing::error!(topics, partitions, error = %why, "cannot open the logs of some partitions");

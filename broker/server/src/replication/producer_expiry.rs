@@ -4,12 +4,12 @@
 //! expire later. After a CRC-32C come 40 bytes for each [`Mark`], big-endian: topic id, partition index, offset, leader
 //! epoch, and milliseconds since 1970.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut};
 use host::{Host, on_disk};
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, Offset, PartitionId, Time, Timestamp, TopicId};
 use parking_lot::Mutex;
 use storage::StorageError;
@@ -36,9 +36,9 @@ pub(crate) struct ProducerExpiry<H: Host> {
     replicas: Arc<ReplicaManager<H>>,
     memory: Arc<Memory>,
     /// By log directory and partition.
-    times: Mutex<BTreeMap<(usize, PartitionId), WriteTimes>>,
+    times: Mutex<SortedMap<(usize, PartitionId), WriteTimes>>,
     /// What the files have. Locked while one is written.
-    written: Arc<tokio::sync::Mutex<BTreeMap<usize, Entries>>>,
+    written: Arc<tokio::sync::Mutex<SortedMap<usize, Entries>>>,
 }
 
 impl<H: Host> ProducerExpiry<H> {

@@ -4,11 +4,11 @@
 //! each directory, and those that serve several directories skip the stalled ones. Requests are refused, or their
 //! retries would block ever more threads. The directory stays online.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use host::{Disk, Host};
+use model::sorted::SortedSet;
 use model::{PartitionId, Time, TopicId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -19,9 +19,9 @@ use super::partition::Partition;
 #[derive(Default)]
 pub(super) struct Stalls {
     /// The directories that were stalled when that was last checked.
-    reported: Mutex<BTreeSet<usize>>,
+    reported: Mutex<SortedSet<usize>>,
     /// The topics that have outdated or unopened partitions, each with the directory that those wait for.
-    outdated: Mutex<BTreeSet<(TopicId, usize)>>,
+    outdated: Mutex<SortedSet<(TopicId, usize)>>,
     /// The directory of each removal that continues in the background.
     removals: Mutex<Vec<usize>>,
     /// Notified on each tick at which a directory is stalled.

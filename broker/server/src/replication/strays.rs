@@ -2,11 +2,11 @@
 //! topic was deleted or moved, which is the [mark](crate::cluster::metadata::CommitMark) of their log directory.
 //! Without proof they are set aside, and so is a second log of one replica.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
 use host::{Host, buggify, on_disk};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 
@@ -25,12 +25,12 @@ impl<H: Host> ReplicaManager<H> {
     /// else the one that was used last.
     pub(super) async fn set_duplicates_aside(&self, image: &Image) {
         let (disk, online) = (self.host.disk(), self.directories.online());
-        let epochs: BTreeSet<_> =
+        let epochs: SortedSet<_> =
             online.iter().filter_map(|&directory| self.directories.last_used(directory)).collect();
         if epochs.len() < 2 {
             return;
         }
-        let mut found: BTreeMap<(String, TopicId), Vec<usize>> = BTreeMap::new();
+        let mut found: SortedMap<(String, TopicId), Vec<usize>> = SortedMap::new();
         for directory in online {
             let path = self.directories.path(directory);
             let owned = partition_directories::owned(disk, path)
@@ -149,7 +149,7 @@ impl<H: Host> ReplicaManager<H> {
 
     /// Writes the current mark to log directories in which partitions are about to be opened. A directory with strays
     /// of unknown origin gets none, since the next start would take it as proof against them.
-    pub(super) async fn mark_directories(&self, directories: BTreeSet<usize>) {
+    pub(super) async fn mark_directories(&self, directories: SortedSet<usize>) {
         let _turn = self.marking.lock().await;
         let mark = self.cluster.metadata.mark();
         for directory in directories {
@@ -212,8 +212,8 @@ fn report_set_aside(log_directory: &str, count: usize, moved: &io::Result<String
 }
 
 /// The topics whose names differ from another topic's only in case.
-pub(super) fn case_collisions(image: &Image) -> BTreeSet<TopicId> {
-    let mut by_name: BTreeMap<String, Vec<TopicId>> = BTreeMap::new();
+pub(super) fn case_collisions(image: &Image) -> SortedSet<TopicId> {
+    let mut by_name: SortedMap<String, Vec<TopicId>> = SortedMap::new();
     for (name, &id) in &image.topic_ids {
         by_name.entry(name.to_ascii_lowercase()).or_default().push(id);
     }

@@ -8,11 +8,11 @@ mod persister;
 mod reading;
 mod sessions;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{PartitionId, TopicId};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
@@ -30,7 +30,7 @@ use crate::replication::partition::Isolation;
 pub(crate) struct Shares<H: Host> {
     replicas: Arc<ReplicaManager<H>>,
     coordinators: Arc<Coordinators<H>>,
-    leaders: Mutex<BTreeMap<ShareKey, Arc<ShareLeader<H>>>>,
+    leaders: Mutex<SortedMap<ShareKey, Arc<ShareLeader<H>>>>,
     pub(crate) sessions: Sessions<H>,
 }
 

@@ -1,11 +1,11 @@
 //! The start offsets and the lag of share groups (KIP-1226).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use host::{Host, timeout};
 use model::Offset;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::messages::ReadShareGroupStateSummaryRequest;
 use protocol::share::FINISHED_COUNT;
 use roles::group::share::{ShareDescription, ShareRequest, ShareResponse};
@@ -39,7 +39,7 @@ impl<H: Host> Shares<H> {
     }
 
     /// Leaves out the share-partitions whose coordinator does not respond.
-    pub(crate) async fn offsets(&self, keys: BTreeSet<ShareKey>) -> BTreeMap<ShareKey, ShareOffset> {
+    pub(crate) async fn offsets(&self, keys: SortedSet<ShareKey>) -> SortedMap<ShareKey, ShareOffset> {
         let (keys, mut summaries) = (Vec::from_iter(keys), Vec::new());
         for some in keys.chunks(SUMMARIES_MAX) {
             let call = |key| {

@@ -2,12 +2,12 @@
 //!
 //! Unlike a consumer's fetch, this needs the header of every batch, so the records pass through memory.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Host, on_disk, timeout};
+use model::sorted::SortedSet;
 use model::{BatchHeader, Bug, LeaderEpoch, Offset, ProducerId, ShareStep, Time, batches};
 use protocol::ErrorCode;
 use roles::group::Name;
@@ -203,7 +203,7 @@ fn is_intact(mut bytes: &[u8]) -> bool {
 /// The batches in `bytes`, and their positions. `aborted` has the first offset of each aborted transaction.
 fn classify(bytes: &[u8], mut aborted: Vec<(ProducerId, Offset)>) -> (Vec<LogBatch>, Vec<Range<usize>>) {
     aborted.sort_by_key(|(_, first)| std::cmp::Reverse(*first));
-    let (mut aborting, mut position) = (BTreeSet::new(), 0);
+    let (mut aborting, mut position) = (SortedSet::new(), 0);
     let classified = batches(bytes).map_while(Result::ok).map(|(header, _)| {
         while let Some((producer, _)) = aborted.pop_if(|(_, first)| *first < header.end_offset()) {
             aborting.insert(producer);

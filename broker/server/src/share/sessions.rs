@@ -1,11 +1,11 @@
 //! Share sessions: the partitions that a member fetches from this broker, and the epoch of its next request.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use host::Host;
 use model::PartitionId;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use protocol::ErrorCode;
 use protocol::share::{CLOSING_EPOCH, OPENING_EPOCH, next_session_epoch};
@@ -29,14 +29,14 @@ pub(crate) struct Sessions<H: Host> {
 }
 
 struct Table<H: Host> {
-    sessions: BTreeMap<Member, Session<H>>,
+    sessions: SortedMap<Member, Session<H>>,
     partitions: usize,
 }
 
 struct Session<H: Host> {
     connection: u64,
     epoch: i32,
-    partitions: BTreeMap<PartitionId, Arc<SessionPartition<H>>>,
+    partitions: SortedMap<PartitionId, Arc<SessionPartition<H>>>,
     alive: Arc<()>,
 }
 
@@ -61,7 +61,7 @@ impl<H: Host> SessionView<H> {
 
 impl<H: Host> Sessions<H> {
     pub(super) fn new(sessions_max: usize) -> Sessions<H> {
-        let table = Mutex::new(Table { sessions: BTreeMap::new(), partitions: 0 });
+        let table = Mutex::new(Table { sessions: SortedMap::new(), partitions: 0 });
         Sessions { sessions_max, connections: AtomicU64::new(0), table }
     }
 
@@ -76,7 +76,7 @@ impl<H: Host> Sessions<H> {
         if self.sessions_max <= sessions.len() {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
-        let session = Session { connection, epoch: OPENING_EPOCH, partitions: BTreeMap::new(), alive: Arc::default() };
+        let session = Session { connection, epoch: OPENING_EPOCH, partitions: SortedMap::new(), alive: Arc::default() };
         sessions.insert(member.clone(), session);
         Ok(())
     }

@@ -3,22 +3,21 @@
 //! Keys are stored whole, because a hash collision would lose a value. `log.cleaner.dedupe.buffer.size` limits the map:
 //! a compaction stops where it is full, and the next one continues there.
 
-use std::collections::BTreeMap;
-
 use model::Offset;
+use model::sorted::SortedMap;
 
 /// Bytes that a key costs beyond its own: its offset, and its place in the map.
 const KEY_OVERHEAD_BYTES: u64 = 64;
 
 pub(super) struct Keys {
-    latest: BTreeMap<Box<[u8]>, Offset>,
+    latest: SortedMap<Box<[u8]>, Offset>,
     bytes: u64,
     bytes_max: u64,
 }
 
 impl Keys {
     pub(super) fn new(bytes_max: u64) -> Keys {
-        Keys { latest: BTreeMap::new(), bytes: 0, bytes_max }
+        Keys { latest: SortedMap::new(), bytes: 0, bytes_max }
     }
 
     /// Adds the keys of one batch, oldest first, if all fit. The first batch always fits, to guarantee progress.

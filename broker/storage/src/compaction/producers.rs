@@ -1,12 +1,13 @@
 //! The batches from which the state of a producer is rebuilt. Compaction keeps them, if only as empty batches, until
 //! the producer expires.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use model::sorted::SortedMap;
 use model::{BatchHeader, Offset, PRODUCER_BATCHES_KEPT, Producers};
 
 /// By producer id, for the producers that have not expired.
-pub(super) struct LastBatches(BTreeMap<i64, Last>);
+pub(super) struct LastBatches(SortedMap<i64, Last>);
 
 #[derive(Default)]
 struct Last {

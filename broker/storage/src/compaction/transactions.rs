@@ -1,12 +1,11 @@
 //! What compaction does with transactions: aborted records go at once, and a marker `delete.retention.ms` after the
 //! last batch of its transaction.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BATCH_HEADER_LENGTH, BatchHeader, Ended, Offset, Timestamp, patch_append_time};
 
 /// The offset of each abort marker, by the producer and the first offset of its transaction.
-pub(super) struct Aborted(BTreeMap<(i64, Offset), Offset>);
+pub(super) struct Aborted(SortedMap<(i64, Offset), Offset>);
 
 impl Aborted {
     pub(super) fn new<'a>(all: impl Iterator<Item = &'a Ended>) -> Aborted {
@@ -56,7 +55,7 @@ impl ExpiringMarkers {
 #[derive(Default)]
 pub(super) struct Passed {
     /// Those whose marker is still to come, by producer id.
-    open: BTreeMap<i64, Remains>,
+    open: SortedMap<i64, Remains>,
     pub(super) expiring: ExpiringMarkers,
 }
 

@@ -28,13 +28,14 @@ mod scan;
 mod view;
 mod writer;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use host::{Disk, File};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Bug, Planted};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
@@ -85,11 +86,11 @@ struct State<F> {
     /// The segments of logs that were dropped. They are synced at once, because an open file keeps its disk space.
     dropped: Segments<F>,
     /// The ids of those in `current` that are to be written back.
-    lagging: BTreeSet<u64>,
+    lagging: SortedSet<u64>,
 }
 
 /// Segments by their marker's id, each with the length that its entries reach.
-type Segments<F> = BTreeMap<u64, (Arc<Source<F>>, u64)>;
+type Segments<F> = SortedMap<u64, (Arc<Source<F>>, u64)>;
 
 /// A segment file that has a marker.
 struct Source<F> {
@@ -129,7 +130,7 @@ impl<D: Disk> Journal<D> {
             current: Segments::new(),
             previous: Segments::new(),
             dropped: Segments::new(),
-            lagging: BTreeSet::new(),
+            lagging: SortedSet::new(),
         };
         Journal {
             disk: disk.clone(),

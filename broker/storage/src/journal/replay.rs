@@ -1,9 +1,8 @@
 //! Writes the entries of a journal to their segment files, before any log of the directory is opened.
 
-use std::collections::BTreeMap;
-
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use host::{Disk, File};
+use model::sorted::SortedMap;
 use model::{Bug, Planted};
 
 use super::format::Entry;
@@ -27,7 +26,7 @@ struct Replay<'a, D: Disk> {
     log_directory: &'a str,
     planted: Planted,
     /// By marker id. None if the marker is gone.
-    segments: BTreeMap<u64, Option<Target<D::File>>>,
+    segments: SortedMap<u64, Option<Target<D::File>>>,
     replayed: Replayed,
 }
 
@@ -46,7 +45,7 @@ struct Target<F> {
 /// # Errors
 /// Disk errors. The journal is unchanged, and can be replayed again.
 pub async fn replay<D: Disk>(disk: &D, log_directory: &str, planted: Planted) -> Result<Replayed, StorageError> {
-    let mut replay = Replay { disk, log_directory, planted, segments: BTreeMap::new(), replayed: Replayed::default() };
+    let mut replay = Replay { disk, log_directory, planted, segments: SortedMap::new(), replayed: Replayed::default() };
     let Flaws { damage, torn } = scan(disk, log_directory, |entry| replay.apply(entry))?;
     if let Some((file, position)) = torn {
         tracing::warn!(

@@ -1,24 +1,24 @@
 //! A read-only view of a log directory as it will be after the replay of its journal, for offline commands.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use host::{Disk, File, Space};
+use model::sorted::SortedMap;
 
 use super::scan::{Marked, scan};
 use crate::StorageError;
 use crate::sync_marker::SyncMarker;
 
 /// The bytes of a segment's entries, by position.
-type Entries = BTreeMap<u64, Vec<u8>>;
+type Entries = SortedMap<u64, Vec<u8>>;
 
 /// A disk whose segments include the entries of one journal, which are held in memory. It refuses every change.
 #[derive(Clone)]
 pub struct ReplayedDisk<D> {
     disk: D,
     /// What a replay would write or create, by path.
-    files: Arc<BTreeMap<String, Arc<Entries>>>,
+    files: Arc<SortedMap<String, Arc<Entries>>>,
     damage: Option<(String, u64)>,
 }
 
@@ -35,7 +35,7 @@ impl<D: Disk> ReplayedDisk<D> {
     /// # Errors
     /// Those that would keep a start from replaying it.
     pub fn new(disk: &D, log_directory: &str) -> Result<ReplayedDisk<D>, StorageError> {
-        let mut segments: BTreeMap<String, (Entries, Option<SyncMarker>)> = BTreeMap::new();
+        let mut segments: SortedMap<String, (Entries, Option<SyncMarker>)> = SortedMap::new();
         let flaws = scan(disk, log_directory, |entry| {
             let path = format!("{log_directory}/{}", entry.path);
             if Marked::of(disk, &path, entry.marker)?.admits(disk, &path, entry) {
@@ -46,7 +46,7 @@ impl<D: Disk> ReplayedDisk<D> {
             }
             Ok(())
         })?;
-        let mut files = BTreeMap::new();
+        let mut files = SortedMap::new();
         for (path, (entries, synced)) in segments {
             if let Some((marker, (directory, _))) = synced.zip(path.rsplit_once('/')) {
                 files.insert(marker.path(directory), Arc::default());

@@ -3,10 +3,10 @@
 //! Offsets only rise within a segment. A survey that believed a later batch at an earlier position would count all
 //! batches up to its offset as lost, although most of them follow it intact.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use host::File;
+use model::sorted::SortedMap;
 use model::{BatchHeader, Offset};
 
 use super::reader::Reader;
@@ -50,7 +50,7 @@ impl Misplaced {
 /// The runs that are not in the chain of rising offsets with the most bytes.
 fn out_of_order(runs: &[Run]) -> Vec<Range<u64>> {
     // The bytes and the last run of the best chain up to each offset. The bytes rise with the offset.
-    let mut best: BTreeMap<Offset, (u64, usize)> = BTreeMap::new();
+    let mut best: SortedMap<Offset, (u64, usize)> = SortedMap::new();
     let mut previous = Vec::with_capacity(runs.len());
     for (index, run) in runs.iter().enumerate() {
         let before = best.range(..run.base).next_back().map(|(_, chain)| *chain);

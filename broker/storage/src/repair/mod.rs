@@ -11,12 +11,12 @@ mod reader;
 mod survey;
 mod transactions;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
 use host::{Disk, File};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BatchHeader, EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers, Timestamp, patch_batch};
 
 use self::extent::Extent;
@@ -80,11 +80,11 @@ pub struct Survey<D> {
     /// The intact batches after those bytes.
     tail: Vec<Span>,
     /// Written instead of placeholders.
-    markers: BTreeMap<Offset, Marker>,
+    markers: SortedMap<Offset, Marker>,
     /// The first offsets of lost spans that are intact, but whose transaction has no known outcome.
-    undecided: BTreeSet<Offset>,
+    undecided: SortedSet<Offset>,
     /// The leader epochs that are known to begin inside a lost span, by their first offset.
-    lost_epochs: BTreeMap<Offset, LeaderEpoch>,
+    lost_epochs: SortedMap<Offset, LeaderEpoch>,
 }
 
 /// Adjacent batches of one segment. Intact ones have one leader epoch; for lost ones, `epoch` is that of the first.

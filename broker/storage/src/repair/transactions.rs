@@ -7,9 +7,8 @@
 //! | later producer state has its outcome | writes its marker, if it may be among the lost offsets |
 //! | nothing | counts its records as lost too |
 
-use std::collections::BTreeMap;
-
 use host::{Disk, File};
+use model::sorted::SortedMap;
 use model::{BatchHeader, Marker, Offset, ProducerId, Producers, Timestamp, Transactions};
 
 use super::reader::Reader;
@@ -29,10 +28,10 @@ const UNCHECKED_BYTES: usize = 17;
 #[derive(Default)]
 struct Walk {
     /// The producer epoch and the batches of each open transaction.
-    open: BTreeMap<ProducerId, (i16, Vec<Span>)>,
-    markers: BTreeMap<Offset, Marker>,
+    open: SortedMap<ProducerId, (i16, Vec<Span>)>,
+    markers: SortedMap<Offset, Marker>,
     /// Intact batches that count as lost, by their first offset.
-    undecided: BTreeMap<Offset, Span>,
+    undecided: SortedMap<Offset, Span>,
 }
 
 impl<D: Disk> Survey<D> {
@@ -100,7 +99,7 @@ impl Walk {
         };
         let committed = self.open.iter().filter(|(producer, _)| is_committed(**producer));
         let commits: Vec<Marker> = committed.map(|(&producer, &(epoch, _))| marker(producer, epoch, true)).collect();
-        let mut aborts: BTreeMap<Offset, ProducerId> = aborted().map(|ended| (ended.marker, ended.producer)).collect();
+        let mut aborts: SortedMap<Offset, ProducerId> = aborted().map(|ended| (ended.marker, ended.producer)).collect();
         aborts.split_off(&gap.offsets.end);
         // The place of a commit is not stored. A marker before the real one only commits the transaction in two parts.
         let free = (gap.offsets.start.0..gap.offsets.end.0).map(Offset).filter(|offset| !aborts.contains_key(offset));

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Order, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId, Time, TopicId};
 
 use crate::Clue;
@@ -123,7 +124,7 @@ impl Invariant for LeadersAreGivenBack {
         let every =
             world.orders.configured("leader.imbalance.check.interval.seconds").and_then(|every| every.parse().ok());
         let Some(every) = every.map(Duration::from_secs).filter(|_| !world.kept.is_empty()) else { return Ok(()) };
-        let mut own: BTreeMap<BrokerId, (usize, Vec<PartitionId>)> = BTreeMap::new();
+        let mut own: SortedMap<BrokerId, (usize, Vec<PartitionId>)> = SortedMap::new();
         let there =
             self.partitions.iter().filter(|(id, _)| id.topic != TopicId::METADATA && !world.is_removed(id.topic));
         for (&id, led) in there {

@@ -12,10 +12,10 @@
 //! Also violated, at once, if a broker removes a replica that the metadata has assigned to it without interruption. It
 //! would copy the log again, so the disks at the end would not show that.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, Order, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
 use crate::Clue;
@@ -28,9 +28,9 @@ const SLACK: Duration = Duration::from_secs(5);
 #[derive(Clone, Default)]
 pub(crate) struct LogsLieWhereOrdered {
     /// When each replica was removed.
-    given_up: BTreeMap<(PartitionId, NodeId), Time>,
+    given_up: SortedMap<(PartitionId, NodeId), Time>,
     /// The partition epoch since which each broker is a replica. None once it has been unassigned.
-    assigned: BTreeMap<PartitionId, BTreeMap<BrokerId, Option<PartitionEpoch>>>,
+    assigned: SortedMap<PartitionId, SortedMap<BrokerId, Option<PartitionEpoch>>>,
     judged: u64,
 }
 
@@ -55,7 +55,7 @@ impl LogsLieWhereOrdered {
 
 /// The brokers that should have a partition.
 enum Holders {
-    These(BTreeSet<BrokerId>),
+    These(SortedSet<BrokerId>),
     SoMany(usize),
     Unknown,
 }
@@ -64,7 +64,7 @@ enum Holders {
 fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: &World) -> Result<(), String> {
     let Some(&id) = world.topics_by_name().get(topic) else { return Ok(()) };
     let id = PartitionId { topic: id, index };
-    let on: BTreeSet<BrokerId> = here.iter().filter_map(|kept| world.broker(kept.node)).collect();
+    let on: SortedSet<BrokerId> = here.iter().filter_map(|kept| world.broker(kept.node)).collect();
     let is_troubled = |broker: &BrokerId| {
         world.node_of(*broker).is_none_or(|node| !is_seen(node, world) || world.excuses(Excuse::DiskFault, node, id))
     };
@@ -100,7 +100,7 @@ fn is_seen(node: NodeId, world: &World) -> bool {
     world.kept.iter().any(|kept| kept.node == node)
 }
 
-fn place(order: &Order, topic: &str, index: i32) -> Option<BTreeSet<BrokerId>> {
+fn place(order: &Order, topic: &str, index: i32) -> Option<SortedSet<BrokerId>> {
     match order {
         Order::Place { topic: of, partitions, replicas } if of == topic && partitions.contains(&index) => {
             Some(replicas.iter().copied().collect())
@@ -190,7 +190,7 @@ impl Invariant for LogsLieWhereOrdered {
                 let places = world.orders.in_force(|order| place(order, topic, index));
                 let asked = places.last().map_or(grown_at, |(placed, _)| placed.asked);
                 let is_done = places.iter().any(|(given, _)| given.done.is_some());
-                let mut places: BTreeSet<BTreeSet<BrokerId>> = places.into_iter().map(|(_, to)| to).collect();
+                let mut places: SortedSet<SortedSet<BrokerId>> = places.into_iter().map(|(_, to)| to).collect();
                 let holders = match places.pop_first() {
                     None if index < partitions => Holders::SoMany(replicas),
                     // An added partition gets as many replicas as the others have at that time.

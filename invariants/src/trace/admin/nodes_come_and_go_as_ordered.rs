@@ -4,10 +4,10 @@
 //! checked if the opposite was requested concurrently, or if the controller changed meanwhile: as in Kafka, the old one
 //! may have rejected a retry because of a first attempt that was never committed.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Order, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -18,9 +18,9 @@ const DEPOSED: Duration = Duration::from_secs(5);
 #[derive(Clone, Default)]
 pub(crate) struct NodesComeAndGoAsOrdered {
     /// When a metadata log last showed each node as a voter (true) or as removed (false).
-    voted: BTreeMap<(BrokerId, bool), Time>,
+    voted: SortedMap<(BrokerId, bool), Time>,
     /// When a node last applied each broker's unregistration.
-    unregistered: BTreeMap<BrokerId, Time>,
+    unregistered: SortedMap<BrokerId, Time>,
     /// The time of the last controller election.
     controlled_since: Option<Time>,
     judged: u64,

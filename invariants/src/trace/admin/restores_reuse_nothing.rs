@@ -5,9 +5,8 @@
 //! a producer id and epoch in a partition differs from the one between backup and restore: two producers share the id,
 //! and one's records pass for duplicates.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, OperatorStep, What};
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, PartitionId, ProducerId};
 
 use crate::Clue;
@@ -23,9 +22,9 @@ pub(crate) struct RestoresReuseNothing {
 
 #[derive(Clone, Default)]
 struct Used {
-    highest_epochs: BTreeMap<PartitionId, LeaderEpoch>,
+    highest_epochs: SortedMap<PartitionId, LeaderEpoch>,
     /// The checksum of the batch with sequence 0, by producer id and producer epoch.
-    first_batches: BTreeMap<(PartitionId, ProducerId, i16), u32>,
+    first_batches: SortedMap<(PartitionId, ProducerId, i16), u32>,
 }
 
 impl Invariant for RestoresReuseNothing {

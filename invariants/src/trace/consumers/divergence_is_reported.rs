@@ -6,9 +6,8 @@
 //! Once those records are deleted, the consumer misses nothing that it could have read, and no broker can tell: the
 //! epoch then starts at the log start offset, as after Kafka's `LeaderEpochFileCache.truncateFromStart`.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -16,7 +15,7 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct DivergenceIsReported {
     /// The first offset of each leader epoch that is not deleted.
-    starts: BTreeMap<(PartitionId, LeaderEpoch), Offset>,
+    starts: SortedMap<(PartitionId, LeaderEpoch), Offset>,
     judged: u64,
 }
 

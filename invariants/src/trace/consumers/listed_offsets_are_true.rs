@@ -4,9 +4,8 @@
 //! the request (KIP-207); or if no replica's log started at or around the earliest offset. As in Kafka, a deposed
 //! leader may still respond, and an open transaction holds the latest offset back.
 
-use std::collections::BTreeMap;
-
 use evidence::{Annotation, Entry, Excuse, What};
+use model::sorted::SortedMap;
 use model::{Event, Offset, PartitionId};
 
 use crate::trace::{Excusable, Invariant, NodeId, World};
@@ -19,7 +18,7 @@ pub(crate) struct ListedOffsetsAreTrue {
 
 /// The last ListOffsets request of each client.
 #[derive(Clone, Default)]
-pub(super) struct Requests(BTreeMap<NodeId, Bounds>);
+pub(super) struct Requests(SortedMap<NodeId, Bounds>);
 
 impl Requests {
     /// If the entry may be a response, returns it with the bounds of its request.

@@ -11,11 +11,11 @@
 //! No fault explains the first two. It is judged at the end, because the invariant that explains a broker's wrong state
 //! says more than this one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::audit::Audit;
 use evidence::{Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId, Time};
 
 use crate::Clue;
@@ -44,13 +44,13 @@ const TIMEOUTS: [(&str, Duration); 2] =
 #[derive(Clone, Default)]
 pub(crate) struct RefusalsHaveACause {
     /// By client, key and request.
-    refusals: BTreeMap<(NodeId, String, String), Refusals>,
+    refusals: SortedMap<(NodeId, String, String), Refusals>,
     /// Active faults, including those of clients.
-    faults: BTreeSet<u32>,
+    faults: SortedSet<u32>,
     /// When a coordinator last had no memory for each key.
-    full_at: BTreeMap<String, Time>,
+    full_at: SortedMap<String, Time>,
     /// The largest replication factor with which each broker would create an internal topic.
-    replicas_wanted: BTreeMap<NodeId, usize>,
+    replicas_wanted: SortedMap<NodeId, usize>,
     first: Option<(String, Clue)>,
     judged: u64,
 }

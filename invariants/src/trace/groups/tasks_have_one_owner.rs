@@ -4,9 +4,8 @@
 //! if the coordinator accepts a later heartbeat of each, without a join in between. A deposed coordinator may still
 //! accept heartbeats, so those count only while every partition of the offsets topic has at most one leader.
 
-use std::collections::BTreeMap;
-
 use evidence::{Annotation, Entry, Excuse, OperatorStep, What};
+use model::sorted::SortedMap;
 use model::{Event, PartitionId, Time};
 
 use crate::ledger::partition_of_id;
@@ -14,9 +13,9 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TasksHaveOneOwner {
-    members: BTreeMap<NodeId, Member>,
+    members: SortedMap<NodeId, Member>,
     /// By the two members, the lower one first.
-    overlaps: BTreeMap<[NodeId; 2], Overlap>,
+    overlaps: SortedMap<[NodeId; 2], Overlap>,
     restored_at: Option<Time>,
     judged: u64,
 }

@@ -4,10 +4,10 @@
 //! its majority, and must notice that however it is isolated. A stopped or paused node cannot, so the time restarts on
 //! resume. The same holds while the disk of its metadata log is frozen.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Effect, Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, Time};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -18,7 +18,7 @@ const PATIENCE: u32 = 4;
 #[derive(Clone, Default)]
 pub(crate) struct DeposedControllerStepsDown {
     fetch_timeout: Duration,
-    leaders: BTreeMap<NodeId, Leader>,
+    leaders: SortedMap<NodeId, Leader>,
     /// The highest epoch that has had a leader.
     newest: Option<LeaderEpoch>,
     /// The earliest deadline of any leader.

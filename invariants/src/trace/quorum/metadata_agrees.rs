@@ -4,19 +4,19 @@
 //! records or a snapshot; (b) one partition epoch has two different states; (c) a process's applied offset decreases. A
 //! node may lag by any amount, and starts over after a restart.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId};
 
 use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct MetadataAgrees {
-    images: BTreeMap<Offset, (u64, NodeId)>,
-    states: BTreeMap<(PartitionId, PartitionEpoch), State>,
-    applied: BTreeMap<NodeId, Offset>,
+    images: SortedMap<Offset, (u64, NodeId)>,
+    states: SortedMap<(PartitionId, PartitionEpoch), State>,
+    applied: SortedMap<NodeId, Offset>,
     judged: u64,
 }
 

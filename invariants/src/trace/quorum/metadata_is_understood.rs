@@ -4,16 +4,15 @@
 //! release would skip it or stop; (b) a level change or registration leaves a registered broker that does not support
 //! the level. The latter is checked at the end of each batch, when the decision is complete.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, MetadataVersion, MetadataVersions};
 
 use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct MetadataIsUnderstood {
-    by_node: BTreeMap<NodeId, Known>,
+    by_node: SortedMap<NodeId, Known>,
     judged: u64,
 }
 
@@ -21,7 +20,7 @@ pub(crate) struct MetadataIsUnderstood {
 #[derive(Clone, Default)]
 struct Known {
     level: MetadataVersion,
-    brokers: BTreeMap<BrokerId, MetadataVersions>,
+    brokers: SortedMap<BrokerId, MetadataVersions>,
     is_changed: bool,
 }
 

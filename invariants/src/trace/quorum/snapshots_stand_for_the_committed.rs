@@ -5,20 +5,19 @@
 //! covers (KAFKA-14238); (d) a node restarts with less than its newest durable snapshot. "metadata agrees" checks the
 //! content. A disk damaged by a fault is not checked.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct SnapshotsStandForTheCommitted {
-    contents: BTreeMap<(Offset, LeaderEpoch), (u32, NodeId)>,
+    contents: SortedMap<(Offset, LeaderEpoch), (u32, NodeId)>,
     /// End offset of each node's newest durable snapshot; `None` after a fault has damaged its disk.
-    safe: BTreeMap<NodeId, Option<Offset>>,
+    safe: SortedMap<NodeId, Option<Offset>>,
     /// End offset of the snapshot that each node's current process loaded.
-    found: BTreeMap<NodeId, Offset>,
+    found: SortedMap<NodeId, Offset>,
     judged: u64,
 }
 

@@ -4,9 +4,8 @@
 //! of its own epoch; (c) while its last change is uncommitted. Each would allow two disjoint majorities, and so two
 //! histories. Followers only copy the leader's changes.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -14,7 +13,7 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct VotersChangeOneAtATime {
     /// The epoch and end offset of each leader's last change.
-    last: BTreeMap<NodeId, (LeaderEpoch, Offset)>,
+    last: SortedMap<NodeId, (LeaderEpoch, Offset)>,
     judged: u64,
 }
 

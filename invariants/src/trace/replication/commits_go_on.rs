@@ -7,11 +7,10 @@
 //! As in Kafka, a follower adds a partition only to its next fetch. So a scenario that raises
 //! `replica.fetch.wait.max.ms` allows a pause that is longer by as much.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map;
 use std::time::Duration;
 
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, PartitionId, Time, TopicId};
 
 use super::in_sync_set_is_stable::FETCH_WAIT_DEFAULT;
@@ -28,13 +27,13 @@ const RECOVERY: Duration = Duration::from_secs(5);
 pub(crate) struct CommitsGoOn {
     /// Since when each leader has had uncommitted records without progress. Tracked per leader, because a successor
     /// cannot commit what a deposed leader still appends.
-    waits: BTreeMap<PartitionId, BTreeMap<NodeId, Time>>,
+    waits: SortedMap<PartitionId, SortedMap<NodeId, Time>>,
     clue: Option<Clue>,
     judged: u64,
 }
 
 impl CommitsGoOn {
-    fn waits_of(&mut self, partition: PartitionId) -> &mut BTreeMap<NodeId, Time> {
+    fn waits_of(&mut self, partition: PartitionId) -> &mut SortedMap<NodeId, Time> {
         self.waits.entry(partition).or_default()
     }
 
@@ -78,7 +77,7 @@ impl Invariant for CommitsGoOn {
         match &entry.what {
             What::Witnessed(Event::Appended { partition, .. }) if partition.topic != TopicId::METADATA => {
                 let leads = || before.replica(*partition, node).is_some_and(|replica| replica.leading.is_some());
-                if let btree_map::Entry::Vacant(waits) = self.waits_of(*partition).entry(node)
+                if let model::sorted::Entry::Vacant(waits) = self.waits_of(*partition).entry(node)
                     && leads()
                 {
                     waits.insert(entry.time);

@@ -9,9 +9,8 @@
 //! once per partition, and again if nothing has been committed since. It must hand over before anything committed is
 //! lost, which other invariants judge.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
@@ -19,21 +18,21 @@ use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct ElectedLeaderIsComplete {
     /// The brokers that are unfenced in the metadata of each node.
-    unfenced: BTreeSet<(NodeId, BrokerId)>,
+    unfenced: SortedSet<(NodeId, BrokerId)>,
     /// The nodes that the operator is stopping.
-    stopping: BTreeSet<NodeId>,
+    stopping: SortedSet<NodeId>,
     /// When a log directory of each node's process failed. One that fails at the start cannot list its replicas.
-    failed_directories: BTreeMap<NodeId, Time>,
+    failed_directories: SortedMap<NodeId, Time>,
     /// The logs that each node's process has opened.
-    opened: BTreeMap<NodeId, BTreeSet<PartitionId>>,
+    opened: SortedMap<NodeId, SortedSet<PartitionId>>,
     judged: u64,
     unclean: u64,
     lost: i64,
     /// Nodes that have not started since their disks were saved.
-    saved_in_this_run: BTreeSet<NodeId>,
+    saved_in_this_run: SortedSet<NodeId>,
     /// Nodes that got such a snapshot back, and the partitions that they have caught up with (`None`) or led since,
     /// with the offset that was committed at the first election.
-    put_back: BTreeMap<NodeId, BTreeMap<PartitionId, Option<Offset>>>,
+    put_back: SortedMap<NodeId, SortedMap<PartitionId, Option<Offset>>>,
 }
 
 impl ElectedLeaderIsComplete {
@@ -179,7 +178,7 @@ impl Invariant for ElectedLeaderIsComplete {
                 }
             }
             What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_this_run.contains(&node) => {
-                self.put_back.insert(node, BTreeMap::new());
+                self.put_back.insert(node, SortedMap::new());
                 Ok(())
             }
             What::Witnessed(Event::FollowerCounted { partition, follower, .. }) if !self.put_back.is_empty() => {

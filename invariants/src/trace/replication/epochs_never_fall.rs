@@ -7,9 +7,8 @@
 //! legally replays older epochs from its log or snapshot; `metadata agrees` checks their content. A node with a wiped
 //! disk forgets its vote; `one leader an epoch` catches any resulting second leader.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, Harm, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -17,12 +16,12 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct EpochsNeverFall {
     /// On each node's disk.
-    votes: BTreeMap<NodeId, (LeaderEpoch, BrokerId)>,
-    kept: BTreeMap<NodeId, LeaderEpoch>,
+    votes: SortedMap<NodeId, (LeaderEpoch, BrokerId)>,
+    kept: SortedMap<NodeId, LeaderEpoch>,
     /// In the node's current process.
-    quorum: BTreeMap<NodeId, LeaderEpoch>,
-    roles: BTreeMap<(NodeId, PartitionId), LeaderEpoch>,
-    states: BTreeMap<(NodeId, PartitionId), (LeaderEpoch, PartitionEpoch)>,
+    quorum: SortedMap<NodeId, LeaderEpoch>,
+    roles: SortedMap<(NodeId, PartitionId), LeaderEpoch>,
+    states: SortedMap<(NodeId, PartitionId), (LeaderEpoch, PartitionEpoch)>,
     judged: u64,
 }
 

@@ -8,9 +8,8 @@
 //! tail lost in a power loss existed when the leader counted it. For the metadata log, see `the quorum commits by
 //! majority`.
 
-use std::collections::BTreeSet;
-
 use evidence::{Entry, Excuse, What};
+use model::sorted::SortedSet;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::world::InSyncState;
@@ -68,7 +67,7 @@ impl HighWatermarkWaitsForInSync {
         world: &World,
     ) -> Result<(), String> {
         let Some(state) = world.partition(partition) else { return Ok(()) };
-        let members: &BTreeSet<BrokerId> = &newest.members;
+        let members: &SortedSet<BrokerId> = &newest.members;
         for &broker in in_sync.iter().filter(|broker| !members.contains(broker)) {
             let Some(replica) = world.replica_of(partition, broker) else {
                 if world.knows_broker(broker) && Offset::ZERO < state.high_watermark {

@@ -9,9 +9,10 @@
 //! The controller may remove members before the leader knows. If none would remain, all stay, since each is complete,
 //! and there is no leader. A restarted node replays old states; each is checked against that node's image at the time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId};
 
 use crate::trace::world::InSyncState;
@@ -22,20 +23,20 @@ type Members = Vec<(BrokerId, Option<BrokerEpoch>)>;
 #[derive(Clone, Default)]
 pub(crate) struct InSyncSetIsSane {
     /// Leaders' proposals, by the partition epoch that they are based on.
-    proposals: BTreeMap<(PartitionId, PartitionEpoch), Vec<Members>>,
+    proposals: SortedMap<(PartitionId, PartitionEpoch), Vec<Members>>,
     /// Proposals whose outcome the leader does not know.
-    doubts: BTreeMap<(PartitionId, NodeId), (LeaderEpoch, PartitionEpoch, BTreeSet<BrokerId>)>,
+    doubts: SortedMap<(PartitionId, NodeId), (LeaderEpoch, PartitionEpoch, SortedSet<BrokerId>)>,
     /// Metadata as each node has applied it.
-    images: BTreeMap<NodeId, Image>,
+    images: SortedMap<NodeId, Image>,
     judged: u64,
 }
 
 #[derive(Clone, Default)]
 struct Image {
     /// Each broker's registration, and whether it is fenced.
-    brokers: BTreeMap<BrokerId, (BrokerEpoch, bool)>,
+    brokers: SortedMap<BrokerId, (BrokerEpoch, bool)>,
     partitions: BTreeMap<PartitionId, (Option<BrokerId>, Vec<BrokerId>)>,
-    replicas: BTreeMap<PartitionId, BTreeSet<BrokerId>>,
+    replicas: SortedMap<PartitionId, SortedSet<BrokerId>>,
     /// Something above changed with the batch that is being applied.
     is_changed: bool,
 }
@@ -67,7 +68,7 @@ impl InSyncSetIsSane {
         in_sync: &[BrokerId],
     ) -> Result<(), String> {
         self.judged += 1;
-        let members: BTreeSet<BrokerId> = in_sync.iter().copied().collect();
+        let members: SortedSet<BrokerId> = in_sync.iter().copied().collect();
         if members.is_empty() || members.len() != in_sync.len() {
             return Err(format!("{partition}: the in-sync set {{{}}} is empty or lists a broker twice", list(in_sync)));
         }
@@ -228,11 +229,11 @@ impl Invariant for InSyncSetIsSane {
             }
             Event::InSyncInDoubt { partition, epoch, partition_epoch } => {
                 let asked = self.proposals.get(&(*partition, *partition_epoch)).and_then(|proposals| proposals.last());
-                let asked: BTreeSet<BrokerId> = asked.into_iter().flatten().map(|(member, _)| *member).collect();
+                let asked: SortedSet<BrokerId> = asked.into_iter().flatten().map(|(member, _)| *member).collect();
                 let doubt =
-                    self.doubts.entry((*partition, node)).or_insert((*epoch, *partition_epoch, BTreeSet::new()));
+                    self.doubts.entry((*partition, node)).or_insert((*epoch, *partition_epoch, SortedSet::new()));
                 if (doubt.0, doubt.1) != (*epoch, *partition_epoch) {
-                    *doubt = (*epoch, *partition_epoch, BTreeSet::new());
+                    *doubt = (*epoch, *partition_epoch, SortedSet::new());
                 }
                 doubt.2.extend(asked);
                 Ok(())

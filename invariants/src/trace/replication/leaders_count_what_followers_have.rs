@@ -6,9 +6,8 @@
 //! `flush.policy = commit`, more than the follower ever synced. A fetch may be delayed, so what a follower does after
 //! leaving the epoch is ignored.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -17,13 +16,13 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 pub(crate) struct LeadersCountWhatFollowersHave {
     flush_on_commit: bool,
     /// The epochs that each broker ever followed.
-    followed: BTreeMap<(PartitionId, BrokerId), BTreeSet<LeaderEpoch>>,
+    followed: SortedMap<(PartitionId, BrokerId), SortedSet<LeaderEpoch>>,
     judged: u64,
 }
 
 impl LeadersCountWhatFollowersHave {
     pub(crate) fn new(flush_on_commit: bool) -> LeadersCountWhatFollowersHave {
-        LeadersCountWhatFollowersHave { flush_on_commit, followed: BTreeMap::new(), judged: 0 }
+        LeadersCountWhatFollowersHave { flush_on_commit, followed: SortedMap::new(), judged: 0 }
     }
 
     fn counted(

@@ -4,10 +4,10 @@
 //! voters, and `min.insync.replicas` replicas with every committed record, one of which is electable. Slow disks and
 //! partial network faults can stall a partition for as long as they last, so the time counts from their end.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Effect, Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, PartitionId, Time};
 
 use crate::Clue;
@@ -26,7 +26,7 @@ const TIMEOUTS: [&str; 5] = [
 #[derive(Clone, Default)]
 pub(crate) struct LeadersFailOver {
     /// When each partition was last seen to take writes, or was created.
-    writable_at: BTreeMap<PartitionId, Time>,
+    writable_at: SortedMap<PartitionId, Time>,
     next_check: Time,
     clue: Option<Clue>,
     judged: u64,

@@ -6,18 +6,17 @@
 //! and gets a new checksum; clients check its records. The metadata log is exempt. Without client events the outcome is
 //! unknown.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, Excuse, What};
 use foldhash::fast::FixedState;
 use indexmap::IndexSet;
+use model::sorted::SortedMap;
 use model::{Event, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct NothingComesFromNowhere {
-    sent: BTreeMap<PartitionId, IndexSet<u32, FixedState>>,
+    sent: SortedMap<PartitionId, IndexSet<u32, FixedState>>,
     judged: u64,
 }
 

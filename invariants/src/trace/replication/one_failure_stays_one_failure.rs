@@ -5,10 +5,10 @@
 //! of its partitions, with a leader and no reassignment, has fewer than min(3, brokers unfenced for [`LIMIT`])
 //! replicas.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Order, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
 use crate::Clue;
@@ -24,15 +24,15 @@ const FACTOR: usize = 3;
 pub(crate) struct OneFailureStaysOneFailure {
     faults: usize,
     /// Nodes that have crashed and not started again, and since when.
-    down: BTreeMap<NodeId, Time>,
+    down: SortedMap<NodeId, Time>,
     /// Pending requests to add partitions, with their start times.
-    growing: BTreeMap<u32, Time>,
+    growing: SortedMap<u32, Time>,
     /// An administrator has removed a broker, voter or topic, which may legally block such a request.
     has_removed: bool,
     /// When a node last applied that a broker is unfenced, unless one has applied the opposite since.
-    unfenced: BTreeMap<BrokerId, Time>,
+    unfenced: SortedMap<BrokerId, Time>,
     /// The newest number of replicas of each partition; none while replicas are being added.
-    replicas: BTreeMap<PartitionId, (PartitionEpoch, Option<usize>)>,
+    replicas: SortedMap<PartitionId, (PartitionEpoch, Option<usize>)>,
     is_over: bool,
     clue: Option<Clue>,
     judged: u64,

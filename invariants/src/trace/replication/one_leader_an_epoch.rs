@@ -4,16 +4,15 @@
 //! metadata or followers. Concurrent leaders in *different* epochs are legal: the older one is a zombie. A broker may
 //! lead the same epoch again after a restart.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, PartitionId};
 
 use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct OneLeaderAnEpoch {
-    leaders: BTreeMap<(PartitionId, LeaderEpoch), BrokerId>,
+    leaders: SortedMap<(PartitionId, LeaderEpoch), BrokerId>,
     judged: u64,
 }
 

@@ -8,9 +8,8 @@
 //! truncates its tail. The same bytes in another epoch are a different batch: a retry may get the same offset from two
 //! leaders.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::Clue;
@@ -20,7 +19,7 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct ReplicasAgree {
     /// Every batch ever written and the first node that had it, by leader epoch and then offset.
-    written: BTreeMap<(PartitionId, LeaderEpoch), Vec<(Batch, NodeId)>>,
+    written: SortedMap<(PartitionId, LeaderEpoch), Vec<(Batch, NodeId)>>,
     judged: u64,
 }
 

@@ -2,9 +2,8 @@
 //!
 //! Violated if a node throttles a replica that is in sync in the partition epoch that the node acted on.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, PartitionEpoch, PartitionId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -12,7 +11,7 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct ThrottlesSpareThoseInSync {
     /// The in-sync set of each partition epoch.
-    in_sync: BTreeMap<(PartitionId, PartitionEpoch), Vec<BrokerId>>,
+    in_sync: SortedMap<(PartitionId, PartitionEpoch), Vec<BrokerId>>,
     judged: u64,
 }
 

@@ -11,10 +11,10 @@
 //! A leader that has lost unsynced records may begin without them. That does not allow a follower to truncate them
 //! while the leader could still hand the partition over to it.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
+use model::sorted::SortedSet;
 use model::{Event, Offset, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -25,7 +25,7 @@ const HANDOVER_MAX: Duration = Duration::from_secs(10);
 #[derive(Clone, Default)]
 pub(crate) struct TruncationSparesCommitted {
     /// Logs being discarded because of damage.
-    damaged: BTreeSet<(PartitionId, NodeId)>,
+    damaged: SortedSet<(PartitionId, NodeId)>,
     judged: u64,
 }
 

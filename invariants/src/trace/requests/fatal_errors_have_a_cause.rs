@@ -13,10 +13,10 @@
 //! ```
 //! It is judged at the end, because the invariant that explains a broker's wrong state says more than this one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, OperatorStep, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, FatalError, FenceReason, LogStartReason, Offset, PartitionId, ProducerId, Time};
 
 use crate::Clue;
@@ -30,16 +30,16 @@ const IN_FLIGHT_MAX: Duration = Duration::from_secs(10);
 #[derive(Clone, Default)]
 pub(crate) struct FatalErrorsHaveACause {
     /// The last epoch of each producer that a successor or the expiry of its id has ended.
-    replaced: BTreeMap<ProducerId, i16>,
+    replaced: SortedMap<ProducerId, i16>,
     /// The same for timeouts.
-    timed_out: BTreeMap<ProducerId, i16>,
+    timed_out: SortedMap<ProducerId, i16>,
     /// The partitions that each client has sent batches to.
-    written: BTreeSet<(NodeId, PartitionId)>,
+    written: SortedSet<(NodeId, PartitionId)>,
     /// Partitions of which a replica may have lost its producer state.
-    reset: BTreeSet<PartitionId>,
+    reset: SortedSet<PartitionId>,
 
     /// When each client first had a sequence error after each loss.
-    noticed: BTreeMap<(NodeId, (Time, PartitionId)), Time>,
+    noticed: SortedMap<(NodeId, (Time, PartitionId)), Time>,
     restored_at: Option<Time>,
     first: Option<(String, Clue)>,
     judged: u64,
@@ -95,7 +95,7 @@ impl FatalErrorsHaveACause {
     fn missing_cause(&self, kind: FatalError, error: &str, client: NodeId, world: &World) -> Option<String> {
         match kind {
             FatalError::Fenced { producer, epoch, is_recovering, has_lost_requests } => {
-                let has_ended = |of: &BTreeMap<_, i16>| of.get(&producer).is_some_and(|last| epoch <= *last);
+                let has_ended = |of: &SortedMap<_, i16>| of.get(&producer).is_some_and(|last| epoch <= *last);
                 if has_ended(&self.replaced) || has_lost_requests || has_ended(&self.timed_out) && !is_recovering {
                     return None;
                 }

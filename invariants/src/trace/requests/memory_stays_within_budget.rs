@@ -4,10 +4,10 @@
 //! beside its budget is not part of that figure. A replica cannot refuse the producer state of its log, nor take memory
 //! back from requests, so a new peak may exceed the budget by what that state has just grown.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
+use model::sorted::SortedMap;
 use model::{Event, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -17,7 +17,7 @@ const GROWTH_COUNTS_FOR: Duration = Duration::from_millis(750);
 
 #[derive(Clone, Default)]
 pub(crate) struct MemoryStaysWithinBudget {
-    processes: BTreeMap<NodeId, Process>,
+    processes: SortedMap<NodeId, Process>,
     judged: u64,
 }
 

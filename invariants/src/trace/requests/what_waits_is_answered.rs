@@ -6,10 +6,10 @@
 //! checked: stopped or paused nodes, logs not opened since a restart (such as leftovers of a reassigned partition), and
 //! runs that ended early.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Time};
 
 use crate::Clue;
@@ -26,11 +26,11 @@ const SYNCED: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Default)]
 pub(crate) struct WhatWaitsIsAnswered {
-    up: BTreeSet<NodeId>,
+    up: SortedSet<NodeId>,
     /// When each node last started.
-    started_at: BTreeMap<NodeId, Time>,
+    started_at: SortedMap<NodeId, Time>,
     /// The healthy nodes of the quiet phase.
-    core: BTreeSet<NodeId>,
+    core: SortedSet<NodeId>,
     /// When the quiet phase ended.
     over_at: Option<Time>,
     /// The time of the last transactional record or marker.

@@ -1,8 +1,7 @@
 //! The committed changes of ACLs, users and quotas, and how many of them each node has applied at each time.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, NodeName, Probe, What};
+use model::sorted::SortedMap;
 use model::{Acl, Event, Offset, QuotaEntity, QuotaKey, ScramMechanism, SecurityChange, Time};
 
 #[derive(Clone, Default)]
@@ -11,7 +10,7 @@ pub(super) struct History {
     offsets: Vec<Offset>,
     /// By node, and under `None` for the node that is furthest. It never falls: a node that restarts must not go back
     /// to what it had replaced.
-    applied: BTreeMap<Option<NodeName>, Vec<(Time, usize)>>,
+    applied: SortedMap<Option<NodeName>, Vec<(Time, usize)>>,
 }
 
 /// A prefix of the changes.

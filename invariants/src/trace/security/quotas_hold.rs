@@ -5,9 +5,8 @@
 //! `rate × (time + burst + throttle time)`. As in Kafka, usage is forgotten after `quota.window.num` windows, and at a
 //! restart.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, NodeName, Probe, Seen, What};
+use model::sorted::SortedMap;
 use model::{EntityName, QuotaEntity, QuotaKey, Time};
 
 use super::policy::History;
@@ -17,8 +16,8 @@ use crate::trace::{Invariant, NodeId, World};
 pub(crate) struct QuotasHold {
     history: History,
     /// When each request was sent, and its bytes, by broker, user and quota.
-    used: BTreeMap<(NodeName, String, QuotaKey), Vec<(Time, u64)>>,
-    started: BTreeMap<NodeName, Time>,
+    used: SortedMap<(NodeName, String, QuotaKey), Vec<(Time, u64)>>,
+    started: SortedMap<NodeName, Time>,
     judged: u64,
 }
 

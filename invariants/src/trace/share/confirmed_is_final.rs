@@ -2,15 +2,14 @@
 //!
 //! A deposed leader that does not know it yet may still deliver the record, as in Kafka. It can confirm nothing.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, Offset, ShareEvent, ShareStep};
 use rangemap::RangeSet;
 
 use super::{Leader, Rule, finished, first_common};
 
 #[derive(Clone, Default)]
-pub(crate) struct ConfirmedIsFinal(BTreeMap<LeaderEpoch, Finished>);
+pub(crate) struct ConfirmedIsFinal(SortedMap<LeaderEpoch, Finished>);
 
 /// The finished offsets, according to the leader of one epoch.
 #[derive(Clone, Default)]

@@ -3,15 +3,14 @@
 //! Each delivery counts one more than the stored state. A delivery in progress is not stored, so the next leader may
 //! repeat its count.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, Offset, ShareEvent, ShareProgress, ShareStep};
 use rangemap::RangeMap;
 
 use super::{Leader, Rule, first_common};
 
 #[derive(Clone, Default)]
-pub(crate) struct DeliveryCounts(BTreeMap<LeaderEpoch, Counts>);
+pub(crate) struct DeliveryCounts(SortedMap<LeaderEpoch, Counts>);
 
 #[derive(Clone, Default)]
 struct Counts {

@@ -2,9 +2,9 @@
 //!
 //! Locks are not stored, so this holds for each leader from the moment that it loads the state.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use model::{AcknowledgeType, LeaderEpoch, Offset, ShareEvent, ShareStep, Time};
 use rangemap::RangeMap;
 
@@ -16,7 +16,7 @@ const SLACK: Duration = Duration::from_millis(10);
 #[derive(Clone, Default)]
 pub(crate) struct OneHolder {
     /// The holder of each record, and the end of its lock.
-    locks: BTreeMap<LeaderEpoch, RangeMap<Offset, (String, Time)>>,
+    locks: SortedMap<LeaderEpoch, RangeMap<Offset, (String, Time)>>,
 }
 
 impl Rule for OneHolder {

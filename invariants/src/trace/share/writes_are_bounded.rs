@@ -3,9 +3,8 @@
 //! Violated if a node's files of `__share_group_state` hold more than [`WRITE_BYTES`] for each write and
 //! [`RANGE_BYTES`] for each range of offsets that a leader has changed. Compaction can only lower the measurement.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, MetadataVersion, PartitionId, ShareEvent, ShareStep, StateBatch};
 
 use super::STATE_TOPIC;
@@ -18,12 +17,12 @@ const RANGE_BYTES: u64 = 60;
 
 #[derive(Clone, Default)]
 pub(crate) struct WritesAreBounded {
-    levels: BTreeMap<NodeId, MetadataVersion>,
-    stored: BTreeMap<(PartitionId, String), Vec<StateBatch>>,
+    levels: SortedMap<NodeId, MetadataVersion>,
+    stored: SortedMap<(PartitionId, String), Vec<StateBatch>>,
     /// The records other than tombstones in each compacted partition.
-    writes: BTreeMap<PartitionId, u64>,
+    writes: SortedMap<PartitionId, u64>,
     ranges: u64,
-    on_disk: BTreeMap<NodeId, u64>,
+    on_disk: SortedMap<NodeId, u64>,
     judged: u64,
 }
 

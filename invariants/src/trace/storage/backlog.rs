@@ -3,12 +3,13 @@
 //! A wait starts again when the log is truncated or loses its start, when its topic's settings change, and when its own
 //! node restarts, pauses or has a fault of its disk or clock. Appends and the faults of other nodes do not matter.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::time::Duration;
 
 use evidence::audit::{Audit, LogSample};
 use evidence::{Annotation, Effect, Entry, Excuse, Order, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId, Time, Timestamp};
 
 use crate::trace::world::Replica;
@@ -20,15 +21,15 @@ const LOCAL_EFFECTS: [Effect; 5] =
 #[derive(Clone, Default)]
 pub(super) struct Backlog {
     /// The end of the segments that are due in each log, and since when.
-    due: BTreeMap<(NodeId, PartitionId), (Offset, Time)>,
+    due: SortedMap<(NodeId, PartitionId), (Offset, Time)>,
     /// The nodes that each active fault holds up.
-    faults: BTreeMap<u32, Vec<NodeId>>,
+    faults: SortedMap<u32, Vec<NodeId>>,
     /// Replicas that have reported a failure, and have not been opened again or got space since.
-    failed: BTreeMap<(NodeId, PartitionId), Time>,
+    failed: SortedMap<(NodeId, PartitionId), Time>,
     /// How far each node has applied the metadata.
-    applied: BTreeMap<NodeId, Offset>,
+    applied: SortedMap<NodeId, Offset>,
     /// How far a node must have applied it to know each topic's settings.
-    needed: BTreeMap<String, Offset>,
+    needed: SortedMap<String, Offset>,
     /// Each node's configuration at its first sample, when the workload began.
     defaults: BTreeMap<NodeId, BTreeMap<String, String>>,
 }
@@ -41,7 +42,7 @@ pub(super) struct Sample {
     pub(super) logs: Vec<LogSample>,
     config: BTreeMap<String, String>,
     /// The settings whose default has changed since the node's first sample.
-    reconfigured: BTreeSet<String>,
+    reconfigured: SortedSet<String>,
 }
 
 impl Sample {

@@ -3,10 +3,10 @@
 //! Checked at the end. Violated if a disk has a batch with another codec that was appended more than [`SLACK`] after
 //! every node applied the setting. Not checked if the setting is ambiguous or `producer`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Order, StoredBatch, What};
+use model::sorted::SortedMap;
 use model::{Event, Offset, PartitionId, Time};
 
 use crate::Clue;
@@ -33,10 +33,10 @@ struct SettingChange {
 #[derive(Clone, Default)]
 pub(crate) struct BatchesArePackedAsOrdered {
     /// How far each node has applied the metadata.
-    applied: BTreeMap<NodeId, Offset>,
+    applied: SortedMap<NodeId, Offset>,
     changes: Vec<SettingChange>,
     /// Each partition's end offset once all nodes had the latest change, and the time of that.
-    from: BTreeMap<PartitionId, (Offset, Time)>,
+    from: SortedMap<PartitionId, (Offset, Time)>,
     clue: Option<Clue>,
     judged: u64,
 }

@@ -1,17 +1,17 @@
 //! A partition's transactions, as `compaction_keeps_the_last` needs them: which records count and which markers stay.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, Offset, ProducerId};
 
 /// Leaders of different epochs may write different batches at one offset, so each is known by both.
 #[derive(Clone, Default)]
 pub(super) struct Transactions {
-    writers: BTreeMap<(Offset, LeaderEpoch), ProducerId>,
+    writers: SortedMap<(Offset, LeaderEpoch), ProducerId>,
     /// True for a commit.
-    markers: BTreeMap<(ProducerId, Offset, LeaderEpoch), bool>,
-    producers_of_markers: BTreeMap<(Offset, LeaderEpoch), ProducerId>,
+    markers: SortedMap<(ProducerId, Offset, LeaderEpoch), bool>,
+    producers_of_markers: SortedMap<(Offset, LeaderEpoch), ProducerId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

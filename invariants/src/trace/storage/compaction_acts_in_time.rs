@@ -13,11 +13,11 @@
 //! Also violated if a log stays above `min.cleanable.dirty.ratio` while its cleaner has time to sleep and to look
 //! again. That holds for every compaction, whether or not the log is written meanwhile: see [`Backlog`].
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::audit::LogSample;
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId, Time, Timestamp};
 
 use super::backlog::{Backlog, Sample};
@@ -39,16 +39,16 @@ const FILE_BYTES_MIN: u64 = 512;
 
 #[derive(Clone, Default)]
 pub(crate) struct CompactionActsInTime {
-    compacted: BTreeSet<(PartitionId, NodeId)>,
+    compacted: SortedSet<(PartitionId, NodeId)>,
     /// Logs whose first compaction has replaced a segment, or has ended.
-    begun: BTreeSet<(PartitionId, NodeId)>,
+    begun: SortedSet<(PartitionId, NodeId)>,
     /// When each node last did either.
-    busy_at: BTreeMap<NodeId, Time>,
+    busy_at: SortedMap<NodeId, Time>,
     /// Each node's last long period without either.
-    idle: BTreeMap<NodeId, (Time, Time)>,
-    late: BTreeMap<(PartitionId, NodeId), Late>,
+    idle: SortedMap<NodeId, (Time, Time)>,
+    late: SortedMap<(PartitionId, NodeId), Late>,
     /// Each node's last period of [`SILENT_WORK_MAX`] or more without work.
-    slept: BTreeMap<NodeId, (Time, Time)>,
+    slept: SortedMap<NodeId, (Time, Time)>,
     backlog: Backlog,
     first: Option<(String, Clue)>,
     judged: u64,

@@ -13,10 +13,10 @@
 //! and need not be the later one: a leader can be replaced before it replicates anything. After an unclean election
 //! more than one may have been committed, so records at or before such an offset prove nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp};
 
 use super::compacted_transactions::{Outcome, Transactions};
@@ -29,9 +29,9 @@ pub(crate) const NAME: &str = "compaction keeps the last value of each key";
 
 #[derive(Clone, Default)]
 pub(crate) struct CompactionKeepsTheLast {
-    logs: BTreeMap<PartitionId, Keys>,
+    logs: SortedMap<PartitionId, Keys>,
     /// The batches in the file that each node's cleaner is writing.
-    pending: BTreeMap<(PartitionId, NodeId), Vec<Kept>>,
+    pending: SortedMap<(PartitionId, NodeId), Vec<Kept>>,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -50,13 +50,13 @@ struct Keys {
     /// By offset, then epoch.
     records: Vec<Record>,
     /// By key: each record's offset, epoch and batch base offset.
-    places: BTreeMap<u64, Vec<(Offset, LeaderEpoch, Offset)>>,
+    places: SortedMap<u64, Vec<(Offset, LeaderEpoch, Offset)>>,
     /// Offsets written by leaders of different epochs.
-    disputed: BTreeSet<Offset>,
+    disputed: SortedSet<Offset>,
     compactions: Vec<Compaction>,
     transactions: Transactions,
     /// Markers that some node has legally removed.
-    removed_markers: BTreeSet<Offset>,
+    removed_markers: SortedSet<Offset>,
 }
 
 /// A record, as reported by the leader of `epoch`.
@@ -158,7 +158,7 @@ impl Keys {
     /// True if a later leader had another `cleanup.policy`, and so traced no keys of its records.
     fn has_untraced_after(&self, offset: Offset, partition: PartitionId, node: NodeId, world: &World) -> bool {
         let Some(replica) = world.replica(partition, node) else { return false };
-        let traced: BTreeSet<LeaderEpoch> = self.records.iter().map(|record| record.epoch).collect();
+        let traced: SortedSet<LeaderEpoch> = self.records.iter().map(|record| record.epoch).collect();
         replica.log.overlapping(offset, world.high_watermark(partition)).any(|batch| {
             !traced.contains(&batch.epoch)
                 && replica.leading != Some(batch.epoch)

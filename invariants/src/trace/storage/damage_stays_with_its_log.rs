@@ -4,9 +4,8 @@
 //! The metadata log is exempt, because a node cannot run without it. A failed sync of the journal has no trace event,
 //! so a disk fault that begins on the node after it has found the damage excuses the stop.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Annotation, Effect, Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId, Time, TopicId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -14,11 +13,11 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct DamageStaysWithItsLog {
     /// What each node found damaged since it started.
-    damaged: BTreeMap<NodeId, PartitionId>,
+    damaged: SortedMap<NodeId, PartitionId>,
     /// The disk failures of each node since it started, by log or of a whole directory.
-    failed: BTreeMap<NodeId, BTreeSet<Option<PartitionId>>>,
+    failed: SortedMap<NodeId, SortedSet<Option<PartitionId>>>,
     /// When a disk fault began on a node after it had last found damage.
-    later_faults: BTreeMap<NodeId, Time>,
+    later_faults: SortedMap<NodeId, Time>,
     judged: u64,
 }
 
@@ -44,7 +43,7 @@ impl Invariant for DamageStaysWithItsLog {
                 self.failed.entry(node).or_default().insert(Some(*partition));
             }
             What::Witnessed(Event::LogDirectoryFailed { .. }) => _ = self.failed.entry(node).or_default().insert(None),
-            What::NodeStopped { error: Some(error) } if self.failed.get(&node).is_none_or(BTreeSet::is_empty) => {
+            What::NodeStopped { error: Some(error) } if self.failed.get(&node).is_none_or(SortedSet::is_empty) => {
                 let later_fault = self.later_faults.get(&node).copied();
                 if let Some(partition) = self.damaged.get(&node)
                     && !before.excuses_since(Excuse::DiskFault, Some(node), None, later_fault)

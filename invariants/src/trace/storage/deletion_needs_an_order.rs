@@ -8,10 +8,9 @@
 //! it up (other invariants judge these); or a fault or the operator destroyed the copy. Claims that allow an unclean
 //! election excuse nothing unless there was one.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Entry, Excuse, FoundLog, Harm, OperatorStep, What};
 use model::remote::RemoteEvent;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId, Time};
 
 use crate::Clue;
@@ -24,13 +23,13 @@ pub(crate) struct DeletionNeedsAnOrder {
     /// The result of the last inspection, without the logs that were destroyed since.
     found: Vec<FoundLog>,
     /// What was acked at any inspection, even if a leader with a rolled-back disk replaced it in the canonical log.
-    acknowledged: BTreeMap<PartitionId, Acknowledged>,
+    acknowledged: SortedMap<PartitionId, Acknowledged>,
     /// The highest log start offset that any replica has had.
-    starts: BTreeMap<PartitionId, Offset>,
+    starts: SortedMap<PartitionId, Offset>,
     /// The highest end that the remote log has had.
-    uploaded: BTreeMap<PartitionId, Offset>,
+    uploaded: SortedMap<PartitionId, Offset>,
     /// Since the last inspection: from which offset a log was not synced when its power failed, and when.
-    unsynced: BTreeMap<(PartitionId, NodeId), (Offset, Time)>,
+    unsynced: SortedMap<(PartitionId, NodeId), (Offset, Time)>,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -55,7 +54,7 @@ impl Acknowledged {
 
 impl DeletionNeedsAnOrder {
     fn inspected(&mut self, logs: &[FoundLog], world: &World) -> Result<(), String> {
-        let partitions: BTreeSet<PartitionId> = logs.iter().chain(&self.found).map(|log| log.partition).collect();
+        let partitions: SortedSet<PartitionId> = logs.iter().chain(&self.found).map(|log| log.partition).collect();
         for id in partitions {
             let before = self.acknowledged.remove(&id);
             self.acknowledged.extend(world.partition(id).map(|state| (id, Acknowledged::of(state, before))));

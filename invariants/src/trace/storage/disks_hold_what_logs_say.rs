@@ -13,9 +13,8 @@
 //! another log directory has made of a damaged snapshot or index: a move does not verify those, and a repair does not
 //! reach the copy.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Annotation, Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId, ProducerId};
 
 use crate::Clue;
@@ -26,16 +25,16 @@ use crate::trace::{Excusable, Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct DisksHoldWhatLogsSay {
     /// Logs that have failed and were not reopened since.
-    given_up: BTreeSet<(PartitionId, NodeId)>,
+    given_up: SortedSet<(PartitionId, NodeId)>,
     /// A broker ignores a damaged checkpoint, so it may outlast a reset of its log, until the next one is due.
-    damaged_checkpoints: BTreeSet<(NodeId, String)>,
+    damaged_checkpoints: SortedSet<(NodeId, String)>,
     /// The log directory in which a fault damaged a producer snapshot or an index, by its path below that directory.
     /// `None` after a move of the topic: a later move may have put the copy where the original was.
-    damaged_in: BTreeMap<(NodeId, String), Option<String>>,
-    forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
+    damaged_in: SortedMap<(NodeId, String), Option<String>>,
+    forgotten: SortedSet<(PartitionId, NodeId, ProducerId)>,
     /// Nodes whose batch bounds may differ from those reported: a power loss can undo a compaction, a crash hide one.
-    with_other_boundaries: BTreeSet<NodeId>,
-    stored: BTreeMap<PartitionId, Vec<Stored>>,
+    with_other_boundaries: SortedSet<NodeId>,
+    stored: SortedMap<PartitionId, Vec<Stored>>,
     judged: u64,
 }
 

@@ -5,10 +5,9 @@
 //!
 //! `damaged_file` excuses nothing: it changes the files of a stopped node durably, so it leaves no byte unsynced.
 
-use std::collections::BTreeMap;
-
 use evidence::audit::Audit;
 use evidence::{Entry, Excuse, OperatorStep, What};
+use model::sorted::SortedMap;
 use model::{Event, PartitionId, Time};
 
 use crate::Clue;
@@ -18,7 +17,7 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 pub(crate) struct DurableIsSynced {
     first: Option<(String, Clue)>,
     /// When another fault first damaged each log.
-    damaged: BTreeMap<(NodeId, PartitionId), Time>,
+    damaged: SortedMap<(NodeId, PartitionId), Time>,
     judged: u64,
 }
 

@@ -6,10 +6,9 @@
 //! The exception is a log that the node has not opened since another fault's power loss. Its sync marker may lag, so
 //! that damage at its end looks like a torn write.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::audit::Audit;
 use evidence::{Entry, Excuse, OperatorStep, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -17,18 +16,18 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct NoLossIsSilent {
     /// For each damaged node, the logs that it has opened or reported since, and its last power loss before the damage.
-    damaged: BTreeMap<NodeId, (BTreeSet<PartitionId>, Option<PowerLoss>)>,
+    damaged: SortedMap<NodeId, (SortedSet<PartitionId>, Option<PowerLoss>)>,
     /// The nodes that are down with their directories synced, so that a power loss sets no sync marker back.
-    synced: BTreeSet<NodeId>,
+    synced: SortedSet<NodeId>,
     /// The last power loss of each node that could set one back.
-    lost_power: BTreeMap<NodeId, PowerLoss>,
+    lost_power: SortedMap<NodeId, PowerLoss>,
     judged: u64,
 }
 
 #[derive(Clone)]
 struct PowerLoss {
     at: Time,
-    opened_since: BTreeSet<PartitionId>,
+    opened_since: SortedSet<PartitionId>,
 }
 
 impl Invariant for NoLossIsSilent {
@@ -39,13 +38,13 @@ impl Invariant for NoLossIsSilent {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
             What::Operator(OperatorStep::DisksInspected { .. }) => {
-                self.damaged.insert(node, (BTreeSet::new(), self.lost_power.get(&node).cloned()));
+                self.damaged.insert(node, (SortedSet::new(), self.lost_power.get(&node).cloned()));
             }
             What::Note { .. } if before.audit() == Some(&Audit::DirectoriesSynced) => _ = self.synced.insert(node),
             What::NodeStopped { error: None } => _ = self.synced.insert(node),
             What::NodeStarted => _ = self.synced.remove(&node),
             What::PowerLost if !self.synced.contains(&node) => {
-                self.lost_power.insert(node, PowerLoss { at: entry.time, opened_since: BTreeSet::new() });
+                self.lost_power.insert(node, PowerLoss { at: entry.time, opened_since: SortedSet::new() });
             }
             What::Witnessed(Event::Recovered { partition, .. }) => {
                 self.lost_power.entry(node).and_modify(|loss| _ = loss.opened_since.insert(partition));

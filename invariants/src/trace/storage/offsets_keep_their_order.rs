@@ -5,16 +5,15 @@
 //! and decrease. The start offset may decrease if a removed replica is reassigned, or a log is reset after an unclean
 //! election.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, Harm, What};
+use model::sorted::SortedMap;
 use model::{Event, Offset, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct OffsetsKeepTheirOrder {
-    starts: BTreeMap<(PartitionId, NodeId), Offset>,
+    starts: SortedMap<(PartitionId, NodeId), Offset>,
     judged: u64,
 }
 

@@ -5,9 +5,8 @@
 //! synced data is found damaged on a disk that no fault has damaged, or a fully traced node recovers a log that it
 //! never wrote. Not checked if a fault has damaged the log on this node.
 
-use std::collections::BTreeSet;
-
 use evidence::{Entry, Excuse, What};
+use model::sorted::SortedSet;
 use model::{Event, Offset};
 
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
@@ -15,7 +14,7 @@ use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct RecoveryKeepsSynced {
     /// Nodes whose disks a fault has ever damaged.
-    hurt: BTreeSet<NodeId>,
+    hurt: SortedSet<NodeId>,
     judged: u64,
 }
 

@@ -1,13 +1,13 @@
 //! The segments in the object store, by what the simulated store reports.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use model::remote::{RemoteEvent, RemoteObject, RemoteSegment};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId};
 
 #[derive(Clone, Default)]
-pub(super) struct RemoteObjects(BTreeMap<PartitionId, Vec<RemoteSegment>>);
+pub(super) struct RemoteObjects(SortedMap<PartitionId, Vec<RemoteSegment>>);
 
 /// The partition and segment of a name such as `CLUSTER/TOPIC ID/0/….segment`.
 pub(super) fn segment_of(name: &str) -> Option<(PartitionId, RemoteSegment)> {

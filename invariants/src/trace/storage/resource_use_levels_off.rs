@@ -7,10 +7,9 @@
 //! Each directory is judged by itself, so that a small log cannot grow in the shadow of a large one. Computing takes no
 //! simulated time, so the load time of a coordinator is measured as the size of the log that it replays.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
 use model::Event;
+use model::sorted::SortedMap;
 
 use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
@@ -22,7 +21,7 @@ const SLACK_BYTES: f64 = 6_000.0;
 
 #[derive(Clone, Default)]
 pub(crate) struct ResourceUseLevelsOff {
-    nodes: BTreeMap<NodeId, Samples>,
+    nodes: SortedMap<NodeId, Samples>,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -32,7 +31,7 @@ struct Samples {
     /// What the node has reported last.
     state_bytes: u64,
     memory: Vec<u64>,
-    directories: BTreeMap<String, Vec<u64>>,
+    directories: SortedMap<String, Vec<u64>>,
 }
 
 /// The means of the second and the last quarter, if they show growth.

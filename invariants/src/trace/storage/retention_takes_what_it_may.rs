@@ -10,10 +10,9 @@
 //! at or after such a loss, to a present or past start of the leader's log. It also allows a lower start after
 //! a fault has destroyed the checkpoint of the start offset, if the broker has reported the damage.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, Excuse, Harm, What};
 use model::remote::RemoteEvent;
+use model::sorted::SortedMap;
 use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -23,16 +22,16 @@ pub(crate) const NAME: &str = "retention takes only what it may";
 #[derive(Clone, Default)]
 pub(crate) struct RetentionTakesWhatItMay {
     /// The highest deletion offset that clients have sent.
-    meant: BTreeMap<PartitionId, Offset>,
+    meant: SortedMap<PartitionId, Offset>,
     /// The highest deletion offset that leaders have received.
-    asked: BTreeMap<PartitionId, Offset>,
+    asked: SortedMap<PartitionId, Offset>,
     /// The highest log start offset that was not copied from a leader.
-    led: BTreeMap<PartitionId, Offset>,
-    starts: BTreeMap<(PartitionId, NodeId), Offset>,
+    led: SortedMap<PartitionId, Offset>,
+    starts: SortedMap<(PartitionId, NodeId), Offset>,
     /// The new start offsets of logs that are being reset, or have had no append since.
-    given_up: BTreeMap<(PartitionId, NodeId), Offset>,
+    given_up: SortedMap<(PartitionId, NodeId), Offset>,
     /// The logs whose start checkpoint a fault has damaged, and when their broker reported damage.
-    damaged_starts: BTreeMap<(PartitionId, NodeId), Option<Time>>,
+    damaged_starts: SortedMap<(PartitionId, NodeId), Option<Time>>,
     judged: u64,
 }
 

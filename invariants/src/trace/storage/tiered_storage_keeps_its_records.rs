@@ -7,10 +7,9 @@
 //! records at those offsets; (f) a replica deletes records whose copy it has not listed in the store; (g) a broker
 //! deletes an object after seeing a running clone. Reported ages are trusted, but sizes come from the objects.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, Excuse, What};
 use model::remote::{RemoteEvent, RemoteLog};
+use model::sorted::SortedMap;
 use model::{Event, LogStartReason, Offset, PartitionId};
 
 use super::remote_objects::{RemoteObjects, segment_of};
@@ -20,9 +19,9 @@ use crate::trace::{Invariant, NodeId, World};
 pub(crate) struct TieredStorageKeepsItsRecords {
     objects: RemoteObjects,
     /// The highest start offset that retention or a client has called for.
-    allowed: BTreeMap<PartitionId, Offset>,
+    allowed: SortedMap<PartitionId, Offset>,
     /// How far each node has listed the segments of a partition.
-    listed: BTreeMap<(PartitionId, NodeId), Offset>,
+    listed: SortedMap<(PartitionId, NodeId), Offset>,
 
     judged: u64,
 }
@@ -86,7 +85,7 @@ impl TieredStorageKeepsItsRecords {
                 let log = world.remote_log(partition);
                 let kept =
                     self.objects.of(partition).iter().filter(|one| to < one.end && log.is_none_or(|log| log.has(one)));
-                let mut by_base = BTreeMap::new();
+                let mut by_base = SortedMap::new();
                 kept.for_each(|one| {
                     _ = by_base
                         .entry(one.base)

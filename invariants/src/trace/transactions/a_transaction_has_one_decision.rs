@@ -12,10 +12,9 @@
 //! If the scenario allows it, a transaction of version 1 that a delayed EndTxn or marker ends is excused here, and ends
 //! the run.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::audit::Audit;
 use evidence::{Annotation, Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId, ProducerId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -23,17 +22,17 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct ATransactionHasOneDecision {
     /// The last decision, by producer, the epoch of its markers, and whether that is the epoch of its records too.
-    decided: BTreeMap<(ProducerId, i16, bool), Decided>,
+    decided: SortedMap<(ProducerId, i16, bool), Decided>,
     /// Markers of producers that keep their epoch. Followers may copy them after the next transaction is decided.
-    markers: BTreeMap<(PartitionId, Offset), bool>,
+    markers: SortedMap<(PartitionId, Offset), bool>,
     /// Every decision in an epoch that its producer kept.
-    outcomes: BTreeSet<(ProducerId, i16, bool)>,
+    outcomes: SortedSet<(ProducerId, i16, bool)>,
     /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
-    reversed: BTreeMap<(ProducerId, i16), Time>,
+    reversed: SortedMap<(ProducerId, i16), Time>,
     /// The producers that have an unanswered EndTxn, and are not committing a transaction.
-    unanswered: BTreeMap<ProducerId, Unanswered>,
+    unanswered: SortedMap<ProducerId, Unanswered>,
     /// When a leader last appended a marker of each producer.
-    marked_at: BTreeMap<(PartitionId, ProducerId), Time>,
+    marked_at: SortedMap<(PartitionId, ProducerId), Time>,
     judged: u64,
 }
 

@@ -3,10 +3,10 @@
 //! An expiry excuses the fatal error of the id's producer, so it must be checked itself. It is excused if a replica of
 //! the transaction log has had a wrong clock, or may have lost records.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
+use model::sorted::SortedMap;
 use model::{Event, FenceReason, ProducerId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -16,7 +16,7 @@ const SLACK: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Default)]
 pub(crate) struct IdsExpireOnlyWhenIdle {
-    decided: BTreeMap<ProducerId, Time>,
+    decided: SortedMap<ProducerId, Time>,
     judged: u64,
 }
 

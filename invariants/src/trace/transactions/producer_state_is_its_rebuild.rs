@@ -13,10 +13,9 @@
 //! deposed leader's state is stale, so it must not reject on that basis. A leader that has expired the producer
 //! since may: a marker then gives the producer a state without a sequence, as in Kafka (`ProducerAppendInfo`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Entry, Excuse, Harm, OperatorStep, What};
 use model::remote::RemoteEvent;
+use model::sorted::{SortedMap, SortedSet};
 use model::{
     Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, ProducerSummary, Producers, Time,
     Timestamp,
@@ -27,13 +26,13 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct ProducerStateIsItsRebuild {
     flush_on_commit: bool,
-    logs: BTreeMap<(PartitionId, NodeId), Log>,
+    logs: SortedMap<(PartitionId, NodeId), Log>,
     /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
-    acknowledged: BTreeMap<(PartitionId, ProducerId, i16), Acknowledged>,
+    acknowledged: SortedMap<(PartitionId, ProducerId, i16), Acknowledged>,
     /// By pending sequence check: the producer, the expected sequence, and the last one acknowledged by then.
-    questions: BTreeMap<(PartitionId, NodeId, u64), (ProducerId, i32, Acknowledged)>,
+    questions: SortedMap<(PartitionId, NodeId, u64), (ProducerId, i32, Acknowledged)>,
     /// The logs on each node's disk when the operator last saved it.
-    saved: BTreeMap<(PartitionId, NodeId), Log>,
+    saved: SortedMap<(PartitionId, NodeId), Log>,
     /// The producers behind the digest that is about to be reported.
     listed: Option<Vec<ProducerSummary>>,
     judged: u64,
@@ -71,17 +70,17 @@ struct Log {
     /// Producers' batches and markers, with their base and end offsets.
     batches: Vec<(Written, Offset, Offset)>,
     /// Each producer's last epoch, and its epoch at the log start, which a broker remembers.
-    epochs: BTreeMap<ProducerId, i16>,
-    epochs_below: BTreeMap<ProducerId, i16>,
+    epochs: SortedMap<ProducerId, i16>,
+    epochs_below: SortedMap<ProducerId, i16>,
     /// Producers that wrote only below the start of a log that was recovered empty, or that began to adopt its leader's
     /// state: the broker may or may not remember them.
-    maybe_forgotten: BTreeSet<ProducerId>,
+    maybe_forgotten: SortedSet<ProducerId>,
     /// Base offsets of batches that may or may not be in the broker's state: those that compaction may have removed in
     /// favour of later, now truncated ones, and the first marker of a producer in `maybe_forgotten`.
-    faded: BTreeSet<Offset>,
+    faded: SortedSet<Offset>,
     has_forgotten: bool,
     /// When each producer last expired, and where the log ended then.
-    expired: BTreeMap<ProducerId, (Time, Offset)>,
+    expired: SortedMap<ProducerId, (Time, Offset)>,
     /// Part of the log predates the trace, a power loss may have undone a truncation, or an untraced replay may have
     /// restored an expired producer.
     is_in_doubt: bool,

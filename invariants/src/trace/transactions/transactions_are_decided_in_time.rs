@@ -3,10 +3,10 @@
 //! Violated if at the end, long after healing, a leader's log has a transaction open for [`LIMIT`] or more: its
 //! producer has finished or gone, and it has timed out.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
+use model::sorted::SortedMap;
 use model::{Event, ProducerId, Time};
 
 use crate::Clue;
@@ -20,7 +20,7 @@ pub(crate) struct TransactionsAreDecidedInTime {
     clue: Option<Clue>,
     judged: u64,
     /// Each producer's decisions: time, coordinator, and whether it commits.
-    decided: BTreeMap<ProducerId, Vec<(Time, NodeId, bool)>>,
+    decided: SortedMap<ProducerId, Vec<(Time, NodeId, bool)>>,
     is_over: bool,
 }
 

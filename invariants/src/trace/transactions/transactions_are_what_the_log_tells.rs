@@ -8,9 +8,8 @@
 //! Compaction removes the batches of a transaction from the first on. A replica may then know it by a later first
 //! offset, and need not know it once the last batch is gone.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, ProducerId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -53,10 +52,10 @@ impl Invariant for TransactionsAreWhatTheLogTells {
                 .is_some_and(|(first, _)| is_compacted(*first) && before.excuses_loss_after(node, partition, *first))
         };
         let lies_in = |first: &Offset| start <= *first;
-        let known: BTreeSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();
+        let known: SortedSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();
         let really =
             in_log.open.iter().map(|(producer, (first, _))| (*producer, *first)).filter(|(_, first)| lies_in(first));
-        let really: BTreeSet<(ProducerId, Offset)> = really.collect();
+        let really: SortedSet<(ProducerId, Offset)> = really.collect();
         let name = before.name(node);
         if let Some((producer, first)) = known.symmetric_difference(&really).find(|(id, _)| !is_reopened(*id))
             && !before.excuses(Excuse::DamagedLog, node, partition)
@@ -68,10 +67,10 @@ impl Invariant for TransactionsAreWhatTheLogTells {
                  in its log it is {is} (offsets {start}..{end})"
             ));
         }
-        let inside = |list: &[(ProducerId, Offset, Offset)]| -> BTreeSet<(ProducerId, Offset, Offset)> {
+        let inside = |list: &[(ProducerId, Offset, Offset)]| -> SortedSet<(ProducerId, Offset, Offset)> {
             list.iter().copied().filter(|(_, first, _)| lies_in(first)).collect()
         };
-        let firsts = |list: &[(ProducerId, Offset, Offset)]| -> BTreeMap<(ProducerId, Offset), Offset> {
+        let firsts = |list: &[(ProducerId, Offset, Offset)]| -> SortedMap<(ProducerId, Offset), Offset> {
             list.iter().map(|&(producer, first, marker)| ((producer, marker), first)).collect()
         };
         let (known_firsts, real_firsts) = (firsts(aborted), firsts(&in_log.aborted));

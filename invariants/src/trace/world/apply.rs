@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use evidence::{Entry, Excuse, Harm, OperatorStep, Order, What};
+use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, TopicId};
 
 use super::super::shadow::Batch;
@@ -94,7 +95,7 @@ impl World {
     }
 
     /// The names of all topics, including deleted ones.
-    pub(crate) fn topic_names(&self) -> &BTreeMap<TopicId, String> {
+    pub(crate) fn topic_names(&self) -> &SortedMap<TopicId, String> {
         &self.topic_names
     }
 

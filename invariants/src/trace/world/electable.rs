@@ -4,9 +4,8 @@
 //! controller can know whether it is complete. Nor can one after the replica may have lost data, or has reported a
 //! damaged log, until it rejoins.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Entry, Harm, OperatorStep, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId, Time};
 
 use super::{NodeId, World};
@@ -14,11 +13,11 @@ use super::{NodeId, World};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Electable {
     /// The last partition epoch in which each was in sync.
-    members: BTreeMap<BrokerId, PartitionEpoch>,
+    members: SortedMap<BrokerId, PartitionEpoch>,
     /// Replicas that may have lost data.
-    suspects: BTreeSet<BrokerId>,
+    suspects: SortedSet<BrokerId>,
     /// When each replica found its log damaged or unreadable. It then asks the controller not to elect it.
-    failed: BTreeMap<BrokerId, Time>,
+    failed: SortedMap<BrokerId, Time>,
 }
 
 impl World {

@@ -1,28 +1,28 @@
 //! What the simulator has done to each node. Nothing here is taken from a broker.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use evidence::{Annotation, Effect, Entry, Harm, What};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{NodeId, World};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Faults {
-    active: BTreeMap<u32, Vec<(Effect, NodeId)>>,
+    active: SortedMap<u32, Vec<(Effect, NodeId)>>,
     /// When each effect first hit each node.
-    first: BTreeMap<(Effect, NodeId), Time>,
+    first: SortedMap<(Effect, NodeId), Time>,
     /// Since when a node's disk has failed, if it did so during the node's present or last process.
-    failed_disks: BTreeMap<NodeId, Time>,
+    failed_disks: SortedMap<NodeId, Time>,
     /// Since when a disk has damaged bytes.
-    damaged_disks: BTreeMap<NodeId, Time>,
+    damaged_disks: SortedMap<NodeId, Time>,
     /// The nodes whose clocks each fault has changed, and for which time.
-    clocks: BTreeMap<(u32, NodeId), Range<Time>>,
+    clocks: SortedMap<(u32, NodeId), Range<Time>>,
     /// When a fault that can delay calls to a node's disk last ended.
-    disks_resumed: BTreeMap<NodeId, Time>,
+    disks_resumed: SortedMap<NodeId, Time>,
     /// Servers that are stopped or paused.
-    down: BTreeSet<NodeId>,
+    down: SortedSet<NodeId>,
     /// When a server last stopped or started, or a fault that can hold servers up began or ended.
     pub(crate) changed_at: Option<Time>,
 }

@@ -1,14 +1,15 @@
 //! Admin requests (orders), and which of them may be in force.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::Order;
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 /// All orders of a run, by id.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Orders(BTreeMap<u32, Given>);
+pub(crate) struct Orders(SortedMap<u32, Given>);
 
 /// An order, with the times of its first request and its confirmation.
 #[derive(Clone, Debug)]
@@ -63,7 +64,7 @@ impl Orders {
     }
 
     /// Every name that a topic ever had.
-    pub(crate) fn topics(&self) -> BTreeSet<&str> {
+    pub(crate) fn topics(&self) -> SortedSet<&str> {
         self.0.values().filter_map(|given| given.order.topic()).collect()
     }
 
@@ -73,7 +74,7 @@ impl Orders {
     }
 
     /// The possible current values of a topic setting, and the time of its last change.
-    pub(crate) fn setting(&self, topic: &str, name: &str) -> Option<(BTreeSet<&str>, Time)> {
+    pub(crate) fn setting(&self, topic: &str, name: &str) -> Option<(SortedSet<&str>, Time)> {
         let said = self.in_force(|order| match order {
             Order::MakeTopic { topic: of, settings, .. } | Order::SetTopic { topic: of, settings } if of == topic => {
                 settings.get(name).map(String::as_str)

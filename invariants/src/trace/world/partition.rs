@@ -1,9 +1,9 @@
 //! The cluster-wide state of one partition.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use evidence::Excuse;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Time};
 use rangemap::RangeSet;
 
@@ -16,9 +16,9 @@ use super::remote::Remote;
 pub(crate) struct Partition {
     pub(super) remote: Option<Remote>,
     /// Nodes that removed their replica because it was no longer assigned.
-    pub(super) let_go: BTreeSet<NodeId>,
+    pub(super) let_go: SortedSet<NodeId>,
     /// Nodes that discarded a damaged log.
-    pub(super) discarded: BTreeSet<NodeId>,
+    pub(super) discarded: SortedSet<NodeId>,
     pub(crate) canonical: Shadow,
     /// Acknowledged batches, as they were in the acknowledging node's log.
     pub(crate) acknowledged: Shadow,
@@ -28,9 +28,9 @@ pub(crate) struct Partition {
     /// Each advance of the high watermark.
     pub(crate) advances: Vec<(Time, Offset)>,
     /// How far the leader of each epoch moved the high watermark.
-    pub(super) committed_by: BTreeMap<LeaderEpoch, Offset>,
+    pub(super) committed_by: SortedMap<LeaderEpoch, Offset>,
     /// Epochs whose leader came from outside the in-sync set, and was allowed to.
-    pub(crate) elected_uncleanly: BTreeSet<LeaderEpoch>,
+    pub(crate) elected_uncleanly: SortedSet<LeaderEpoch>,
     /// The last epoch whose leader came from outside the in-sync set, for any reason.
     pub(crate) elected_from_outside: Option<LeaderEpoch>,
     /// The epoch of the last allowed unclean election whose leader has started. Later writes in older epochs are lost.
@@ -38,7 +38,7 @@ pub(crate) struct Partition {
     /// The epoch of the last such election that lost records committed before or after it.
     pub(super) loss_epoch: Option<LeaderEpoch>,
     /// By the epoch of each leader that was allowed to lack committed records.
-    pub(crate) replaced: BTreeMap<LeaderEpoch, Replacement>,
+    pub(crate) replaced: SortedMap<LeaderEpoch, Replacement>,
     /// An unclean election was allowed when a leader that has not started yet was elected.
     pub(super) may_be_unclean: bool,
     /// When the first allowed unclean election was.
@@ -51,7 +51,7 @@ pub(crate) struct Partition {
     /// Truncations, oldest first.
     pub(crate) cuts: Vec<Cut>,
     /// Checksums of compacted batches.
-    pub(super) compacted: BTreeSet<u32>,
+    pub(super) compacted: SortedSet<u32>,
     /// Offsets that compaction removed from some replica.
     pub(crate) gone: RangeSet<Offset>,
     /// Offsets of acknowledged records of which a fault has left no copy.
@@ -70,7 +70,7 @@ pub(crate) struct Replacement {
     /// Those that it still had, although another replica had deleted them.
     pub(crate) undeleted: Range<Offset>,
     /// The checksums of the committed batches that it lacks.
-    pub(crate) batches: BTreeSet<u32>,
+    pub(crate) batches: SortedSet<u32>,
     /// The transactions below this offset have their markers in the part of its log that has not changed.
     pub(crate) stable: Offset,
     pub(crate) at: Time,
@@ -84,7 +84,7 @@ pub(crate) struct Replacement {
 pub(crate) struct InSyncState {
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) partition_epoch: PartitionEpoch,
-    pub(crate) members: BTreeSet<BrokerId>,
+    pub(crate) members: SortedSet<BrokerId>,
 }
 
 /// A truncation.

@@ -1,8 +1,7 @@
 //! The state of one replica, derived from the trace.
 
-use std::collections::BTreeSet;
-
 use model::remote::RemoteLog;
+use model::sorted::SortedSet;
 use model::{BrokerId, LeaderEpoch, Offset, Time};
 
 use super::super::shadow::{Batch, Shadow};
@@ -37,13 +36,13 @@ pub(crate) struct Replica {
     /// When it last became leader or follower.
     pub(crate) role_changed_at: Time,
     /// Its last proposed in-sync set, and when.
-    pub(crate) proposed: Option<(Time, BTreeSet<BrokerId>)>,
+    pub(crate) proposed: Option<(Time, SortedSet<BrokerId>)>,
     /// The in-sync set that it uses as leader.
-    pub(crate) in_sync: BTreeSet<BrokerId>,
+    pub(crate) in_sync: SortedSet<BrokerId>,
     /// How many must be in sync for it to commit as leader.
     pub(crate) in_sync_min: usize,
     /// The replicas that it waits for as leader: all that may be in sync.
-    pub(crate) in_sync_at_most: BTreeSet<BrokerId>,
+    pub(crate) in_sync_at_most: SortedSet<BrokerId>,
     /// The log has not been opened since a power loss.
     pub(crate) lost_power: bool,
     /// What removed records in a way that looks like a crash, if it has neither led nor rejoined the in-sync set since.

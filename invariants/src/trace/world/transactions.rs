@@ -1,7 +1,6 @@
 //! The transactions of one log, derived from its traced batches and markers.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{Offset, ProducerId, Time};
 
 #[derive(Clone, Debug, Default)]
@@ -27,7 +26,7 @@ pub(crate) struct Written {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Summary {
     /// First offset and start time.
-    pub(crate) open: BTreeMap<ProducerId, (Offset, Time)>,
+    pub(crate) open: SortedMap<ProducerId, (Offset, Time)>,
     /// Producer, first offset and marker offset, in marker order.
     pub(crate) aborted: Vec<(ProducerId, Offset, Offset)>,
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::What;
 use invariants::{Outcome, Verdict};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId};
 use scenarios::internal::AnomalyKind;
 use serde::Serialize;
@@ -82,7 +83,8 @@ impl Sources<'_> {
     }
 
     fn lost<'a>(&self, steps: &'a [Step]) -> Found<'a> {
-        let losses: BTreeSet<_> = losses(&self.run.entries).iter().map(|loss| (loss.partition, loss.epoch.0)).collect();
+        let losses: SortedSet<_> =
+            losses(&self.run.entries).iter().map(|loss| (loss.partition, loss.epoch.0)).collect();
         self.elections(steps).find_map(|(step, epoch, end)| {
             let earlier = losses.contains(&epoch).then(|| beyond(steps, Kind::Acknowledged, step, end)).flatten();
             let lost = Some([earlier.unwrap_or_default(), of_stale_leader(steps, step)].concat())
@@ -113,7 +115,7 @@ impl Sources<'_> {
     }
 
     fn skipped<'a>(&self, steps: &'a [Step]) -> Found<'a> {
-        let read: BTreeSet<&String> = records(steps, Kind::Read).map(|(_, (name, _))| name).collect();
+        let read: SortedSet<&String> = records(steps, Kind::Read).map(|(_, (name, _))| name).collect();
         let unread = Vec::from_iter(records(steps, Kind::Acknowledged).filter(|(_, (name, _))| !read.contains(name)));
         steps.iter().filter(|step| step.kind == Kind::Read).find_map(|step| {
             let last = step.records.last()?.1;
@@ -125,8 +127,8 @@ impl Sources<'_> {
     }
 
     fn out_of_order<'a>(&self, steps: &'a [Step], is_within_partition: bool) -> Found<'a> {
-        let sent: BTreeMap<_, _> = records(steps, Kind::Send).map(|(_, (name, _))| name).zip(0..).collect();
-        let (mut previous, mut seen) = (BTreeMap::new(), BTreeSet::new());
+        let sent: SortedMap<_, _> = records(steps, Kind::Send).map(|(_, (name, _))| name).zip(0..).collect();
+        let (mut previous, mut seen) = (SortedMap::new(), SortedSet::new());
         records(steps, Kind::Read).filter(|(step, (name, _))| seen.insert((step.node, name))).find_map(
             |(step, record)| {
                 let before = previous.insert((step.node, step.partition.filter(|_| is_within_partition)), record)?;
@@ -165,15 +167,15 @@ fn of_stale_leader(steps: &[Step], election: &Step) -> Vec<(String, i64)> {
     let is_next = |step: &Step| step.kind == Kind::Elect && step.partition == election.partition;
     let term = later.split(is_next).next().unwrap_or_default();
     let own = |kind| records(term, kind).filter(|(step, _)| step.partition == election.partition);
-    let sent: BTreeSet<_> = own(Kind::Send).map(|(_, (name, _))| name).collect();
+    let sent: SortedSet<_> = own(Kind::Send).map(|(_, (name, _))| name).collect();
     let (kept, others): (Vec<_>, Vec<_>) = own(Kind::Append).partition(|(step, _)| step.node == election.node);
-    let [kept, others] = [kept, others].map(|all| BTreeSet::from_iter(all.into_iter().map(|(_, (name, _))| name)));
+    let [kept, others] = [kept, others].map(|all| SortedSet::from_iter(all.into_iter().map(|(_, (name, _))| name)));
     let is_lost = |(name, _): &&(String, i64)| sent.contains(name) && others.contains(name) && !kept.contains(name);
     own(Kind::Acknowledged).map(|(_, record)| record).filter(is_lost).cloned().collect()
 }
 
 fn written_twice(steps: &[Step]) -> Found<'_> {
-    let mut offsets = BTreeMap::new();
+    let mut offsets = SortedMap::new();
     records(steps, Kind::Read).find_map(|(step, (name, offset))| {
         let first = *offsets.entry((step.partition, name)).or_insert(*offset);
         (first != *offset).then(|| {
@@ -184,7 +186,7 @@ fn written_twice(steps: &[Step]) -> Found<'_> {
 }
 
 fn wrong_offset(steps: &[Step]) -> Found<'_> {
-    let told: BTreeMap<_, _> = records(steps, Kind::Acknowledged).map(|(_, record)| record.clone()).collect();
+    let told: SortedMap<_, _> = records(steps, Kind::Acknowledged).map(|(_, record)| record.clone()).collect();
     records(steps, Kind::Read).find_map(|(step, record @ (name, offset))| {
         let told = told.get(name).filter(|told| *told != offset)?;
         Some((step, format!("{name} is at offset {offset}, but its acknowledgement said {told}"), vec![record.clone()]))

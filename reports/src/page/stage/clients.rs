@@ -1,10 +1,9 @@
 //! The steps of clients, and the messages of all nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::internal::Note;
 use evidence::{Action, History, MicroOperation, Operation, Outcome};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::letters::listed;
 use super::{Kind, Message, RECORDS, Sources, Step, is_client};
@@ -16,13 +15,13 @@ pub(super) fn operations(history: &History) -> impl Iterator<Item = (String, Tim
         Note::Process { process, client } if is_client(&client) => Some((process, client)),
         _ => None,
     });
-    let clients: BTreeMap<_, _> = clients.collect();
+    let clients: SortedMap<_, _> = clients.collect();
     history.operations.iter().filter_map(move |one| Some((clients.get(&one.process)?.clone(), one.time?, one)))
 }
 
 impl Sources<'_> {
     pub(super) fn of_clients(&self) -> Vec<Step> {
-        let (mut steps, mut owned, mut committed) = (Vec::new(), BTreeMap::<_, BTreeSet<_>>::new(), BTreeMap::new());
+        let (mut steps, mut owned, mut committed) = (Vec::new(), SortedMap::<_, SortedSet<_>>::new(), SortedMap::new());
         for (client, time, operation) in operations(self.history) {
             let step =
                 |kind, partition, text: String| self.step(time, kind, &client, partition, format!("{client} {text}"));

@@ -1,8 +1,7 @@
 //! Names the records A, B, … Z, A1, B1, … in the order in which they were sent. A pipeline's result for A is A′.
 
-use std::collections::BTreeMap;
-
 use evidence::{Action, History, MicroOperation, Value};
+use model::sorted::SortedMap;
 
 use super::Wire;
 use super::clients::operations;
@@ -13,13 +12,13 @@ pub(super) const UNNAMED: &str = "·";
 const LISTED_MAX: usize = 4;
 
 pub(crate) struct Letters<'a> {
-    by_value: BTreeMap<String, String>,
+    by_value: SortedMap<String, String>,
     wire: &'a Wire,
 }
 
 impl<'a> Letters<'a> {
     pub(crate) fn new(history: &'a History, wire: &'a Wire) -> Letters<'a> {
-        let (mut by_value, mut read, mut names) = (BTreeMap::new(), BTreeMap::new(), (0..).map(name));
+        let (mut by_value, mut read, mut names) = (SortedMap::new(), SortedMap::new(), (0..).map(name));
         for (_, _, operation) in operations(history) {
             let (Action::Send(parts) | Action::Poll(parts) | Action::Txn(parts)) = &operation.action else { continue };
             for part in parts {

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use evidence::internal::Note;
 use evidence::{History, What};
+use model::sorted::SortedMap;
 use model::{PartitionId, Time};
 use scenarios::internal::AnomalyKind;
 use serde::{Deserialize, Serialize};
@@ -113,9 +114,9 @@ pub(super) struct Stage {
     /// The group of each member.
     groups: BTreeMap<usize, String>,
     /// The key of each record that has one.
-    keys: BTreeMap<String, String>,
+    keys: SortedMap<String, String>,
     /// In plain words, by the event that began each.
-    faults: BTreeMap<u64, String>,
+    faults: SortedMap<u64, String>,
 }
 
 /// What steps are made from.

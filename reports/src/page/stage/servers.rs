@@ -1,8 +1,7 @@
 //! The steps of brokers and controllers, and the faults.
 
-use std::collections::BTreeMap;
-
 use evidence::{Entry, What};
+use model::sorted::SortedMap;
 use model::{Event, PartitionId};
 use scenarios::{Direction, FaultKind, NetworkFault, NodeFault, Scenario};
 
@@ -50,7 +49,7 @@ pub fn plain_fault(scenario: &Scenario, traced: &str) -> String {
 
 impl Sources<'_> {
     pub(super) fn of_servers(&self, from: u64) -> Vec<Step> {
-        let (mut steps, mut faults) = (Vec::<Step>::new(), BTreeMap::new());
+        let (mut steps, mut faults) = (Vec::<Step>::new(), SortedMap::new());
         for entry @ Entry { time, node, what, .. } in self.run.entries.iter().filter(|entry| from <= micros(entry.time))
         {
             let is_shown = || is_client(&node.0) || self.names.servers().any(|server| server == &*node.0);

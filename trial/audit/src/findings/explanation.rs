@@ -1,9 +1,9 @@
 //! What the wire shows about the first record of a finding, and advice that fits what the application does already.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedSet;
 
 use super::Kind;
 use crate::labels::request;
@@ -166,7 +166,7 @@ pub(super) fn advice(
 impl Traffic {
     /// The last request that was refused, and that its client did not repeat with success. It may be why that stopped.
     pub fn last_refusal(&self, since: Time) -> Option<String> {
-        let mut answered = BTreeSet::new();
+        let mut answered = SortedSet::new();
         let is_refused = |one: &Exchange| {
             let is_last =
                 matches!(one.outcome, Outcome::Responded { .. }) && answered.insert((one.client, one.api as i16));

@@ -10,9 +10,8 @@ mod stalls;
 mod standstill;
 mod transactions;
 
-use std::collections::BTreeSet;
-
 use model::Time;
+use model::sorted::SortedSet;
 use serde::Serialize;
 
 use crate::causes::Cause;
@@ -191,7 +190,7 @@ impl Audit {
                 format!("{} has {} from the run without faults", baseline.topic, counted(count, "difference"))
             }));
         }
-        let written: BTreeSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
+        let written: SortedSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
         let is_new = |topic: &&str| {
             checks.comparisons.iter().any(|one| one.covers(topic))
                 && checks.baselines.iter().all(|one| one.topic != *topic)

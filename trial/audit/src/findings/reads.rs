@@ -1,9 +1,9 @@
 //! Consumers that skip records, or read partitions that they no longer own.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::explanation::result;
 use super::{Finding, Instance, Kind, finding};
@@ -18,9 +18,9 @@ const FOREIGN_TIME_MIN: Duration = Duration::from_secs(5);
 
 /// Records that lie between where a group began to read and its committed offset, and that it never fetched.
 pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
-    let mut reads: BTreeMap<&Partition, Vec<&Read>> = BTreeMap::new();
+    let mut reads: SortedMap<&Partition, Vec<&Read>> = SortedMap::new();
     traffic.reads.iter().for_each(|read| reads.entry(&read.partition).or_default().push(read));
-    let mut instances = BTreeMap::new();
+    let mut instances = SortedMap::new();
     for (group, offsets) in &logs.committed {
         let clients = clients_of(traffic, group);
         for (partition, committed) in offsets {
@@ -55,10 +55,10 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
 }
 
 /// The clients of a group, including clients with the same client id in processes that exited before a restart.
-fn clients_of(traffic: &Traffic, group: &str) -> BTreeSet<usize> {
+fn clients_of(traffic: &Traffic, group: &str) -> SortedSet<usize> {
     let committers = traffic.commits.iter().filter(|commit| *commit.group == *group).map(|commit| commit.client);
     let members = traffic.assignments.iter().filter(|one| *one.group == *group).map(|one| one.client);
-    let own: BTreeSet<usize> = committers.chain(members).collect();
+    let own: SortedSet<usize> = committers.chain(members).collect();
     let is_predecessor = |other: &usize| {
         let mut successors = own.iter().map(|client| &traffic.clients[*client]);
         let earlier = &traffic.clients[*other];
@@ -72,15 +72,15 @@ fn clients_of(traffic: &Traffic, group: &str) -> BTreeSet<usize> {
 #[derive(Default)]
 struct Ownership<'a> {
     /// By group and member id.
-    members: BTreeMap<(&'a str, &'a str), &'a BTreeSet<Partition>>,
+    members: SortedMap<(&'a str, &'a str), &'a SortedSet<Partition>>,
     /// The partitions that it has lost: when, and the fetches that got records from each since then.
-    revoked: BTreeMap<&'a Partition, (Time, Vec<Time>)>,
+    revoked: SortedMap<&'a Partition, (Time, Vec<Time>)>,
 }
 
 pub(super) fn after_revocation(traffic: &Traffic) -> Option<Finding> {
-    let mut clients: BTreeMap<usize, Ownership<'_>> = BTreeMap::new();
+    let mut clients: SortedMap<usize, Ownership<'_>> = SortedMap::new();
     let mut assignments = traffic.assignments.iter().peekable();
-    let mut instances = BTreeMap::new();
+    let mut instances = SortedMap::new();
     for read in traffic.reads.iter().filter(|read| !read.offsets.is_empty()) {
         while let Some(assignment) = assignments.next_if(|assignment| assignment.at <= read.sent) {
             clients.entry(assignment.client).or_default().assign(assignment);

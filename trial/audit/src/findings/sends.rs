@@ -1,10 +1,10 @@
 //! Records that a producer outside transactions lost, duplicated or reordered.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 
 use super::{Finding, Instance, Kind, finding};
@@ -33,17 +33,17 @@ type Identity<'a> = (&'a str, u64, Option<i64>);
 
 /// The attempts to write each record. Equal contents are one record, unless one process had them acknowledged twice,
 /// as with a heartbeat. Then a retry is recognized by its timestamp.
-fn attempts(traffic: &Traffic) -> BTreeMap<Identity<'_>, Vec<Attempt<'_>>> {
+fn attempts(traffic: &Traffic) -> SortedMap<Identity<'_>, Vec<Attempt<'_>>> {
     let sends = traffic.own_sends().filter(|send| send.transaction.is_none());
     let records = sends.flat_map(|send| (0..).zip(&send.records).map(move |(place, record)| (send, place, record)));
-    let mut by_content: BTreeMap<_, Vec<Attempt<'_>>> = BTreeMap::new();
+    let mut by_content: SortedMap<_, Vec<Attempt<'_>>> = SortedMap::new();
     for (order, (send, place, record)) in records.enumerate() {
         let attempt = Attempt { order, send, record, offset: send.base_offset.map(|base| base.saturating_add(place)) };
         by_content.entry((&*send.partition.topic, record.hash)).or_default().push(attempt);
     }
-    let mut by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let mut by_identity: SortedMap<_, Vec<_>> = SortedMap::new();
     for ((topic, hash), attempts) in by_content {
-        let mut clients = BTreeSet::new();
+        let mut clients = SortedSet::new();
         let mut done = attempts.iter().filter(|one| one.send.outcome.is_success() || one.send.acks == 0);
         let is_repeated = done.any(|one| !clients.insert(one.send.client));
         for attempt in attempts {
@@ -57,7 +57,7 @@ fn attempts(traffic: &Traffic) -> BTreeMap<Identity<'_>, Vec<Attempt<'_>>> {
 /// The sends that failed or have no response, and that a living client may still retry: it has had nothing later
 /// acknowledged in their partition.
 pub(crate) fn unresolved(traffic: &Traffic) -> Vec<&Send> {
-    let mut last = BTreeMap::new();
+    let mut last = SortedMap::new();
     for send in traffic.own_sends().filter(|send| send.transaction.is_none() && send.acks != 0) {
         last.insert((send.client, &send.partition), send);
     }
@@ -67,25 +67,25 @@ pub(crate) fn unresolved(traffic: &Traffic) -> Vec<&Send> {
 /// With `checks`, the user has said which results matter. A duplicate, or another order of different keys, is then a
 /// finding only where it violates them.
 pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks, notes: &mut Vec<String>) -> Vec<Finding> {
-    let mut places: BTreeMap<(&str, u64), Vec<Place<'_>>> = BTreeMap::new();
+    let mut places: SortedMap<(&str, u64), Vec<Place<'_>>> = SortedMap::new();
     for (partition, log) in &logs.partitions {
         for (offset, record) in &log.records {
             let place = Place { partition, offset: *offset, timestamp: record.record.timestamp.0 };
             places.entry((&partition.topic, record.hash)).or_default().push(place);
         }
     }
-    let mut last_acknowledged = BTreeMap::new();
+    let mut last_acknowledged = SortedMap::new();
     for send in traffic.own_sends().filter(|send| send.outcome.is_success() || send.acks == 0) {
         last_acknowledged.insert((send.client, &send.partition), send.sent);
     }
     let replacements = Replacements::new(logs, checks);
-    let mut is_exactly_once: BTreeMap<&str, bool> = BTreeMap::new();
+    let mut is_exactly_once: SortedMap<&str, bool> = SortedMap::new();
     for pipeline in &checks.pipelines {
         for output in &pipeline.outputs {
             *is_exactly_once.entry(output.as_str()).or_default() |= pipeline.guarantee == Guarantee::ExactlyOnce;
         }
     }
-    let mut harmless = BTreeMap::new();
+    let mut harmless = SortedMap::new();
 
     let (mut lost, mut lost_after_ack, mut duplicates, mut stored) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for ((topic, hash, timestamp), attempts) in attempts(traffic) {
@@ -177,8 +177,8 @@ fn is_given_up(send: &Send) -> bool {
 struct Replacements<'a> {
     checks: &'a Checks,
     /// The ids of each pipeline's outputs.
-    outputs: Vec<BTreeSet<Bytes>>,
-    keys: BTreeSet<(&'a str, &'a Bytes)>,
+    outputs: Vec<SortedSet<Bytes>>,
+    keys: SortedSet<(&'a str, &'a Bytes)>,
 }
 
 impl<'a> Replacements<'a> {
@@ -225,7 +225,7 @@ fn is_retry(earlier: Attempt<'_>, next: Attempt<'_>) -> bool {
 fn reordered(traffic: &Traffic, mut stored: Vec<(Attempt<'_>, i64, bool)>, checks: &Checks) -> Vec<Instance> {
     stored.sort_by_key(|(attempt, ..)| std::cmp::Reverse(attempt.order));
     // By client and partition: the lowest offset of the records that were sent later.
-    let mut lowest: BTreeMap<_, (i64, Attempt<'_>)> = BTreeMap::new();
+    let mut lowest: SortedMap<_, (i64, Attempt<'_>)> = SortedMap::new();
     let mut instances = Vec::new();
     for (attempt, offset, was_retried) in stored {
         let key = match &attempt.record.record.key {

@@ -1,7 +1,7 @@
 //! Idempotent producers that give different batches one sequence number. The broker must take the second for a retry
 //! of the first, so it acknowledges records that it does not write (KIP-98).
 
-use std::collections::BTreeMap;
+use model::sorted::SortedMap;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
@@ -11,7 +11,7 @@ use crate::trail::Subject;
 
 /// The attempts that share their sequence numbers, where they do not all have the same records.
 pub(crate) fn conflicts(traffic: &Traffic) -> impl Iterator<Item = Vec<&Send>> {
-    let mut by_sequence: BTreeMap<_, Vec<&Send>> = BTreeMap::new();
+    let mut by_sequence: SortedMap<_, Vec<&Send>> = SortedMap::new();
     for send in traffic.sends.iter().filter(|send| send.sequence.is_some()) {
         by_sequence.entry((&send.partition, send.sequence, send.records.len())).or_default().push(send);
     }
@@ -20,7 +20,7 @@ pub(crate) fn conflicts(traffic: &Traffic) -> impl Iterator<Item = Vec<&Send>> {
 
 /// `stored` gives the hash of the record at an offset of a send's partition, if that is known.
 pub(super) fn reused(traffic: &Traffic, stored: impl Fn(&Send, i64) -> Option<u64>) -> Option<Finding> {
-    let mut instances = BTreeMap::new();
+    let mut instances = SortedMap::new();
     for sends in conflicts(traffic) {
         let acknowledged = sends.iter().filter(|send| traffic.is_confirmed(send.outcome, send.transaction));
         for send in acknowledged {

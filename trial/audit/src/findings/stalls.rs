@@ -1,9 +1,9 @@
 //! Work that was left undone, and what each client was waiting for.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedMap;
 use protocol::wire::Key;
 
 use super::standstill::{LONG_WAIT, NextRecord, STOPPING, unfinished_transaction};
@@ -42,7 +42,7 @@ impl Backlog {
     pub(super) fn new(traffic: &Traffic, logs: &Logs, checks: &Checks) -> Backlog {
         let mut backlog = Backlog::default();
         let Some((drain, ended)) = traffic.drain.as_ref().zip(traffic.ended) else { return backlog };
-        let mut lags: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        let mut lags: SortedMap<(&str, &str), usize> = SortedMap::new();
         for (partition, log) in &logs.partitions {
             let readers = traffic.readers(partition);
             // A pipeline judges its input by the outputs, which also holds for a group that seldom commits.
@@ -91,13 +91,13 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, mut next, .. }
     let (end, positions) = (traffic.ended?, &traffic.positions);
     let fed = positions.ends.iter().filter(|(partition, _)| positions.fed.contains(partition));
     let unfetched = fed.map(|(partition, end)| (partition, end - traffic.fetched_by(partition, |_| true)));
-    let unfetched: BTreeMap<_, _> = unfetched.filter(|(_, lacking)| 0 < *lacking).collect();
+    let unfetched: SortedMap<_, _> = unfetched.filter(|(_, lacking)| 0 < *lacking).collect();
     let lacking: i64 = unfetched.values().sum();
     if unprocessed.is_empty() && lacking > 0 {
         unprocessed.push(format!("the last {lacking} records of the feed were never fetched"));
     }
     unprocessed.extend(refused_for_good(traffic));
-    let mut by_client: BTreeMap<usize, Vec<&Exchange>> = BTreeMap::new();
+    let mut by_client: SortedMap<usize, Vec<&Exchange>> = SortedMap::new();
     for exchange in traffic.exchanges.iter().filter(|exchange| exchange.sent <= end) {
         by_client.entry(exchange.client).or_default().push(exchange);
     }
@@ -138,7 +138,7 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, mut next, .. }
 /// Names the partitions to which a producer has tried to write all through the drain, without any success.
 fn refused_for_good(traffic: &Traffic) -> Vec<String> {
     let Some((drain, end)) = traffic.drain.as_ref().zip(traffic.ended) else { return Vec::new() };
-    let mut since = BTreeMap::new();
+    let mut since = SortedMap::new();
     for send in traffic.own_sends().filter(|send| drain.at <= send.sent && send.acks != 0) {
         match send.outcome.is_success() {
             true => _ = since.remove(&send.partition),

@@ -1,9 +1,9 @@
 //! Where an application that hangs has stopped: at which record, and at which step of a transaction.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedSet;
 use protocol::wire::Key;
 
 use super::explanation::result;
@@ -41,7 +41,7 @@ impl NextRecord {
     pub(super) fn is_poison(&self, traffic: &Traffic) -> bool {
         let readers = self.reads(traffic).filter(|read| self.committed < read.received).map(|read| read.client);
         let has_exited = |client: &usize| traffic.gone_early(*client).is_some() && traffic.killed_by(*client).is_none();
-        readers.collect::<BTreeSet<_>>().into_iter().filter(has_exited).nth(1).is_some()
+        readers.collect::<SortedSet<_>>().into_iter().filter(has_exited).nth(1).is_some()
     }
 
     pub(super) fn describe(&self, traffic: &Traffic) -> String {

@@ -1,10 +1,10 @@
 //! Draws a story as a sequence diagram, with a lifeline for each process and broker, and the log beside it.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use maud::{Markup, html};
 use model::Time;
+use model::sorted::SortedSet;
 
 use super::story::{Event, Story};
 use crate::labels::{request, response};
@@ -22,7 +22,7 @@ pub(super) fn diagram(traffic: &Traffic, story: &Story<'_>) -> Markup {
         let exchange = &traffic.exchanges[index];
         [Lifeline::Process(traffic.clients[exchange.client].process), Lifeline::Broker(exchange.broker)]
     };
-    let mut lifelines: BTreeSet<_> = traffic.roles.keys().copied().map(Lifeline::Broker).collect();
+    let mut lifelines: SortedSet<_> = traffic.roles.keys().copied().map(Lifeline::Broker).collect();
     for (_, event) in &story.events {
         if let Event::Request(index) = event {
             lifelines.extend(ends(*index));

@@ -1,9 +1,9 @@
 //! Selects the events that explain a finding: the requests of its record, and what happened nearest to them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::wire::Key;
 
 use super::LogLine;
@@ -27,7 +27,7 @@ pub(super) struct Story<'a> {
     /// When it went wrong. A finding can show much later.
     pub(super) decisive: Time,
     /// The exchanges of its record. For a stall, also the last request of each kind.
-    pub(super) own: BTreeSet<usize>,
+    pub(super) own: SortedSet<usize>,
     pub(super) events: Vec<(Time, Event<'a>)>,
 }
 
@@ -51,7 +51,7 @@ impl<'a> Story<'a> {
         let failed = own.iter().map(|index| traffic.exchanges[*index].outcome).find(|outcome| outcome.is_failure());
         let fault = finding.fault.map(|index| traffic.faults[index].began);
         let decisive = failed.filter(|_| !is_stuck).and_then(|outcome| outcome.at()).or(fault).unwrap_or(finding.at);
-        let mut story = Story { decisive, own: BTreeSet::new(), events: Vec::new() };
+        let mut story = Story { decisive, own: SortedSet::new(), events: Vec::new() };
 
         let ended = |index: usize| traffic.exchanges[index].outcome.at().unwrap_or(traffic.exchanges[index].sent);
         let times = || own.iter().map(|index| ended(*index)).chain([decisive, finding.at]);
@@ -92,7 +92,7 @@ impl<'a> Story<'a> {
             let owned = if partitions.is_empty() { "no partition".into() } else { shown(partitions.as_bytes()) };
             (one.at, Event::Note(format!("{} owns {owned}", traffic.clients[one.client])))
         });
-        let changes: BTreeSet<Time> = traffic.roles.values().flatten().map(|(at, _)| *at).collect();
+        let changes: SortedSet<Time> = traffic.roles.values().flatten().map(|(at, _)| *at).collect();
         self.events.extend(span.nearest(NOTES_MAX, faults));
         self.events.extend(span.nearest(NOTES_MAX, ends));
         self.events.extend(span.nearest(NOTES_MAX, assignments));
@@ -121,10 +121,10 @@ fn is_work(api: Key) -> bool {
 }
 
 /// Of each client that was running at the end: the last request of each kind that it needs for its work.
-fn last_requests(traffic: &Traffic) -> BTreeSet<usize> {
+fn last_requests(traffic: &Traffic) -> SortedSet<usize> {
     use Key::*;
     let apis = [Fetch, ShareFetch, Produce, OffsetCommit, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn];
-    let mut last = BTreeMap::new();
+    let mut last = SortedMap::new();
     for (index, one) in traffic.exchanges.iter().enumerate().filter(|(_, one)| Some(one.sent) < traffic.ended) {
         if traffic.gone_early(one.client).is_none() {
             last.insert((one.client, apis.iter().position(|api| *api == one.api)), index);

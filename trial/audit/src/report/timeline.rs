@@ -1,10 +1,10 @@
 //! A span of a session, with a lane for each client.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maud::{Markup, PreEscaped, html};
 use model::Time;
+use model::sorted::SortedMap;
 use protocol::wire::Key;
 
 use crate::findings::Audit;
@@ -24,7 +24,7 @@ const SLOW: Duration = Duration::from_secs(2);
 const ROWS: [&str; 5] = ["produce", "fetch", "commit", "group", "transaction"];
 
 /// The worst request of each column.
-type Cells<'a> = BTreeMap<u64, (Mark, &'a Exchange)>;
+type Cells<'a> = SortedMap<u64, (Mark, &'a Exchange)>;
 
 /// How a column of a row looks. A later one hides an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +43,7 @@ pub(super) fn timeline(audit: &Audit, first: Time, last: Time) -> Markup {
         |one: &Exchange| one.outcome.at().unwrap_or(if one.outcome == Outcome::Waiting { last } else { one.sent });
     let is_shown = |from: Time, to: Time| from <= last && first <= to;
     // By client and row.
-    let mut cells: BTreeMap<usize, BTreeMap<usize, Cells<'_>>> = BTreeMap::new();
+    let mut cells: SortedMap<usize, SortedMap<usize, Cells<'_>>> = SortedMap::new();
     for exchange in traffic.exchanges.iter().filter(|one| is_shown(one.sent, ended(one))) {
         if CLIENTS_MAX <= cells.len() && !cells.contains_key(&exchange.client) {
             continue;

@@ -1,8 +1,7 @@
 //! Fetch requests and their responses.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
+use model::sorted::SortedSet;
 use model::{Marker, batches};
 use protocol::decode_response;
 use protocol::messages::FetchRequest;
@@ -86,8 +85,8 @@ impl Tap {
 fn add_records(read: &mut Read, committed: &mut Vec<(i64, Hashed)>, data: &PartitionData, isolation_level: i8) {
     let Some(bytes) = &data.records else { return };
     let aborted = data.aborted_transactions.iter().flatten();
-    let mut later: BTreeSet<(i64, i64)> = aborted.map(|one| (one.first_offset, one.producer_id.0)).collect();
-    let mut aborting = BTreeSet::new();
+    let mut later: SortedSet<(i64, i64)> = aborted.map(|one| (one.first_offset, one.producer_id.0)).collect();
+    let mut aborting = SortedSet::new();
     for (header, batch) in batches(bytes).map_while(Result::ok) {
         let end = header.end_offset().0;
         read.offsets.end = read.offsets.end.max(end);

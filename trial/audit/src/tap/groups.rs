@@ -1,10 +1,10 @@
 //! Offset commits, and what group members are assigned.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
+use model::sorted::SortedSet;
 use model::streams::TaskSet;
 use protocol::ErrorCode;
 use protocol::consumer_protocol::decode_assignment;
@@ -134,7 +134,7 @@ impl Tap {
         let deleted = match &pending.request {
             Request::LeaveGroup(request) => {
                 for member in request.members.iter().map(|member| &member.member_id).chain([&request.member_id]) {
-                    self.assign(pending, [&request.group_id, member], BTreeSet::new(), pending.sent);
+                    self.assign(pending, [&request.group_id, member], SortedSet::new(), pending.sent);
                 }
                 return;
             }
@@ -175,7 +175,7 @@ impl Tap {
             }
             Request::ConsumerGroupHeartbeat(request) => {
                 let response = received.decode::<ConsumerGroupHeartbeatRequest>()?;
-                let mut assigned = (request.member_epoch < 0 || response.assignment.is_some()).then(BTreeSet::new);
+                let mut assigned = (request.member_epoch < 0 || response.assignment.is_some()).then(SortedSet::new);
                 for topic in response.assignment.iter().flat_map(|assignment| &assignment.topic_partitions) {
                     let name = self.topic(&Default::default(), topic.topic_id);
                     let partitions = topic.partitions.iter().map(|index| Partition::new(name.clone(), *index));
@@ -201,15 +201,15 @@ impl Tap {
         };
         let fenced = [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::FencedInstanceId];
         let is_fenced = fenced.iter().any(|fenced| fenced.code() == error);
-        if let Some(partitions) = assigned.or_else(|| is_fenced.then(BTreeSet::new)) {
+        if let Some(partitions) = assigned.or_else(|| is_fenced.then(SortedSet::new)) {
             self.assign(received.pending, [group, &member], partitions, received.at);
         }
         Some(error)
     }
 
     /// The partitions that these tasks of a streams group read.
-    fn inputs(&self, group: &str, tasks: &TaskSet) -> BTreeSet<Partition> {
-        let mut partitions = BTreeSet::new();
+    fn inputs(&self, group: &str, tasks: &TaskSet) -> SortedSet<Partition> {
+        let mut partitions = SortedSet::new();
         for subtopology in self.topologies.get(group).iter().flat_map(|topology| &topology.subtopologies) {
             for &index in tasks.0.get(&subtopology.id).into_iter().flatten() {
                 partitions.extend(subtopology.inputs().map(|topic| Partition::new(topic.clone(), index)));
@@ -218,7 +218,7 @@ impl Tap {
         partitions
     }
 
-    fn assign(&mut self, pending: &Pending, [group, member]: [&str; 2], partitions: BTreeSet<Partition>, at: Time) {
+    fn assign(&mut self, pending: &Pending, [group, member]: [&str; 2], partitions: SortedSet<Partition>, at: Time) {
         if let Some(traffic) = self.kept().filter(|_| !member.is_empty()) {
             let (group, member) = (group.into(), member.into());
             partitions.iter().for_each(|partition| _ = traffic.note_reader(pending.client, &group, partition, at));

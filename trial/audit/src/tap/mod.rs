@@ -7,12 +7,13 @@ mod produce;
 mod share;
 mod transactions;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 use model::streams::Topology;
 use protocol::messages::{AnyRequest, DeleteTopicsRequest, MetadataRequest, TopicName, Uuid};
 use protocol::wire::Key;
@@ -59,19 +60,19 @@ pub struct Tap {
     /// None if it is not kept.
     traffic: Option<Traffic>,
     produced_bytes: usize,
-    clients: BTreeMap<(u32, Arc<str>), usize>,
-    client_names: BTreeSet<String>,
-    connections: BTreeMap<u32, Connection>,
-    topic_names: BTreeMap<Uuid, Arc<str>>,
+    clients: SortedMap<(u32, Arc<str>), usize>,
+    client_names: SortedSet<String>,
+    connections: SortedMap<u32, Connection>,
+    topic_names: SortedMap<Uuid, Arc<str>>,
     /// The last offset that was committed, by group and partition.
-    committed: BTreeMap<(Arc<str>, Partition), i64>,
+    committed: SortedMap<(Arc<str>, Partition), i64>,
     /// The latest transaction of each producer.
-    transactions: BTreeMap<Producer, usize>,
+    transactions: SortedMap<Producer, usize>,
     /// How many EndTxn requests of each producer have had no response.
-    unanswered_ends: BTreeMap<Producer, usize>,
-    transaction_timeouts: BTreeMap<Arc<str>, Duration>,
+    unanswered_ends: SortedMap<Producer, usize>,
+    transaction_timeouts: SortedMap<Arc<str>, Duration>,
     /// Of each streams group, from the last join that succeeded.
-    topologies: BTreeMap<Arc<str>, Topology>,
+    topologies: SortedMap<Arc<str>, Topology>,
 }
 
 #[derive(Default)]
@@ -80,7 +81,7 @@ struct Connection {
     process: Option<u32>,
     pending: VecDeque<Pending>,
     /// The fetch offset of each partition, which an incremental fetch leaves out, and whether it has been reported.
-    positions: BTreeMap<Partition, (i64, bool)>,
+    positions: SortedMap<Partition, (i64, bool)>,
 }
 
 /// A request that waits for its response.
@@ -107,7 +108,7 @@ impl Tap {
 
     /// The same with the contents of fetched records, for input whose producer the tap does not see.
     pub fn keeping_fetched_records() -> Tap {
-        let traffic = Traffic { fetched_records: Some(BTreeMap::new()), ..Traffic::default() };
+        let traffic = Traffic { fetched_records: Some(SortedMap::new()), ..Traffic::default() };
         Tap { traffic: Some(traffic), ..Tap::default() }
     }
 

@@ -1,8 +1,8 @@
 //! Produce requests and their responses, and the records of the feed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use model::sorted::{SortedMap, SortedSet};
 use model::{BatchHeader, Time};
 use protocol::ErrorCode;
 use protocol::messages::ProduceRequest;
@@ -45,7 +45,7 @@ impl Tap {
         let Request::Produce(request) = &mut pending.request else { return };
         let (client, sent, acks) = (pending.client, pending.sent, request.acks);
         let first = self.kept().map_or(0, |traffic| traffic.sends.len());
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         // Taken, so that a tap which keeps no traffic does not hold the records until the response.
         for data in std::mem::take(&mut request.topic_data) {
             let topic = self.topic(&data.name, data.topic_id);
@@ -93,7 +93,7 @@ impl Tap {
 
     pub(super) fn produced(&mut self, response: &Received<'_>) -> Option<i16> {
         self.kept()?;
-        let mut results = BTreeMap::new();
+        let mut results = SortedMap::new();
         for topic in response.decode::<ProduceRequest>()?.responses {
             let name = self.topic(&topic.name, topic.topic_id);
             let partitions = topic.partition_responses.into_iter();

@@ -1,6 +1,6 @@
 //! Where transactions begin and end.
 
-use std::collections::btree_map::Entry;
+use model::sorted::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 

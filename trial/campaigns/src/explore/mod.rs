@@ -4,9 +4,8 @@ mod coverage;
 mod resumable;
 mod state;
 
-use std::collections::BTreeSet;
-
 use miette::miette;
+use model::sorted::SortedSet;
 use runner::{Branch, Fork, Placements};
 
 pub use self::coverage::{Coverage, Failure};
@@ -49,7 +48,7 @@ pub fn explore(runs: &mut impl Runs, depth: u8, coverage: &mut Coverage) -> miet
         return Ok(());
     }
 
-    let mut recoveries = BTreeSet::new();
+    let mut recoveries = SortedSet::new();
     let is_new = |first: &&Vec<Fork>| runs.recovery(first).is_some_and(|recovery| recoveries.insert(recovery));
     let firsts: Vec<&Vec<Fork>> = singles.iter().filter(is_new).collect();
     coverage.recoveries = Some(firsts.len());

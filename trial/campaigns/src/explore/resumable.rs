@@ -1,12 +1,12 @@
 //! The exploration of `trial explore`: it runs in worker processes, and resumes from its saved state.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use model::sorted::Entry;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use model::Bug;
+use model::sorted::SortedMap;
 use runner::files::write_file;
 use runner::{Branch, Fork, Options, Placements, Reason};
 use scenarios::Spec;
@@ -39,7 +39,7 @@ struct Exploration<'a> {
     pool: Pool,
     state: State,
     /// The first run of each kind of failure.
-    failures: BTreeMap<Reason, (Vec<Fork>, Outcome)>,
+    failures: SortedMap<Reason, (Vec<Fork>, Outcome)>,
     began: Instant,
 }
 
@@ -60,7 +60,7 @@ pub fn explore_in_workers(scenario: Spec, settings: &Settings, coverage: &mut Co
     write_file(&file, replay.scenario.to_toml().as_bytes())?;
     let pool = Pool::new(&replay, settings.jobs);
     #[allow(clippy::disallowed_methods, reason = "--for limits real time")]
-    let mut exploration = Exploration { settings, pool, state, failures: BTreeMap::new(), began: Instant::now() };
+    let mut exploration = Exploration { settings, pool, state, failures: SortedMap::new(), began: Instant::now() };
     explore(&mut exploration, settings.depth, coverage)?;
     let mut exit = Exit::AsExpected;
     for (number, (reason, (forks, outcome))) in (1..).zip(exploration.failures) {

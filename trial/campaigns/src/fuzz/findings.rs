@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use evidence::Excuse;
+use model::sorted::{SortedMap, SortedSet};
 use runner::Reason;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -31,7 +32,7 @@ pub struct Findings {
     /// The invariants that no run exercised. None before the first run.
     unknown: Option<BTreeSet<String>>,
     /// Seeds that pass the point that is looked for.
-    pub(crate) reaching: BTreeSet<u64>,
+    pub(crate) reaching: SortedSet<u64>,
     kinds: BTreeMap<Reason, FailureGroup>,
     pub(crate) failed: BTreeSet<u64>,
     different: BTreeMap<u64, String>,
@@ -195,7 +196,7 @@ impl Findings {
     }
 
     /// Including those that never applied.
-    fn excuse_counts(&self) -> BTreeMap<Excuse, u64> {
+    fn excuse_counts(&self) -> SortedMap<Excuse, u64> {
         Excuse::ALL.iter().map(|excuse| (*excuse, self.excuses.get(excuse).copied().unwrap_or(0))).collect()
     }
 

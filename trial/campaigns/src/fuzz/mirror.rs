@@ -4,11 +4,11 @@
 //! Either way the state file is read first and written last: it never names a reduced failure whose files are missing.
 #![allow(clippy::disallowed_methods, reason = "real files go to a real store, by the clock on the wall")]
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
+use model::sorted::SortedMap;
 use runner::files::{read_file, write_file};
 
 use super::bucket::Bucket;
@@ -23,7 +23,7 @@ pub(super) struct Mirror {
     bucket: Bucket,
     url: Url,
     /// Length and time of change that each file had when it was uploaded.
-    uploaded: BTreeMap<PathBuf, (u64, SystemTime)>,
+    uploaded: SortedMap<PathBuf, (u64, SystemTime)>,
     due: Instant,
 }
 
@@ -33,7 +33,7 @@ impl Mirror {
         let Some(url) = place.url.clone() else { return Ok(None) };
         let bucket = Bucket::open(&url).and_then(|bucket| download(&bucket, &url).map(|_| bucket));
         let bucket = bucket.wrap_err_with(|| format!("cannot read {url}"))?;
-        Ok(Some(Mirror { bucket, url, uploaded: BTreeMap::new(), due: Instant::now() }))
+        Ok(Some(Mirror { bucket, url, uploaded: SortedMap::new(), due: Instant::now() }))
     }
 
     pub(super) fn upload_if_due(&mut self) -> miette::Result<()> {

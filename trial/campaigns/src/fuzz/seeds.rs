@@ -43,6 +43,7 @@ impl Seeds {
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     fn all(from: u64, count: u64, shard: &str, done: &[u64]) -> Vec<u64> {

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
+use model::sorted::{SortedMap, SortedSet};
 use runner::Reason;
 use runner::files::{read_text, write_file};
 use scenarios::Generator;
@@ -82,9 +83,9 @@ enum Line {
 pub(crate) struct Saved {
     pub(crate) header: Header,
     /// What it was asked to run, and why each of that ended; none: it did not say.
-    pub(crate) plans: BTreeMap<Plan, Option<End>>,
+    pub(crate) plans: SortedMap<Plan, Option<End>>,
     pub(crate) runs: BTreeMap<u64, SeedResult>,
-    pub(crate) small: BTreeMap<Reason, ShrunkFailure>,
+    pub(crate) small: SortedMap<Reason, ShrunkFailure>,
     /// Failures that were being shrunk when it was interrupted, by their seeds.
     reducing: BTreeMap<Reason, u64>,
     pub(crate) wall: Duration,
@@ -191,9 +192,9 @@ impl Saved {
         })?;
         let mut saved = Saved {
             header,
-            plans: BTreeMap::new(),
+            plans: SortedMap::new(),
             runs: BTreeMap::new(),
-            small: BTreeMap::new(),
+            small: SortedMap::new(),
             reducing: BTreeMap::new(),
             wall: Duration::ZERO,
         };
@@ -284,7 +285,7 @@ pub(super) fn files_of_failures(folder: &Path) -> miette::Result<Vec<PathBuf>> {
 }
 
 /// What a folder has, in the order of the names.
-fn entries(folder: &Path) -> miette::Result<BTreeSet<PathBuf>> {
+fn entries(folder: &Path) -> miette::Result<SortedSet<PathBuf>> {
     let entries = folder.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     entries.into_diagnostic().wrap_err_with(|| format!("cannot read {}", folder.display()))
 }

@@ -1,9 +1,9 @@
 //! `trial fuzz table`: the requests, coverage points and keys of random scenarios, next to those of the scenario files.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use miette::{IntoDiagnostic, miette};
+use model::sorted::{SortedMap, SortedSet};
 use scenarios::{SERVER_KEYS, Spec, catalogue};
 use server::keys::TOPIC_SETTINGS;
 
@@ -21,12 +21,12 @@ const SETTINGS: &str = "changes.alter_topic.settings";
 const DEPTH_MAX: usize = 6;
 
 /// In how many random runs, and in how many scenario files, by key.
-type KeyCounts = BTreeMap<String, (usize, usize)>;
+type KeyCounts = SortedMap<String, (usize, usize)>;
 
 /// The tables as Markdown. `is_listed` selects rows by whether a random run reached or used them.
 pub fn table(places: &[Location], points: Option<&Path>, is_listed: impl Fn(bool) -> bool) -> miette::Result<String> {
     let by_files = points.map(points::read).transpose()?;
-    let (mut words, mut runs, mut first) = (possible(), 0, BTreeMap::new());
+    let (mut words, mut runs, mut first) = (possible(), 0, SortedMap::new());
     for folder in &mirror::gather(places)? {
         let saved = Saved::read(&state::file(folder))?;
         saved.header.has_seeds(folder)?;
@@ -68,7 +68,7 @@ const REQUEST_PREFIX: &str = "a node was asked by ";
 /// Counts the words of a scenario, each once.
 fn count(words: &mut KeyCounts, scenario: &Spec, of: impl Fn(&mut (usize, usize)) -> &mut usize) -> miette::Result<()> {
     let value: toml::Value = toml::from_str(&scenario.to_toml()).into_diagnostic()?;
-    let mut keys = BTreeSet::new();
+    let mut keys = SortedSet::new();
     collect_keys(&mut keys, String::new(), &value);
     for key in keys {
         *of(words.entry(key).or_default()) += 1;
@@ -76,7 +76,7 @@ fn count(words: &mut KeyCounts, scenario: &Spec, of: impl Fn(&mut (usize, usize)
     Ok(())
 }
 
-fn collect_keys(keys: &mut BTreeSet<String>, here: String, value: &toml::Value) {
+fn collect_keys(keys: &mut SortedSet<String>, here: String, value: &toml::Value) {
     match value {
         toml::Value::Table(table) => table.iter().for_each(|(key, value)| collect_keys(keys, below(&here, key), value)),
         toml::Value::Array(values) if values.iter().any(toml::Value::is_table) => {
@@ -93,7 +93,7 @@ fn below(here: &str, key: &str) -> String {
 /// Every key of the scenario schema, and the configuration keys of nodes and topics.
 fn possible() -> KeyCounts {
     let schema = scenarios::schema();
-    let mut words = BTreeSet::new();
+    let mut words = SortedSet::new();
     collect_schema_keys(&mut words, &schema, &schema, String::new(), 0);
     words.extend(SERVER_KEYS.iter().map(|key| below(CONFIG, key.name)));
     words.extend(TOPIC_SETTINGS.iter().map(|setting| below(SETTINGS, setting.name)));
@@ -104,7 +104,7 @@ fn possible() -> KeyCounts {
 
 /// Adds the words below `here` that a part of the schema allows.
 fn collect_schema_keys(
-    words: &mut BTreeSet<String>,
+    words: &mut SortedSet<String>,
     all: &serde_json::Value,
     schema: &serde_json::Value,
     here: String,

@@ -1,7 +1,6 @@
 //! Runs branches on the threads of this process, since a worker process would lack the user's code.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use runner::{Branch, Fork, Placements};
 
 use crate::explore::Runs;
@@ -25,7 +24,7 @@ pub(super) fn run_all(replay: &Replay, branches: &[Branch]) -> impl Iterator<Ite
 pub(super) struct Exploration<'a> {
     pub(super) replay: &'a Replay,
     pub(super) only_applications: bool,
-    pub(super) recoveries: BTreeMap<Vec<Fork>, u64>,
+    pub(super) recoveries: SortedMap<Vec<Fork>, u64>,
     pub(super) failure: Option<Vec<Fork>>,
 }
 

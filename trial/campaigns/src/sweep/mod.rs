@@ -5,11 +5,12 @@
 mod incidents;
 mod vary;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use miette::{WrapErr, miette};
+use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
 use reports::internal::{Cell, SeedResult, Sweep};
 use runner::files::{parse_with, scenario_text};
@@ -41,7 +42,7 @@ pub struct Plan {
     pub warnings: BTreeMap<String, String>,
     next: AtomicU64,
     /// By combination and seed.
-    results: Mutex<BTreeMap<(usize, u64), miette::Result<SeedResult>>>,
+    results: Mutex<SortedMap<(usize, u64), miette::Result<SeedResult>>>,
 }
 
 impl Plan {
@@ -123,7 +124,7 @@ impl Plan {
     /// If a worker could not be used.
     pub fn finish(&self) -> miette::Result<Option<Sweep>> {
         let results = std::mem::take(&mut *self.results.lock()).into_iter().map(|(key, result)| Ok((key, result?)));
-        let mut results: BTreeMap<_, _> = results.collect::<miette::Result<_>>()?;
+        let mut results: SortedMap<_, _> = results.collect::<miette::Result<_>>()?;
         let is_whole = |seed: &u64| (0..self.combinations.len()).all(|place| results.contains_key(&(place, *seed)));
         let seeds: Vec<u64> = self.seeds.clone().take_while(is_whole).collect();
         let cells = self.combinations.iter().enumerate().map(|(place, combination)| {
@@ -139,7 +140,7 @@ impl Plan {
 
 fn combinations(settings: &[Setting], varied: &[Vary]) -> miette::Result<Vec<Combination>> {
     let (mut all, mut seen) =
-        (vec![Combination { settings: settings.into(), ..Combination::default() }], BTreeSet::new());
+        (vec![Combination { settings: settings.into(), ..Combination::default() }], SortedSet::new());
     for Vary { key, values } in varied {
         if !seen.insert(key.replace('"', "")) {
             return Err(miette!(help = "give all its values to one --vary", "{key} is varied twice"));

@@ -1,7 +1,8 @@
 //! Estimates the probability of a failure at a few events, and bisects its largest rise down to one event.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use model::sorted::{SortedMap, SortedSet};
 use reports::{Explanation, Jump, LaterFaults, Sample};
 use runner::Fork;
 use sim::Randomness;
@@ -34,7 +35,7 @@ pub(super) struct Search<F> {
     fail: F,
     forks: u64,
     /// For each seed from 1, whether the fork failed.
-    results: BTreeMap<Point, Vec<bool>>,
+    results: SortedMap<Point, Vec<bool>>,
 }
 
 impl Point {
@@ -51,7 +52,7 @@ impl Point {
 
 impl<F: FnMut(&[Vec<Fork>]) -> Result<Vec<bool>, Stop>> Search<F> {
     pub(super) fn new(fail: F, forks: u64) -> Search<F> {
-        Search { fail, forks, results: BTreeMap::new() }
+        Search { fail, forks, results: SortedMap::new() }
     }
 
     /// Adds curves and jumps. The workload starts at event `start`, and faults begin at the events `faults`.
@@ -75,7 +76,7 @@ impl<F: FnMut(&[Vec<Fork>]) -> Result<Vec<bool>, Stop>> Search<F> {
         let parts = (0..=PARTS).map(|part| start + (failed_at - start) * part / PARTS);
         let events: Vec<u64> = [0].into_iter().chain(parts).collect();
         let suspects = faults.iter().copied().chain(explanation.chain.iter().map(|link| link.event));
-        let suspects: BTreeSet<u64> =
+        let suspects: SortedSet<u64> =
             suspects.flat_map(|event| [event.saturating_sub(SUSPECT_MARGIN), event]).collect();
         let dropped = (!faults.is_empty()).then_some(LaterFaults::Dropped);
         for later_faults in dropped.into_iter().chain([LaterFaults::Kept]) {
@@ -120,7 +121,7 @@ impl<F: FnMut(&[Vec<Fork>]) -> Result<Vec<bool>, Stop>> Search<F> {
         &mut self,
         later_faults: LaterFaults,
         events: &[u64],
-        suspects: &BTreeSet<u64>,
+        suspects: &SortedSet<u64>,
     ) -> Result<Option<Jump>, Stop> {
         let forks = self.forks;
         let mut estimate = |event, forks| self.sample(Point::new(later_faults, event), forks).map(Sample::probability);

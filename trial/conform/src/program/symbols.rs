@@ -16,8 +16,7 @@
 //! @producer0.epoch-1          any number, plus or minus a constant
 //! ```
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use serde_json::{Value, json};
 
 use super::Step;
@@ -36,11 +35,11 @@ pub(crate) struct Symbols {
     pub(crate) prefix: String,
     pub(crate) broker_id: i64,
     pub(crate) start_ms: i64,
-    values: BTreeMap<String, Value>,
+    values: SortedMap<String, Value>,
     /// The ids that each symbol was the first to have, oldest first.
-    pub(crate) ids: BTreeMap<String, Vec<Value>>,
+    pub(crate) ids: SortedMap<String, Vec<Value>>,
     /// The first sequence number of the last batch, and the next one, by `sequence_key`.
-    sequences: BTreeMap<String, (i64, i64)>,
+    sequences: SortedMap<String, (i64, i64)>,
 }
 
 impl Symbols {

@@ -1,8 +1,9 @@
 //! Which combinations of API, version and error code the judged requests reached.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
+use model::sorted::{SortedMap, SortedSet};
 use serde_json::Value;
 
 use crate::compare::Comparison;
@@ -12,7 +13,7 @@ use crate::wire::{NO_ERROR, error_codes};
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
     /// Whether the reference and the subject reached it, by API, error code and version.
-    reached: BTreeMap<(&'static str, String, i16), [bool; 2]>,
+    reached: SortedMap<(&'static str, String, i16), [bool; 2]>,
 }
 
 impl Coverage {
@@ -40,8 +41,8 @@ impl Coverage {
     pub fn summary(&self) -> String {
         let count = |sides: [bool; 2]| self.reached.values().filter(|reached| **reached == sides).count();
         let on_both = || self.reached.iter().filter(|(_, reached)| **reached == [true; 2]).map(|(key, _)| key);
-        let apis = on_both().map(|(api, ..)| api).collect::<BTreeSet<_>>().len();
-        let codes = on_both().map(|(_, code, _)| code).collect::<BTreeSet<_>>().len();
+        let apis = on_both().map(|(api, ..)| api).collect::<SortedSet<_>>().len();
+        let codes = on_both().map(|(_, code, _)| code).collect::<SortedSet<_>>().len();
         format!(
             "{} combinations of API, version and error code on both sides ({apis} APIs, {codes} codes), \
              {} only on the reference, {} only on the subject",
@@ -53,7 +54,7 @@ impl Coverage {
 
     /// A row for each API and error code, with the versions in which it was reached.
     pub fn to_markdown(&self) -> String {
-        let mut rows: BTreeMap<(&str, &str), [Vec<i16>; 3]> = BTreeMap::new();
+        let mut rows: SortedMap<(&str, &str), [Vec<i16>; 3]> = SortedMap::new();
         for ((api, code, version), reached) in &self.reached {
             let column = [[true, true], [true, false]].iter().position(|sides| sides == reached).unwrap_or(2);
             rows.entry((api, code)).or_default()[column].push(*version);

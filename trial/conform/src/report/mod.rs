@@ -2,9 +2,9 @@
 
 pub(crate) mod coverage;
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use model::sorted::SortedMap;
 use serde_json::{Value, json};
 
 use crate::compare::{ABSENT, KEPT, RESPONSE, WAITED, join};
@@ -46,7 +46,7 @@ pub fn explain(finding: &Finding) -> String {
     let shown = &paths[first..paths.len().min(first + ROWS_MAX)];
 
     let values =
-        sides.each_ref().map(|rows| rows.iter().map(|(path, value)| (path, value)).collect::<BTreeMap<_, _>>());
+        sides.each_ref().map(|rows| rows.iter().map(|(path, value)| (path, value)).collect::<SortedMap<_, _>>());
     let mut table = vec![[" ", "field", "reference", "subject"].map(str::to_owned)];
     for path in shown {
         let missing = if is_rule(path) { KEPT } else { ABSENT };
@@ -115,7 +115,7 @@ fn struct_rows(path: &str, fields: &[Field], version: i16, object: &Value, rows:
         let path = join(path, field.name);
         match (field.kind, field.value_in(object)) {
             (Kind::Struct, Value::Array(items)) if !items.is_empty() => {
-                let mut seen = BTreeMap::new();
+                let mut seen = SortedMap::new();
                 for item in items {
                     let identity = identity(&field.fields, item);
                     let count = *seen.entry(identity.clone()).and_modify(|count| *count += 1).or_insert(1);

@@ -1,8 +1,7 @@
 //! Deletes what programs have created. No request deletes a transactional id: it stays until it expires.
 
-use std::collections::BTreeSet;
-
 use host::Host;
+use model::sorted::SortedSet;
 use serde_json::{Value, json};
 
 use super::{Error, Session};
@@ -20,13 +19,13 @@ const ANY: i8 = 1;
 /// What may exist because of the requests that were sent.
 #[derive(Default)]
 pub(super) struct Leftovers {
-    names: BTreeSet<(Entity, String)>,
+    names: SortedSet<(Entity, String)>,
     fetch_sessions: Vec<Value>,
     /// The request that closes each share session. Kafka closes only the last one of a connection by itself.
     share_sessions: Vec<Value>,
     member_ids: Vec<Value>,
     /// The program's own users that have ACLs.
-    principals: BTreeSet<String>,
+    principals: SortedSet<String>,
     /// For each altered resource but topics, the IncrementalAlterConfigs resource that removes its settings.
     settings: Vec<Value>,
 }

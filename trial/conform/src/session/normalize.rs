@@ -1,7 +1,6 @@
 //! Removes from a response what may legally differ between brokers, and replaces names and ids with their symbols.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use serde_json::{Value, json};
 
 use crate::program::symbols::{Symbols, kind_of};
@@ -65,17 +64,17 @@ const SHOWN_BYTES_MAX: usize = 200;
 pub(super) struct Normalizer<'a> {
     symbols: &'a Symbols,
     /// The symbol of each id that a response has bound, by the kind of id and its JSON text.
-    labels: BTreeMap<(&'static str, String), String>,
+    labels: SortedMap<(&'static str, String), String>,
     /// The JSON text of each id in the requests.
-    sent_ids: BTreeSet<String>,
-    sent_names: BTreeSet<(Entity, String)>,
+    sent_ids: SortedSet<String>,
+    sent_names: SortedSet<(Entity, String)>,
     /// Which member gets which partition is up to the assignor.
     has_several_members: bool,
 }
 
 impl<'a> Normalizer<'a> {
     pub(super) fn new(program: &Program, requests: &[Value], symbols: &'a Symbols) -> Normalizer<'a> {
-        let mut labels = BTreeMap::new();
+        let mut labels = SortedMap::new();
         for (owner, ids) in &symbols.ids {
             let kind = kind_of(owner);
             let owner = &owner[..owner.floor_char_boundary(20)];
@@ -84,7 +83,7 @@ impl<'a> Normalizer<'a> {
                 labels.insert((kind, id.to_string()), label);
             }
         }
-        let (mut sent_ids, mut sent_names) = (BTreeSet::new(), BTreeSet::new());
+        let (mut sent_ids, mut sent_names) = (SortedSet::new(), SortedSet::new());
         for (step, request) in program.steps.iter().zip(requests) {
             scope::each_field(step, request, &mut |field, value, _| {
                 sent_ids.extend(id_kind(field).map(|_| value.to_string()));

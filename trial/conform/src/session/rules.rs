@@ -3,9 +3,9 @@
 //! A response that breaks a rule gets one more field, named after the rule, whose value says how. It is a difference
 //! unless the reference breaks the same rule.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use serde_json::{Value, json};
 
 use crate::program::Step;
@@ -32,7 +32,7 @@ pub(super) struct Exchange<'a> {
     pub(super) extra_bytes: usize,
 }
 
-type Broken = BTreeMap<&'static str, String>;
+type Broken = SortedMap<&'static str, String>;
 
 /// The rules that a reply breaks, each with how.
 pub(crate) fn broken_rules(body: &Value) -> impl Iterator<Item = (&String, &Value)> {

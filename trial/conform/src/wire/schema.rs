@@ -8,12 +8,12 @@
 //!     the fields of a struct, indented further
 //! ```
 
-use std::collections::BTreeMap;
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
 use std::str::Lines;
 use std::sync::LazyLock;
 
+use model::sorted::SortedMap;
 use serde_json::{Value, json};
 
 use super::{NO_ERROR, ZERO_UUID, is_error_field};
@@ -22,9 +22,9 @@ static PROTOCOL: LazyLock<Protocol> = LazyLock::new(|| parse(include_str!("proto
 
 #[derive(Default)]
 struct Protocol {
-    errors: BTreeMap<i64, &'static str>,
-    apis: BTreeMap<&'static str, Api>,
-    embedded: BTreeMap<&'static str, Vec<Field>>,
+    errors: SortedMap<i64, &'static str>,
+    apis: SortedMap<&'static str, Api>,
+    embedded: SortedMap<&'static str, Vec<Field>>,
 }
 
 #[derive(Debug)]

@@ -1,8 +1,7 @@
 //! `trial test --explore`: a kill and a lost response at each request of one processing cycle, each in its own run.
 
-use std::collections::BTreeMap;
-
 use audit::{Cycle, Step};
+use model::sorted::SortedMap;
 use scenarios::Span;
 use serde_json::{Value, json};
 
@@ -72,7 +71,7 @@ impl Exploration {
     }
 }
 
-fn counts(cycle: &Cycle) -> BTreeMap<&str, usize> {
+fn counts(cycle: &Cycle) -> SortedMap<&str, usize> {
     cycle.steps.iter().map(|step| (step.request.as_str(), step.number)).collect()
 }
 

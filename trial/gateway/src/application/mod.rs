@@ -42,13 +42,13 @@ mod simulated {
     }
 }
 
-use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use miette::{bail, miette};
+use model::sorted::SortedMap;
 use parking_lot::{Mutex, RwLock};
 use scenarios::Spec;
 
@@ -243,7 +243,7 @@ impl<'a> Runner<'a> {
     fn run_each(&self, count: u64, case: &(dyn Fn(u64) -> Case + Sync)) -> miette::Result<Vec<Run>> {
         // No thread counts that far, so only the first failure sees a lower number.
         const STOPPED: u64 = u64::MAX / 2;
-        let (next, runs) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
+        let (next, runs) = (AtomicU64::new(0), Mutex::new(SortedMap::new()));
         let stops = |run: &Run| {
             let is_last = run.has_failed() && (!self.options.keeps_going || self.check_interruption().is_err());
             is_last && next.swap(STOPPED, Ordering::Relaxed) < STOPPED

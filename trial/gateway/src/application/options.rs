@@ -1,6 +1,5 @@
 //! Everything that a test can be told, by flags or by a file.
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,6 +8,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use audit::{Comparison, Pipeline};
+use model::sorted::SortedSet;
 use scenarios::{Setting, Span};
 
 use super::{Date, FeedSpec, TimeMode};
@@ -180,7 +180,7 @@ impl Service {
 impl Options {
     pub(super) fn check(&self) -> Result<(), Mistake> {
         let refuse = |key, message: String, help: &str| Err(Mistake { key, message, help: help.into() });
-        let (mut topics, mut names) = (BTreeSet::new(), BTreeSet::new());
+        let (mut topics, mut names) = (SortedSet::new(), SortedSet::new());
         if self.services.is_empty() || self.services.iter().any(|service| service.command.is_empty()) {
             return refuse(
                 "command",

@@ -1,6 +1,6 @@
 //! Runs the copies of the application as an orchestrator would, and does to them what the simulation asks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -8,6 +8,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
+use model::sorted::SortedMap;
 use rustix::process::Signal as UnixSignal;
 
 use super::log_times::LogTimes;
@@ -38,7 +39,7 @@ pub(super) struct Application<'a> {
     /// Its machine sleeps, so nothing starts or resumes.
     is_suspended: bool,
     /// How often each note about an exit applies.
-    exits: BTreeMap<String, usize>,
+    exits: SortedMap<String, usize>,
     report: Report,
 }
 
@@ -115,7 +116,7 @@ impl<'a> Application<'a> {
             status,
             phase: Phase::BeforeFaults,
             is_suspended: false,
-            exits: BTreeMap::new(),
+            exits: SortedMap::new(),
             report: Report { log_times, ..Report::default() },
         }
     }

@@ -2,13 +2,14 @@
 //!
 //! After each step the application runs until all its threads wait, so it sees one event at a time.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use model::Timestamp;
+use model::sorted::SortedMap;
 use rustix::process::Signal as UnixSignal;
 use sim::Knock;
 pub(super) use tracer::Costs;
@@ -36,7 +37,7 @@ struct Loop<'a> {
     /// The cluster's date when the clock started, plus what it has skipped.
     epoch: Timestamp,
     /// By port: the process groups that have begun to connect, and have not been accepted.
-    connecting: BTreeMap<usize, VecDeque<u32>>,
+    connecting: SortedMap<usize, VecDeque<u32>>,
     has_untraced_client: bool,
     has_connected: bool,
 }
@@ -65,7 +66,7 @@ pub(super) fn run(
         clock,
         owners,
         epoch,
-        connecting: BTreeMap::new(),
+        connecting: SortedMap::new(),
         has_untraced_client,
         has_connected: false,
     };

@@ -1,10 +1,10 @@
 //! A kind of broker: its command, and the template of its configuration. `brokers/` has the two that are built in.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use miette::{IntoDiagnostic, bail, miette};
+use model::sorted::SortedSet;
 use runner::driver::quoted;
 use runner::files;
 use runner::real::Profile;
@@ -141,7 +141,7 @@ impl Description {
         }
         for (key, texts) in [("prepare", &prepare[..]), ("command", command), ("config", std::slice::from_ref(config))]
         {
-            let used: BTreeSet<&str> = texts.iter().flat_map(|text| placeholders_in(text)).collect();
+            let used: SortedSet<&str> = texts.iter().flat_map(|text| placeholders_in(text)).collect();
             if let Some(unknown) = used.into_iter().find(|name| !PLACEHOLDERS.contains(name)) {
                 let help = format!("choose from: {}", PLACEHOLDERS.join(", "));
                 return Err(document.mistake_in(key, &format!("there is no placeholder {{{unknown}}}"), &help));

@@ -1,6 +1,5 @@
 //! Real sockets for tasks of the simulation. No call blocks: a task that has to wait is woken at a later tick.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpStream};
@@ -12,6 +11,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::future::try_join;
 use host::{Connection, Reader, Writer};
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use sim::SimConnection;
@@ -21,7 +21,7 @@ const READ_BYTES: usize = 64 << 10;
 
 /// The tasks that wait, by socket and direction.
 #[derive(Default)]
-pub(super) struct Sockets(Mutex<BTreeMap<(RawFd, u16), Waiting>>);
+pub(super) struct Sockets(Mutex<SortedMap<(RawFd, u16), Waiting>>);
 
 /// A task that is dropped closes its socket, so this does not keep that open.
 type Waiting = (Weak<TcpStream>, Waker);

@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use model::sorted::SortedMap;
 use scenarios::ConfigValue;
 use server::Config;
 use server::keys::keys;
@@ -106,7 +107,7 @@ impl Template {
         let default = Config::default();
         let keys = keys().filter(|key| !OWN_KEYS.contains(&key.name));
         let set = keys.filter(|key| self.stated.contains_key(key.name) || key.value(config) != key.value(&default));
-        let mut settings: BTreeMap<&str, String> =
+        let mut settings: SortedMap<&str, String> =
             self.stated.iter().map(|(key, value)| (&**key, value.to_string())).collect();
         settings.extend(set.filter_map(|key| Some((key.name, key.value(config)?))));
         settings.extend(self.broker.on.overrides.iter().map(|one| (one.key.as_str(), one.value.clone())));

@@ -1,9 +1,9 @@
 //! What each broker is to the application, for the report. The wire shows only what the clients believe.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use audit::Traffic;
+use model::sorted::SortedSet;
 use runner::driver::drive::Workload;
 use runner::nodes::Role;
 use runner::view::ClusterView;
@@ -23,7 +23,7 @@ pub(super) fn note(traffic: &mut Traffic, Workload { nodes, .. }: &Workload, vie
     for group in traffic.reading_groups().iter().take(NAMES_MAX) {
         roles.push((view.coordinator(group), format!("coordinates group {group}")));
     }
-    for id in traffic.transactional_ids().take(NAMES_MAX).collect::<BTreeSet<_>>() {
+    for id in traffic.transactional_ids().take(NAMES_MAX).collect::<SortedSet<_>>() {
         roles.push((view.transaction_coordinator(id), format!("coordinates transactions of {id}")));
     }
     for (member, role) in nodes.roles().iter().enumerate() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use scenarios::internal::{Properties, default_values, node_configs};
 use scenarios::{Cluster, Scenario, Spec};
 use server::Config;
@@ -75,7 +76,7 @@ pub(crate) fn client_timeouts(scenario: &Spec) -> ClientTimeouts {
 }
 
 /// The settings of a topic that has none of its own. One in which the nodes differ is left out.
-pub(crate) fn topic_settings(scenario: &Scenario) -> BTreeMap<String, String> {
+pub(crate) fn topic_settings(scenario: &Scenario) -> SortedMap<String, String> {
     let configs = node_configs(scenario);
     let names = [
         "cleanup.policy",
@@ -93,7 +94,7 @@ pub(crate) fn topic_settings(scenario: &Scenario) -> BTreeMap<String, String> {
         let mut values = default_values(&configs, name);
         Some((name.to_owned(), values.pop_first().filter(|_| values.is_empty())?))
     };
-    let mut settings: BTreeMap<String, String> = names.filter_map(common).collect();
+    let mut settings: SortedMap<String, String> = names.filter_map(common).collect();
     settings.insert(UNCLEAN_ELECTION.into(), default_values(&configs, UNCLEAN_ELECTION).contains("true").to_string());
     let limits =
         default_values(&configs, "max.message.bytes").into_iter().filter_map(|bytes| bytes.parse::<u64>().ok());

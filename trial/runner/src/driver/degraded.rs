@@ -5,10 +5,9 @@
 //! `min.insync.replicas` replicas of each partition. If none of them is known to be complete, the partition may stay
 //! offline, and the invariant's verdict says so.
 
-use std::collections::BTreeSet;
-
 use evidence::{Annotation, Effect, Excuse, NodeName, Recorder, What};
 use model::BrokerId;
+use model::sorted::SortedSet;
 use scenarios::{Change, ChangeKind, PartitionName, Scenario, Selector, Topic};
 use sim::{Links, Stream};
 
@@ -53,7 +52,7 @@ pub(super) fn break_nodes(
     view: &ClusterView,
     conditions: &Conditions,
     recorder: &Recorder,
-) -> Option<BTreeSet<usize>> {
+) -> Option<SortedSet<usize>> {
     let mut stream = nodes.world.stream("quiet");
     let mut left = choose(scenario, nodes, view, conditions, &mut stream);
     if left.is_empty() {
@@ -122,7 +121,7 @@ fn break_one(
     nodes: &Nodes,
     condition: Condition,
     recorder: &Recorder,
-    left: &BTreeSet<usize>,
+    left: &SortedSet<usize>,
     stream: &mut Stream,
 ) -> &'static str {
     let drawn = stream.below(6);
@@ -163,19 +162,19 @@ fn choose(
     view: &ClusterView,
     conditions: &Conditions,
     stream: &mut Stream,
-) -> BTreeSet<usize> {
+) -> SortedSet<usize> {
     let roles = nodes.roles();
     let is_faulty = |member: usize| conditions.0[member] != Condition::Healthy;
     let draw = |selector: &Selector, stream: &mut Stream| {
         select(selector, (roles, nodes.racks_of_servers()), &is_faulty, view, stream)
     };
-    let mut left: BTreeSet<usize> = BTreeSet::new();
+    let mut left: SortedSet<usize> = SortedSet::new();
     for selector in &scenario.quiet.leave {
         left.extend(draw(selector, stream));
     }
     left.retain(|&member| !nodes.is_held(member));
     let drawn = left.clone();
-    let voters: BTreeSet<usize> =
+    let voters: SortedSet<usize> =
         (0..roles.len()).filter(|&member| is_voter(roles[member], scenario.cluster.controllers)).collect();
     // Where voters change, who of them must be there in the end is not known: all are kept.
     let changes = |change: &Change| matches!(change.kind, ChangeKind::AddVoter(_) | ChangeKind::RemoveVoter(_));
@@ -184,7 +183,7 @@ fn choose(
         || scenario.operator_faults().next().is_some();
     // A voter with a new disk abstains until it has caught up, which it cannot do without a leader.
     let intact = |member: &usize| !view.was_wiped(nodes.node(*member).name());
-    let (intact, majority): (BTreeSet<usize>, _) =
+    let (intact, majority): (SortedSet<usize>, _) =
         (voters.iter().copied().filter(intact).collect(), voters.len() / 2 + 1);
     if do_change || intact.len() < majority {
         keep_healthy(&mut left, &voters, voters.len(), stream);
@@ -197,17 +196,17 @@ fn choose(
         let state = |index| view.partition(&PartitionName { topic: topic.name.clone(), index });
         // It may have more than the scenario gave it.
         for state in (0..).map_while(state) {
-            let members = |ids: &BTreeSet<BrokerId>| -> BTreeSet<usize> {
+            let members = |ids: &SortedSet<BrokerId>| -> SortedSet<usize> {
                 let holds = |role: &Role| matches!(role, Role::Broker(id) if ids.contains(id));
                 (0..roles.len()).filter(|&member| holds(&roles[member])).collect()
             };
             let least = usize::try_from(in_sync_min(scenario, topic)).unwrap_or(1);
-            let before: BTreeSet<BrokerId> =
+            let before: SortedSet<BrokerId> =
                 state.replicas.iter().copied().filter(|id| !state.adding.contains(id)).collect();
             keep_healthy(&mut left, &members(&before), least.min(before.len()), stream);
             if !state.adding.is_empty() {
                 // The move may still come to its end.
-                let after: BTreeSet<BrokerId> = state.replicas.iter().copied().take(topic.replicas as usize).collect();
+                let after: SortedSet<BrokerId> = state.replicas.iter().copied().take(topic.replicas as usize).collect();
                 keep_healthy(&mut left, &members(&after), least.min(after.len()), stream);
             }
             for target in smaller_targets(scenario, topic) {
@@ -220,7 +219,7 @@ fn choose(
 }
 
 /// The reassignments that lower the topic's replication factor. One completes only when all its replicas are in sync.
-fn smaller_targets(scenario: &Scenario, topic: &Topic) -> impl Iterator<Item = BTreeSet<BrokerId>> {
+fn smaller_targets(scenario: &Scenario, topic: &Topic) -> impl Iterator<Item = SortedSet<BrokerId>> {
     scenario.changes.iter().filter_map(move |change| match &change.kind {
         ChangeKind::Reassign(reassign)
             if reassign.topic == topic.name && reassign.to.len() < topic.replicas as usize =>
@@ -251,7 +250,7 @@ fn is_voter(role: Role, controllers: u32) -> bool {
 }
 
 /// Takes members out of `left` until `least` of `group` are not in it.
-fn keep_healthy(left: &mut BTreeSet<usize>, group: &BTreeSet<usize>, least: usize, stream: &mut Stream) {
+fn keep_healthy(left: &mut SortedSet<usize>, group: &SortedSet<usize>, least: usize, stream: &mut Stream) {
     let mut missed: Vec<usize> = group.intersection(left).copied().collect();
     stream.shuffle(&mut missed);
     let whole = group.len() - missed.len();

@@ -1,11 +1,12 @@
 //! Adds the requests of external clients and of the user's applications to the history of a run.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use audit::internal::{Alias, history_with_aliases};
 use audit::{Logs, Traffic};
 use evidence::{Action, History, MicroOperation};
+use model::sorted::SortedMap;
 
 use super::Simulation;
 use crate::workload::application::findings;
@@ -78,7 +79,7 @@ impl Simulation {
 /// A simulated client knows a record by its contents, and an external history by a number. This puts the number into
 /// the polls of simulated clients, if offset and contents agree.
 pub(super) fn apply_aliases(history: &mut History, aliases: &[Alias]) {
-    let (mut placed, mut in_doubt) = (BTreeMap::new(), BTreeMap::<_, VecDeque<i64>>::new());
+    let (mut placed, mut in_doubt) = (SortedMap::new(), SortedMap::<_, VecDeque<i64>>::new());
     for Alias { key, offset, record, value } in aliases {
         match offset {
             Some(offset) => _ = placed.insert((*offset, (key.clone(), value_of(record))), *value),

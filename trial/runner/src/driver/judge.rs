@@ -7,6 +7,7 @@ use evidence::internal::Note;
 use evidence::{Excuse, Excused, History, Recorder, Table};
 use invariants::internal::totals;
 use invariants::{Clue, Outcome, Verdict, Watch};
+use model::sorted::SortedSet;
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
 use scenarios::{Reach, Scenario, Spec};
@@ -226,7 +227,7 @@ fn violations_before(end: Time, history: &History, notes: &[Note], invariants: &
 /// Returns the earliest time of each deletion, in order.
 fn lost_topics(scenario: &Scenario) -> impl Iterator<Item = (Duration, &str)> {
     let deletions = scenario.changes.iter().filter(|change| change.loses_topic());
-    deletions.filter_map(|change| Some((change.at.from, change.topic()?))).collect::<BTreeSet<_>>().into_iter()
+    deletions.filter_map(|change| Some((change.at.from, change.topic()?))).collect::<SortedSet<_>>().into_iter()
 }
 
 /// Replaces the topic ids of the trace by topic names.

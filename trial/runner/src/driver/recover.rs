@@ -4,7 +4,7 @@
 //! heal ─▶ converge with some nodes left broken ─▶ converge with all nodes ─▶ read every record ─▶ inspect the disks
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use invariants::Clue;
 use model::QuotaKey;
 use model::Time;
 use model::remote::RemoteEvent;
+use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
 use scenarios::{Change, ChangeKind, FaultAction, FaultSpec, Scenario, SecurityAction, Spec, StoreFault};
 
@@ -102,7 +103,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
 
     finish_clients(simulation, &mut workload, Stage::Converged, None).await;
     if !simulation.scenario.applications.is_empty() {
-        let converged = wait_for_convergence(simulation, &workload, &BTreeSet::new()).await;
+        let converged = wait_for_convergence(simulation, &workload, &SortedSet::new()).await;
         simulation.progress.missed.extend(converged.err());
     }
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
@@ -232,7 +233,7 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
         unfinished = workload.changes.wait(&simulation.world, IN_FLIGHT_MAX).await;
     }
     simulation.miss_all(unfinished, &Clue::UnfinishedOrder);
-    let converged = wait_for_convergence(simulation, workload, &BTreeSet::new()).await;
+    let converged = wait_for_convergence(simulation, workload, &SortedSet::new()).await;
     simulation.progress.missed.extend(converged.err());
 }
 
@@ -244,7 +245,7 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
 async fn wait_for_convergence(
     simulation: &Simulation,
     workload: &Workload,
-    broken: &BTreeSet<usize>,
+    broken: &SortedSet<usize>,
 ) -> Result<(), String> {
     let Simulation { world, scenario, monitor, .. } = simulation;
     let nodes = &workload.nodes;
@@ -252,7 +253,7 @@ async fn wait_for_convergence(
         nodes.servers().filter(|member| !broken.contains(member) && !nodes.is_held(*member)).collect();
     let names: Vec<NodeName> = core.iter().map(|&member| NodeName(nodes.node(member).name().into())).collect();
     world.note(What::QuietBegan { core: names.clone() });
-    let probes: Arc<Mutex<BTreeMap<_, Probed>>> = Arc::default();
+    let probes: Arc<Mutex<SortedMap<_, Probed>>> = Arc::default();
     let (mut context, shared) = (workload.context.clone(), probes.clone());
     // They may write all the time, so the cluster is judged only after they have stopped.
     let are_applications_running =

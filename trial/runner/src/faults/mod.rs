@@ -28,6 +28,7 @@ pub(crate) use damage_limits::{may_replace_disk, spare_last_copies};
 pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
 use evidence::{Effect, Recorder, What};
 use model::Time;
+use model::sorted::SortedMap;
 pub(crate) use node::start_if_allowed;
 use scenarios::{Condition, Fault, FaultAction, FaultKind, FaultSpec, NodeFault, Selector, Sleep, When};
 use sim::{ProcessId, Stream, Streams};
@@ -57,11 +58,11 @@ pub struct Faults {
     end: Time,
     /// A sleeping consumer has woken up.
     pub(crate) has_consumer_slept: bool,
-    schedule: BTreeMap<(Time, u64), Action>,
+    schedule: SortedMap<(Time, u64), Action>,
     /// Faults that strike after the next write.
     waiting: Vec<AwaitingWrites>,
     /// Active faults by id: their index in `faults`, and how to undo them.
-    active: BTreeMap<u32, (usize, Undo)>,
+    active: SortedMap<u32, (usize, Undo)>,
     next_action: u64,
     next_id: u32,
     recorder: Recorder,
@@ -201,9 +202,9 @@ impl Faults {
             sleepers: Vec::new(),
             end: windows.whole().end,
             has_consumer_slept: false,
-            schedule: BTreeMap::new(),
+            schedule: SortedMap::new(),
             waiting: Vec::new(),
-            active: BTreeMap::new(),
+            active: SortedMap::new(),
             next_action: 0,
             next_id: 1,
             recorder,

@@ -1,8 +1,8 @@
 //! Faults of the network, done and undone.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use model::sorted::SortedSet;
 use scenarios::{Clients, Connections, Cut, Direction, LateRequests, NetworkFault, Place, Range, Requests, Selector};
 use sim::{Links, NodeIndex, Stream};
 
@@ -243,7 +243,7 @@ fn sever(connections: &Connections, mut context: FaultContext<'_>, how: fn(&sim:
 
 /// Who is on the far side of a cut.
 fn other_side(cut: &Cut, split: &[usize], from: Option<Vec<usize>>, nodes: &Nodes) -> Vec<usize> {
-    let inside: BTreeSet<usize> = split.iter().copied().collect();
+    let inside: SortedSet<usize> = split.iter().copied().collect();
     if let Some(from) = from {
         return from.into_iter().filter(|member| !inside.contains(member)).collect();
     }
@@ -281,7 +281,7 @@ fn change_links(
     let to = to.unwrap_or_else(|| (0..nodes.roles().len()).collect());
     let pairs =
         of.iter().flat_map(|&one| to.iter().map(move |&other| (one, other))).filter(|(one, other)| one != other);
-    let mut changed = BTreeSet::new();
+    let mut changed = SortedSet::new();
     for (one, other) in pairs {
         let (one, other) = (nodes.node(one).index(), nodes.node(other).index());
         if direction != Direction::In {

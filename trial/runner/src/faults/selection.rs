@@ -1,8 +1,7 @@
 //! Resolves a selector to nodes, at the moment when a fault begins.
 
-use std::collections::BTreeSet;
-
 use model::BrokerId;
+use model::sorted::SortedSet;
 use scenarios::{FaultAction, FaultKind, NetworkFault, NodeFault, Place, Selector};
 use sim::Stream;
 
@@ -44,9 +43,9 @@ pub(crate) fn select(
     let having = |wanted: &dyn Fn(Role) -> bool| -> Vec<usize> {
         roles.iter().enumerate().filter(|(_, role)| wanted(**role)).map(|(index, _)| index).collect()
     };
-    let nodes = |ids: BTreeSet<BrokerId>| having(&|role| ids.iter().any(|&id| role.is_node(id)));
+    let nodes = |ids: SortedSet<BrokerId>| having(&|role| ids.iter().any(|&id| role.is_node(id)));
     let followers = |partition| {
-        view.partition(partition).map_or_else(BTreeSet::new, |state| {
+        view.partition(partition).map_or_else(SortedSet::new, |state| {
             state.replicas.iter().copied().filter(|replica| Some(*replica) != state.leader).collect()
         })
     };
@@ -89,7 +88,7 @@ pub(crate) fn select(
         Selector::FollowerOf(partition) => some(nodes(followers(partition)), 1, stream),
         Selector::FollowersOf(partition) => nodes(followers(partition)),
         Selector::ReplicasOf(partition) => nodes(
-            view.partition(partition).map_or_else(BTreeSet::new, |state| state.replicas.iter().copied().collect()),
+            view.partition(partition).map_or_else(SortedSet::new, |state| state.replicas.iter().copied().collect()),
         ),
         Selector::FollowerInSyncOf(partition) => some(nodes(in_sync(partition)), 1, stream),
         Selector::FollowersInSyncOf(partition) => nodes(in_sync(partition)),
@@ -120,7 +119,7 @@ pub(crate) fn select(
         Selector::RandomClient => some(having(&Role::is_client), 1, stream),
         Selector::AllClients => having(&Role::is_client),
         Selector::Several(parts) => {
-            let mut all = BTreeSet::new();
+            let mut all = SortedSet::new();
             for part in parts {
                 all.extend(select(part, (roles, racks), is_up, view, stream));
             }
@@ -135,6 +134,8 @@ fn below(end: usize, stream: &mut Stream) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use sim::Streams;
 
     use super::*;

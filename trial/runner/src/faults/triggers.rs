@@ -3,11 +3,11 @@
 //! A condition is noticed inside the task that meets it. The fault begins when the driver is next scheduled, so that
 //! task runs on at least to its next `await`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use evidence::Entry;
 use model::coverage;
+use model::sorted::SortedMap;
 use scenarios::{Condition, Goal, Reach, Spec};
 use sim::{Confined, ProcessId};
 use tokio::sync::Notify;
@@ -28,7 +28,7 @@ struct Shared {
 #[derive(Default)]
 struct State {
     view: ClusterView,
-    armed: BTreeMap<usize, Condition>,
+    armed: SortedMap<usize, Condition>,
     /// The faults whose condition was met, and by which process.
     met: Vec<(usize, Option<ProcessId>)>,
 }

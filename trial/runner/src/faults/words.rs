@@ -1,8 +1,7 @@
 //! Parses a fault of scenario files from one line, for `trial fault` and for forks.
 
-use std::collections::BTreeMap;
-
 use miette::Diagnostic;
+use model::sorted::SortedMap;
 use scenarios::{Fault, Scenario, Span, Topic};
 use serde_json::json;
 
@@ -84,7 +83,7 @@ fn with_transaction_coordinators(words: &str, scenario: &Scenario, view: &Cluste
 
 /// The topics that are there now, as a scenario declares them.
 fn topics(view: &ClusterView) -> Vec<Topic> {
-    let mut topics: BTreeMap<String, Topic> = BTreeMap::new();
+    let mut topics: SortedMap<String, Topic> = SortedMap::new();
     for (name, state) in view.partitions() {
         let partitions = name.index + 1;
         let replicas = u32::try_from(state.replicas.len()).unwrap_or(1);

@@ -1,8 +1,7 @@
 //! Reads the files of logs that are in use, without disturbing the run.
 
-use std::collections::BTreeMap;
-
 use evidence::audit::Segments;
+use model::sorted::SortedMap;
 use model::{BATCH_HEADER_LENGTH, BatchHeader, Offset, PartitionId, Timestamp, TopicId};
 use sim::{DiskState, FileView};
 use storage::inspect::{self, Content, LogFile};
@@ -50,8 +49,8 @@ pub(super) fn segment_base(name: &str) -> Option<Offset> {
 
 /// The directory of each log whose directory name ends with `suffix`. A partition that has two is left out, because
 /// only its broker knows which one it uses.
-pub(super) fn directories(disk: &DiskState, roots: &[String], suffix: &str) -> BTreeMap<PartitionId, String> {
-    let mut found: BTreeMap<PartitionId, Option<String>> = BTreeMap::new();
+pub(super) fn directories(disk: &DiskState, roots: &[String], suffix: &str) -> SortedMap<PartitionId, String> {
+    let mut found: SortedMap<PartitionId, Option<String>> = SortedMap::new();
     for root in roots {
         for name in disk.names_in(root).iter().filter(|name| name.ends_with(suffix)) {
             let directory = format!("{root}/{name}");

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::audit::{Audit, LogSample, Segments};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId};
 use server::Config;
 use server::keys::TopicSetting;
@@ -16,7 +17,7 @@ use super::log_files::{self, LOG_START, SegmentFile, segment_base};
 const SAMPLES_MAX: u32 = 40;
 const INTERVAL_MIN: Duration = Duration::from_secs(5);
 
-type SegmentFiles = BTreeMap<Offset, SegmentFile>;
+type SegmentFiles = SortedMap<Offset, SegmentFile>;
 
 /// Samples every broker until the run ends. `length` is that of the workload.
 pub(crate) fn start(nodes: &Nodes, length: Duration) {
@@ -27,7 +28,7 @@ pub(crate) fn start(nodes: &Nodes, length: Duration) {
 
 async fn sample_broker(nodes: Nodes, member: usize, interval: Duration) {
     let (node, mut process) = (nodes.node(member), None);
-    let mut known: BTreeMap<PartitionId, SegmentFiles> = BTreeMap::new();
+    let mut known: SortedMap<PartitionId, SegmentFiles> = SortedMap::new();
     for pause in std::iter::once(Duration::ZERO).chain(std::iter::repeat(interval)) {
         nodes.world.sleep(pause).await;
         if !nodes.is_up(member) && !pause.is_zero() {

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use evidence::{Action, Recorder};
 use host::Disk as _;
+use model::sorted::SortedMap;
 use model::{BrokerId, Time};
 use parking_lot::Mutex;
 use scenarios::{ConfigValue, LogDir, PartitionName, Range, Spec};
@@ -49,7 +50,7 @@ pub struct Nodes {
     /// By member.
     racks: Vec<Option<String>>,
     /// Of the links between racks, while no fault raises it.
-    latencies: Arc<BTreeMap<(NodeIndex, NodeIndex), Range>>,
+    latencies: Arc<SortedMap<(NodeIndex, NodeIndex), Range>>,
     /// What a power loss leaves of the writes that a server has not synced.
     pub(crate) survivors: sim::Survivors,
     scalings: Vec<Scaling>,
@@ -57,9 +58,9 @@ pub struct Nodes {
     overlays: Vec<(u32, Overlay)>,
     next_overlay: u32,
     /// When the disk of a log was last replaced.
-    reset_logs: Arc<Mutex<BTreeMap<(usize, PartitionName), Time>>>,
+    reset_logs: Arc<Mutex<SortedMap<(usize, PartitionName), Time>>>,
     /// When `damaged_file` last changed a segment of each log.
-    damaged_segments: Arc<Mutex<BTreeMap<(usize, PartitionName), Time>>>,
+    damaged_segments: Arc<Mutex<SortedMap<(usize, PartitionName), Time>>>,
     /// The one voter that may lose its quorum state, and when a fault was last allowed to take it.
     voter_without_state: Option<(usize, Time)>,
     /// When an administrator first asks to remove a voter.

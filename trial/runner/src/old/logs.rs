@@ -1,6 +1,6 @@
 //! The partition directories of an old cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use bytes::{BufMut, Bytes};
 use client::{Compression, Record, TopicInfo};
 use evidence::What;
 use host::Disk;
+use model::sorted::{SortedMap, SortedSet};
 use model::{LeaderEpoch, Offset, Timestamp, patch_batch};
 use protocol::records::{ProducerFields, encode_batch};
 use scenarios::Scenario;
@@ -147,7 +148,7 @@ fn transaction_logs(scenario: &Scenario, config: &Config, now: Timestamp) -> Vec
         let epoch = i16::MAX - 1 - i16::try_from(left).unwrap_or(i16::MAX - 1);
         ids.extend(pipeline_ids(scenario).into_iter().map(|id| (id, epoch, now)));
     }
-    let mut partitions: BTreeMap<i32, Vec<Bytes>> = BTreeMap::new();
+    let mut partitions: SortedMap<i32, Vec<Bytes>> = SortedMap::new();
     for (producer, (id, epoch, last_use)) in (TRANSACTIONAL_IDS..).zip(ids) {
         let batch =
             encode_batch(&[state(&id, producer, epoch, last_use)], Compression::None, ProducerFields::default());
@@ -160,8 +161,8 @@ fn transaction_logs(scenario: &Scenario, config: &Config, now: Timestamp) -> Vec
     partitions.into_iter().map(log).collect()
 }
 
-fn pipeline_ids(scenario: &Scenario) -> BTreeSet<String> {
-    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
+fn pipeline_ids(scenario: &Scenario) -> SortedSet<String> {
+    let mut counts: SortedMap<&str, u32> = SortedMap::new();
     for plan in scenario.pipelines.iter().filter(|plan| plan.transactions) {
         *counts.entry(&plan.name).or_default() += if plan.shares_id { 1 } else { plan.count };
     }

@@ -1,9 +1,9 @@
 //! What a scenario cannot do on a real cluster, and what such a run cannot check.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use miette::miette;
+use model::sorted::SortedSet;
 use scenarios::{
     Change, ChangeKind, Condition, Expect, FaultAction, FaultKind, FaultSpec, Goal, Moment, NodeFault, Old,
     OperatorFault, Reach, Reconfigure, Roll, Scenario, Span, Spec,
@@ -42,7 +42,7 @@ pub fn check(scenario: &Spec, source: &str) -> miette::Result<()> {
         (is_compacted, "compaction"),
         (LENGTH_MAX < scenario.length(), "more than an hour"),
     ];
-    let mut impossible: BTreeSet<String> =
+    let mut impossible: SortedSet<String> =
         parts.into_iter().filter(|(is_used, _)| *is_used).map(|(_, name)| name.into()).collect();
     impossible.extend(scenario.all_faults().iter().filter_map(impossible_fault));
     impossible

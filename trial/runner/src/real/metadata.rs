@@ -12,6 +12,7 @@ use client::{Channel, PartitionInfo};
 use evidence::{Annotation, NodeName};
 use futures_util::future::{OptionFuture, join};
 use host::Host;
+use model::sorted::SortedMap;
 use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, TopicId};
 use parking_lot::Mutex;
 use protocol::NO_ERROR;
@@ -30,7 +31,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first version with topic ids.
 const METADATA_VERSION: i16 = 10;
 
-type Partitions = BTreeMap<PartitionId, PartitionInfo>;
+type Partitions = SortedMap<PartitionId, PartitionInfo>;
 
 #[derive(Clone, Default)]
 pub(super) struct Metadata(Arc<Mutex<State>>);
@@ -38,10 +39,10 @@ pub(super) struct Metadata(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     /// The last response of each node's current process. That of a controller has no partitions.
-    responses: BTreeMap<String, Partitions>,
+    responses: SortedMap<String, Partitions>,
     topics: BTreeMap<TopicId, String>,
     /// What the trace has. Metadata has no partition epoch, so the changes are counted instead.
-    partitions: BTreeMap<PartitionId, (PartitionEpoch, PartitionInfo)>,
+    partitions: SortedMap<PartitionId, (PartitionEpoch, PartitionInfo)>,
     quorum_epoch: Option<LeaderEpoch>,
 }
 

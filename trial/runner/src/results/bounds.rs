@@ -3,10 +3,10 @@
 //! A partition is without a living leader from when the node that leads it dies, goes dark, stands still or stops, or
 //! the metadata name no leader, until another is elected or the same one is back. Who is only cut off is alive.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, PartitionId, Time};
 use scenarios::{Expect, Span};
 
@@ -16,12 +16,12 @@ use crate::view::number_of;
 /// What is counted and timed while the workload goes on.
 #[derive(Debug, Default)]
 struct Measured {
-    down: BTreeSet<BrokerId>,
+    down: SortedSet<BrokerId>,
     /// Their process has ended, and the next one has not been made a leader yet.
-    ended: BTreeSet<BrokerId>,
-    leaders: BTreeMap<PartitionId, (LeaderEpoch, Option<BrokerId>)>,
+    ended: SortedSet<BrokerId>,
+    leaders: SortedMap<PartitionId, (LeaderEpoch, Option<BrokerId>)>,
     /// Partitions without a living leader, and since when.
-    without: BTreeMap<PartitionId, Time>,
+    without: SortedMap<PartitionId, Time>,
     elections: u32,
     failover: Duration,
 }

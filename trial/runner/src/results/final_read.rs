@@ -2,11 +2,10 @@
 //!
 //! A history alone excuses a record that a consumer had read before it was lost, and one below the log start offset.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Action, Annotation, Entry, History, Key, MicroOperation, NodeName, Operation, Process, Table};
 use invariants::Outcome;
 use invariants::internal::Figures;
+use model::sorted::{SortedMap, SortedSet};
 use reports::Run;
 use scenarios::{Change, Scenario};
 
@@ -47,8 +46,8 @@ fn lacks_acknowledgements(scenario: &Scenario, history: &History) -> bool {
         && Records::of(history, &[], &[], None).acknowledged.is_empty()
 }
 
-fn missing(scenario: &Scenario, history: &History, reader: u64) -> BTreeMap<Key, u64> {
-    let (mut offsets, mut values) = (BTreeSet::new(), BTreeSet::new());
+fn missing(scenario: &Scenario, history: &History, reader: u64) -> SortedMap<Key, u64> {
+    let (mut offsets, mut values) = (SortedSet::new(), SortedSet::new());
     let reads = successful(history).filter(|operation| operation.process == Process::Number(reader));
     for step in reads.flat_map(|operation| operation.action.micro_operations()) {
         let MicroOperation::Polled(polled) = step else { continue };
@@ -58,8 +57,8 @@ fn missing(scenario: &Scenario, history: &History, reader: u64) -> BTreeMap<Key,
             values.insert((key, value));
         }
     }
-    let ends: BTreeMap<&Key, i64> = lookups(history).map(|(key, (_, end))| (key, *end)).collect();
-    let mut missing = BTreeMap::new();
+    let ends: SortedMap<&Key, i64> = lookups(history).map(|(key, (_, end))| (key, *end)).collect();
+    let mut missing = SortedMap::new();
     for step in successful(history).flat_map(|operation| operation.action.micro_operations()) {
         let MicroOperation::Send { key, value, offset: Some(offset) } = step else { continue };
         let Some(end) = ends.get(key).filter(|_| !values.contains(&(key, value))) else { continue };

@@ -10,10 +10,9 @@ pub(crate) mod reason;
 pub(crate) mod records;
 mod timeline;
 
-use std::collections::BTreeSet;
-
 use evidence::History;
 use invariants::Violation;
+use model::sorted::SortedSet;
 use reports::Run;
 use scenarios::Spec;
 use sim::{Recording, Tally};
@@ -41,7 +40,7 @@ pub struct Finished {
     /// The results of forking the run.
     pub branch: BranchResults,
     /// The history processes of each consumer or consumer group.
-    pub(crate) consumers: Vec<BTreeSet<u64>>,
+    pub(crate) consumers: Vec<SortedSet<u64>>,
     /// The process that read everything in the end, if one did.
     pub(crate) last_reader: Option<u64>,
 }

@@ -1,9 +1,8 @@
 //! Reach points: what a run must have seen at least once to prove anything.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::history::{Detail, Kind, Row};
 use evidence::{Entry, Harm, NodeName, OperatorStep, Outcome, Process, Table, What};
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, LogStartReason, PartitionId};
 use scenarios::Reach;
 
@@ -12,12 +11,12 @@ use crate::view::Transition;
 /// The points reached so far, counted from when the workload began.
 #[derive(Debug, Default)]
 pub(crate) struct Reached {
-    counts: BTreeMap<Reach, u64>,
+    counts: SortedMap<Reach, u64>,
     counting: bool,
     /// Clients that died and are not back yet.
-    dead: BTreeSet<NodeName>,
+    dead: SortedSet<NodeName>,
     /// The logs that each node has opened since its start.
-    opened: BTreeSet<(NodeName, PartitionId)>,
+    opened: SortedSet<(NodeName, PartitionId)>,
 }
 
 impl Reached {
@@ -102,7 +101,7 @@ impl Reached {
 
     /// Adds what only the whole history shows. `last` is the process that read everything in the end, if it did, and
     /// `readers` the processes of each consumer that was to read everything too.
-    pub(crate) fn judge_history(&mut self, history: &Table, last: Option<u64>, readers: &[BTreeSet<u64>]) {
+    pub(crate) fn judge_history(&mut self, history: &Table, last: Option<u64>, readers: &[SortedSet<u64>]) {
         for row in history.rows() {
             let is_failure = row.told.is_some() && matches!(row.outcome, Outcome::Fail | Outcome::Info);
             if row.kind == Kind::Send && is_failure {
@@ -120,7 +119,7 @@ impl Reached {
         for _ in missing.iter().filter(|missing| !is_deleted(missing)) {
             self.note(Reach::AckedRecordLost);
         }
-        let has_all = |processes: &BTreeSet<u64>| {
+        let has_all = |processes: &SortedSet<u64>| {
             let (read, keys) = (read_by(history, processes), assigned_to(history, processes));
             let mut wanted = safe.iter().filter(|&&(record, _)| keys.contains(&history.records.key(record)));
             wanted.all(|&(record, _)| read[record as usize])
@@ -136,7 +135,7 @@ impl Reached {
     }
 
     /// Each point, and how often it was reached.
-    pub(crate) fn into_counts(self) -> BTreeMap<Reach, u64> {
+    pub(crate) fn into_counts(self) -> SortedMap<Reach, u64> {
         self.counts
     }
 }
@@ -145,10 +144,10 @@ fn is_client(node: &NodeName) -> bool {
     ["producer ", "consumer ", "pipeline ", "worker "].iter().any(|noun| node.0.starts_with(noun))
 }
 
-fn rows_of<'a>(history: &'a Table, processes: &BTreeSet<u64>) -> impl Iterator<Item = &'a Row> {
+fn rows_of<'a>(history: &'a Table, processes: &SortedSet<u64>) -> impl Iterator<Item = &'a Row> {
     let is_of = |process: &Process| matches!(process, Process::Number(number) if processes.contains(number));
     let numbers = (0..history.process_count() as u32).filter(|&number| is_of(history.process(number)));
-    let numbers: BTreeSet<u32> = numbers.collect();
+    let numbers: SortedSet<u32> = numbers.collect();
     history.rows().iter().filter(move |row| numbers.contains(&row.process))
 }
 
@@ -161,7 +160,7 @@ fn acked(history: &Table) -> impl Iterator<Item = (u32, i64)> {
 }
 
 /// By record: did one of these read it?
-fn read_by(history: &Table, processes: &BTreeSet<u64>) -> Vec<bool> {
+fn read_by(history: &Table, processes: &SortedSet<u64>) -> Vec<bool> {
     let mut read = vec![false; history.records.len()];
     for row in rows_of(history, processes) {
         for (_, reads) in history.lists(row) {
@@ -171,7 +170,7 @@ fn read_by(history: &Table, processes: &BTreeSet<u64>) -> Vec<bool> {
     read
 }
 
-fn assigned_to(history: &Table, processes: &BTreeSet<u64>) -> BTreeSet<u32> {
+fn assigned_to(history: &Table, processes: &SortedSet<u64>) -> SortedSet<u32> {
     let assigned = rows_of(history, processes).filter(|row| matches!(row.kind, Kind::Assign | Kind::Assigned));
     let keys = assigned.filter_map(|row| match history.detail(row) {
         Some(Detail::Keys(keys) | Detail::Membership { keys, .. }) => Some(keys),

@@ -3,10 +3,9 @@
 //! Numbers, nodes and topics differ between runs; the rest of a message is its *shape*. Campaigns group runs by
 //! reason, and shrinking keeps only candidates with the same one.
 
-use std::collections::BTreeSet;
-
 use evidence::{Entry, What};
 use invariants::Outcome;
+use model::sorted::SortedSet;
 use scenarios::Scenario;
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +55,7 @@ impl Finished {
         let expected = |promise: &str| run.scenario.expect.tolerated().any(|tolerated| tolerated == promise);
         let shape = |text: &str| shape(text, run.scenario.topics.iter().map(|topic| topic.name.as_str()));
         let mut reasons = Vec::new();
-        let mut reported = BTreeSet::new();
+        let mut reported = SortedSet::new();
         let first = self.violation.as_ref().map(|violation| violation.promise);
         let mut broken: Vec<_> = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken).collect();
         broken.sort_by_key(|verdict| (Some(verdict.promise) != first, verdict.at.unwrap_or(u64::MAX)));

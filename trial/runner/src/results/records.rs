@@ -8,6 +8,7 @@ use std::time::Duration;
 use evidence::internal::Note;
 use evidence::{Action, History, Key, MicroOperation, Outcome, Process, Value};
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::Finished;
 use crate::workload::producer::VALUES_MAX;
@@ -46,7 +47,7 @@ impl Records {
     pub(crate) fn of(
         history: &History,
         notes: &[Note],
-        consumers: &[BTreeSet<u64>],
+        consumers: &[SortedSet<u64>],
         last_reader: Option<u64>,
     ) -> Records {
         let mut records = Records::default();
@@ -78,10 +79,10 @@ impl Records {
             }
         }
         let twice = last.results.iter().filter(|(_, results)| 1 < results.len());
-        let twice: BTreeSet<&(Key, i64)> = twice.map(|((_, of), _)| of).collect();
-        let is_source = |(_, places): &(&i64, &BTreeSet<(Key, i64)>)| places.iter().any(|place| twice.contains(place));
+        let twice: SortedSet<&(Key, i64)> = twice.map(|((_, of), _)| of).collect();
+        let is_source = |(_, places): &(&i64, &SortedSet<(Key, i64)>)| places.iter().any(|place| twice.contains(place));
         records.results_twice = last.places.iter().filter(is_source).map(|(number, _)| *number).collect();
-        let mut shared = BTreeSet::new();
+        let mut shared = SortedSet::new();
         for note in notes {
             if let Note::Delivered { key, offsets, .. } = note {
                 shared.extend(offsets.iter().map(|offset| (Key::from(key.as_str()), *offset)));
@@ -126,11 +127,11 @@ fn result_of(value: &Value) -> Option<(String, (Key, i64))> {
 #[derive(Default)]
 struct Reader {
     /// Where it found each record.
-    places: BTreeMap<i64, BTreeSet<(Key, i64)>>,
+    places: SortedMap<i64, SortedSet<(Key, i64)>>,
     /// By process and producer: the highest number so far.
-    highest: BTreeMap<(u64, i64), i64>,
+    highest: SortedMap<(u64, i64), i64>,
     /// By pipeline and what they are of: the results that it found.
-    results: BTreeMap<(String, (Key, i64)), BTreeSet<Value>>,
+    results: SortedMap<(String, (Key, i64)), SortedSet<Value>>,
 }
 
 impl Reader {

@@ -1,10 +1,10 @@
 //! When the faults of a run occurred, read from its trace.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::What;
 use model::Time;
+use model::sorted::SortedMap;
 use scenarios::Happened;
 
 use super::{Finished, WORKLOAD_BEGINS};
@@ -17,7 +17,7 @@ impl Finished {
         let prefixes: Vec<String> = faults.iter().map(|fault| format!("{}: ", fault.kind)).collect();
         let zero = self.zero();
         let mut happened: Vec<Happened> = Vec::new();
-        let mut active_faults: BTreeMap<u32, usize> = BTreeMap::new();
+        let mut active_faults: SortedMap<u32, usize> = SortedMap::new();
         for entry in &self.run.entries {
             match &entry.what {
                 What::FaultBegan { id, text } => {

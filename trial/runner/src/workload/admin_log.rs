@@ -52,6 +52,6 @@ pub(crate) fn create_topic(topic: &Topic, scenario: &Scenario) -> Order {
         topic: topic.name.clone(),
         partitions: i32::try_from(topic.partitions).unwrap_or(i32::MAX),
         replicas: topic.replicas as usize,
-        settings,
+        settings: settings.into(),
     }
 }

@@ -1,6 +1,5 @@
 //! The administrative changes of a scenario. Each has its own admin client, which retries until the change is made.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +7,7 @@ use client::{Admin, ClientConfig, ClientError, Election, LevelUpdate, NewTopic, 
 use conform::{ProgramClient, Versions};
 use evidence::{OperatorStep, Order, What};
 use host::Host;
+use model::sorted::SortedMap;
 use model::{BrokerId, Endpoint, MetadataVersion, Time};
 use parking_lot::Mutex;
 use scenarios::{Change, ChangeKind, Reassign, Scenario, Throughput, Topic};
@@ -30,7 +30,7 @@ pub(crate) struct Changes {
     /// A sentence for each malformed response, and for each change that was made although it had to be refused.
     wrong_responses: Arc<Mutex<Vec<String>>>,
     /// How many partitions topics were given.
-    pub(crate) grown: Arc<Mutex<BTreeMap<String, i32>>>,
+    pub(crate) grown: Arc<Mutex<SortedMap<String, i32>>>,
     pub(crate) voter_removals: Vec<Time>,
 }
 
@@ -44,7 +44,7 @@ impl Changes {
         admin_log: &AdminLog,
     ) -> Changes {
         let mut changes = Changes::default();
-        let listeners: BTreeMap<BrokerId, Endpoint> =
+        let listeners: SortedMap<BrokerId, Endpoint> =
             cluster::plans(&scenario.cluster).into_iter().map(|plan| (plan.id, plan.config.listener)).collect();
         let replicas = scenario.topics.iter().map(|topic| topic.replicas).max().unwrap_or(1);
         let replicas = i16::try_from(replicas).unwrap_or(i16::MAX);
@@ -167,7 +167,7 @@ struct Administrator<'a> {
     config: &'a ClientConfig,
     admin: &'a Admin<SimHost>,
     admin_log: &'a AdminLog,
-    listeners: &'a BTreeMap<BrokerId, Endpoint>,
+    listeners: &'a SortedMap<BrokerId, Endpoint>,
     session_timeout: Duration,
     /// The replication factor for topics that the scenario does not declare.
     replicas: i16,

@@ -1,6 +1,5 @@
 //! Starts and finishes the workloads of a scenario, of whatever kind. Each instance runs on a node of its own.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +7,7 @@ use evidence::internal::Note;
 use futures_util::future::LocalBoxFuture;
 use invariants::Clue;
 use model::Time;
+use model::sorted::SortedSet;
 use parking_lot::Mutex;
 use scenarios::{ReadFrom, Sleep, Spec};
 use sim::{SimHost, Stream};
@@ -63,7 +63,7 @@ pub(super) fn start<K: Kind>(starter: &mut Starter<'_>) -> Running {
 }
 
 /// Every process of the history that a consumer was, or a group of them.
-pub(crate) type Processes = Arc<Mutex<BTreeSet<u64>>>;
+pub(crate) type Processes = Arc<Mutex<SortedSet<u64>>>;
 
 /// The history processes of the consumers.
 #[derive(Default)]

@@ -1,6 +1,6 @@
 //! A consumer: reads every partition of its topics, and after the run goes on until it has read all.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use client::{ClientConfig, ConsumeError, ConsumerConfig, Position, TopicPartitio
 use evidence::internal::Note;
 use evidence::{Action, Annotation, MicroOperation};
 use invariants::Clue;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Offset, Time};
 use parking_lot::Mutex;
 use scenarios::ReadFrom;
@@ -41,7 +42,7 @@ impl Kind for Consumers {
     fn start(starter: &mut Starter<'_>) -> Consumers {
         let (mut members, ends) = (Vec::new(), watch::Sender::new(None));
         // The members of a group count as one reader.
-        let mut of_groups: BTreeMap<String, Processes> = BTreeMap::new();
+        let mut of_groups: SortedMap<String, Processes> = SortedMap::new();
         let groups = Arc::new(starter.scenario.groups.clone());
         for instance in starter.instances("consumer") {
             let (plan, from, to) = (&starter.scenario.consumers[instance.table], instance.from, instance.to);
@@ -109,7 +110,7 @@ pub(crate) struct ConsumerTask {
     pub(crate) ends: watch::Receiver<EndOffsets>,
     pub(crate) status: ClientStatus,
     /// Every process of the history that this consumer was.
-    pub(crate) processes: Arc<Mutex<BTreeSet<u64>>>,
+    pub(crate) processes: Arc<Mutex<SortedSet<u64>>>,
 }
 
 impl ConsumerTask {

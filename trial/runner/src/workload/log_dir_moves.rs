@@ -1,10 +1,9 @@
 //! The administrators that move replicas between log directories.
 
-use std::collections::BTreeMap;
-
 use client::{Admin, ClientError, TopicPartition};
 use evidence::{Annotation, What};
 use host::Host;
+use model::sorted::SortedMap;
 use model::{Endpoint, Time};
 use protocol::ErrorCode;
 use scenarios::{LogDirMove, Spec};
@@ -32,7 +31,7 @@ pub(crate) fn start(world: &World, scenario: &Spec, zero: Time, bootstrap: &[End
         let mut stream = world.stream(&format!("log_dir_moves/{place}"));
         (zero + super::phases::draw(planned.at, &mut stream), place)
     };
-    let moves: BTreeMap<_, _> = scenario.log_dir_moves.iter().enumerate().map(|one| (time(one), one.1)).collect();
+    let moves: SortedMap<_, _> = scenario.log_dir_moves.iter().enumerate().map(|one| (time(one), one.1)).collect();
     for (&(at, place), &planned) in &moves {
         let next = moves.range((at, place + 1)..).find(|(_, other)| other.topic == planned.topic);
         let superseded_at = next.map(|((at, _), _)| *at);
@@ -90,7 +89,7 @@ impl Mover {
     async fn request(&self, admin: &Admin<SimHost>, is_over: bool) -> Result<Option<String>, ClientError> {
         let (name, path) = (&self.planned.topic, cluster::log_directory(self.planned.to));
         let (topic, live) = (admin.topic(name).await?, admin.describe_cluster().await?.brokers);
-        let mut replicas = BTreeMap::<_, Vec<TopicPartition>>::new();
+        let mut replicas = SortedMap::<_, Vec<TopicPartition>>::new();
         for (index, partition) in (0..).zip(&topic.partitions).filter(|(_, one)| !is_over || one.leader.is_some()) {
             for broker in if is_over { &partition.in_sync } else { &partition.replicas } {
                 replicas.entry(*broker).or_default().push(TopicPartition::new(name, index));

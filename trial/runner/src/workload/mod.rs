@@ -34,6 +34,7 @@ use client::{ClientConfig, Polled, Record, TopicInfo, TopicPartition};
 use evidence::internal::Note;
 use evidence::{Action, Key, MicroOperation, Process, Recorder, Value, What};
 use host::Host;
+use model::sorted::SortedMap;
 use model::{Endpoint, Time};
 use parking_lot::Mutex;
 
@@ -82,7 +83,7 @@ pub struct WorkloadContext {
     pub(crate) recorder: Recorder,
     pub(crate) topics: Arc<BTreeMap<String, TopicInfo>>,
     /// The partition counts of topics that have been given more partitions.
-    pub(crate) grown: Arc<Mutex<BTreeMap<String, i32>>>,
+    pub(crate) grown: Arc<Mutex<SortedMap<String, i32>>>,
     /// The number of probe records so far. Their values are below those of the scenario's producers.
     pub(crate) probes: Arc<AtomicI64>,
     /// Topics that take only records with keys, sooner or later.

@@ -19,6 +19,7 @@ use evidence::internal::Note;
 use evidence::{Action, Key, MicroOperation, Value};
 use futures_util::future::join_all;
 use invariants::Clue;
+use model::sorted::SortedMap;
 use model::{Offset, Time};
 use tokio::sync::watch;
 
@@ -46,7 +47,7 @@ pub(crate) fn transactional_id(pipeline: &str, copy: u32) -> String {
 }
 
 /// By name. Tables with the same name share the work.
-pub(super) struct Pipelines(BTreeMap<String, Shared>);
+pub(super) struct Pipelines(SortedMap<String, Shared>);
 
 #[derive(Default)]
 struct Shared {
@@ -62,7 +63,7 @@ impl Kind for Pipelines {
     const FINISHES: Stage = Stage::Converged;
 
     fn start(starter: &mut Starter<'_>) -> Pipelines {
-        let mut by_name: BTreeMap<String, Shared> = BTreeMap::new();
+        let mut by_name: SortedMap<String, Shared> = SortedMap::new();
         for instance in starter.instances("pipeline") {
             let plan = &starter.scenario.pipelines[instance.table];
             starter.declare_reader(

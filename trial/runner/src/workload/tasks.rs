@@ -1,6 +1,6 @@
 //! The run's own client tasks: creating the topics, probing partitions after the faults, and reading every record.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use client::{
 use evidence::{Action, MicroOperation, Recorder, What};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::Host;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Endpoint, Offset};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
@@ -159,7 +160,7 @@ pub(crate) enum Probed {
 pub(crate) async fn probe(
     host: SimHost,
     context: WorkloadContext,
-    progress: Arc<Mutex<BTreeMap<TopicPartition, Probed>>>,
+    progress: Arc<Mutex<SortedMap<TopicPartition, Probed>>>,
 ) {
     let names: Vec<String> = context.topics.keys().cloned().collect();
     let mut config = ProducerConfig::new(context.client(&host));
@@ -173,7 +174,7 @@ pub(crate) async fn probe(
         read_one(&host, &context, &partition, offset).await;
         progress.lock().insert(partition, Probed::Read);
     };
-    let mut known = BTreeSet::new();
+    let mut known = SortedSet::new();
     let mut probes = FuturesUnordered::new();
     loop {
         let new = context.all_of(&names).into_iter().filter(|partition| known.insert(partition.clone()));

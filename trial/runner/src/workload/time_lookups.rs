@@ -1,10 +1,9 @@
 //! Lookups by time (ListOffsets with a timestamp), aimed at records that a consumer has read.
 
-use std::collections::BTreeMap;
-
 use client::{ClientError, Consumer, Polled, TopicPartition};
 use evidence::Annotation;
 use evidence::audit::{Audit, TimeLookup};
+use model::sorted::SortedMap;
 use model::{Offset, Timestamp};
 
 use super::ClientHost;
@@ -14,7 +13,7 @@ const FINAL_LOOKUPS: usize = 12;
 
 /// The offsets and timestamps that one consumer has read, in order.
 #[derive(Default)]
-pub(super) struct TimeLookups(BTreeMap<TopicPartition, Vec<(Offset, Timestamp)>>);
+pub(super) struct TimeLookups(SortedMap<TopicPartition, Vec<(Offset, Timestamp)>>);
 
 impl TimeLookups {
     pub(super) fn note(&mut self, batches: &[Polled]) {

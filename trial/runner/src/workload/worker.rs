@@ -1,12 +1,12 @@
 //! A member of a share group. The invariants judge it by the trace events of partition leaders, not by the history.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{AcknowledgeType, Admin, Delivery, Polled, ShareConfig, ShareConsumer};
 use evidence::internal::Note;
+use model::sorted::SortedMap;
 use model::{Event, Offset, PartitionId, Time};
 use scenarios::{Chance, Isolation, ReadFrom, Worker};
 use sim::{Stream, Streams};
@@ -27,7 +27,7 @@ impl Kind for Workers {
     const FINISHES: Stage = Stage::Converged;
 
     fn start(starter: &mut Starter<'_>) -> Workers {
-        let (mut members, mut is_configured) = (Vec::new(), BTreeMap::new());
+        let (mut members, mut is_configured) = (Vec::new(), SortedMap::new());
         for mut instance in starter.instances("worker") {
             let plan = &starter.scenario.workers[instance.table];
             starter.declare_reader(
@@ -219,7 +219,7 @@ async fn measure_lag(host: impl ClientHost, context: WorkloadContext, plan: Work
     let partitions = context.all_of(std::slice::from_ref(&plan.topic));
     let lags = loop {
         let offsets = admin.share_group_offsets(&plan.group).await.unwrap_or_default();
-        let lags: BTreeMap<i32, _> =
+        let lags: SortedMap<i32, _> =
             partitions.iter().map(|one| (one.partition, offsets.get(one).and_then(|offset| offset.lag))).collect();
         if deadline <= host.now() || lags.values().all(|lag| *lag == Some(0)) {
             break lags;

@@ -1,7 +1,6 @@
 //! Runs programs on several threads. The first difference of each kind is confirmed, shrunk and saved; later ones are
 //! counted. One that does not repeat is shown and saved too, but does not fail the run: timing may have caused it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -10,6 +9,7 @@ use conform::{
     confirm_once, explain, generate_with, investigate, record,
 };
 use miette::IntoDiagnostic;
+use model::sorted::{SortedMap, SortedSet};
 use parking_lot::{Mutex, RwLock};
 use trial::{SimulatedBroker, quoted};
 
@@ -48,17 +48,17 @@ struct State {
     requests: usize,
     judged: usize,
     /// In how many programs each intended difference occurred, by its index.
-    intended: BTreeMap<usize, u64>,
+    intended: SortedMap<usize, u64>,
     /// The programs in which each kind of difference occurred, by its signature. Includes those being investigated.
-    kinds: BTreeMap<String, Vec<String>>,
+    kinds: SortedMap<String, Vec<String>>,
     /// The signatures of those that were confirmed.
     confirmed: Vec<String>,
     /// The programs in which each kind of difference occurred and did not repeat.
-    sometimes: BTreeMap<String, Vec<String>>,
+    sometimes: SortedMap<String, Vec<String>>,
     /// Differences that the reference's own runs show.
     dismissed: u64,
     coverage: Coverage,
-    recorded: BTreeMap<u64, String>,
+    recorded: SortedMap<u64, String>,
     last_progress: Duration,
 }
 
@@ -168,8 +168,8 @@ impl<'a> Campaign<'a> {
         drop(state);
 
         let only = &self.arguments.only;
-        let mut kinds: BTreeMap<String, &Difference> = BTreeMap::new();
-        let mut fields = BTreeSet::new();
+        let mut kinds: SortedMap<String, &Difference> = SortedMap::new();
+        let mut fields = SortedSet::new();
         for difference in
             comparison.differences.iter().filter(|of| only.is_empty() || only.iter().any(|api| api == of.api))
         {

@@ -1,11 +1,11 @@
 //! Runs that are made in advance, for a page without a server.
 
-use std::collections::BTreeMap;
 use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use campaigns::play::{Game, Move, Player};
 use miette::IntoDiagnostic;
+use model::sorted::SortedMap;
 use serde::Serialize;
 
 #[derive(Default, Serialize)]
@@ -15,7 +15,7 @@ pub(super) struct Recorded {
     /// How many of them can be combined.
     depth: usize,
     /// By their sorted moves, with commas between: JSON, in gzip and base64.
-    runs: BTreeMap<String, String>,
+    runs: SortedMap<String, String>,
 }
 
 impl Recorded {

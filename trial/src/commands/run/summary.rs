@@ -1,8 +1,7 @@
 //! What several runs showed together: what was lost, duplicated or unavailable first, then how many went as expected.
 
-use std::collections::BTreeMap;
-
 use evidence::Excuse;
+use model::sorted::SortedMap;
 use reports::{Finding, FindingKind, Run};
 
 /// More runs than this are counted, not named.
@@ -14,7 +13,7 @@ pub(crate) struct Summary {
     runs: usize,
     as_expected: usize,
     /// By kind and by the claim that allows it.
-    found: BTreeMap<(FindingKind, Option<String>), Found>,
+    found: SortedMap<(FindingKind, Option<String>), Found>,
     /// The runs that an excuse has ended before their records were checked.
     ended_early: Vec<String>,
     longest_wait: Option<(Finding, String)>,

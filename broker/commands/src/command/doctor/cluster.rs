@@ -7,9 +7,8 @@ mod quorum;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
 use client::{Move, NodeInfo, PartitionInfo, QuorumInfo, TopicPartition};
+use model::sorted::SortedMap;
 use model::{BrokerId, Endpoint, Offset, ProducerId};
 
 pub(super) use self::gather::gather;
@@ -19,12 +18,12 @@ use super::finding::{Finding, Report, joined};
 pub(super) struct Facts {
     bootstrap: Vec<Endpoint>,
     /// The response of each bootstrap, advertised and voter address, or why there is none.
-    responses: BTreeMap<Endpoint, Result<NodeInfo, String>>,
+    responses: SortedMap<Endpoint, Result<NodeInfo, String>>,
     /// The response whose brokers and voters count; none if no node responds.
     view: Option<NodeInfo>,
     /// None if no active controller responds.
     quorum: Option<QuorumInfo>,
-    topics: BTreeMap<String, Topic>,
+    topics: SortedMap<String, Topic>,
     moves: Vec<Progress>,
     /// The replication rates that are set for the whole cluster.
     throttled_rates: Vec<String>,
@@ -54,7 +53,7 @@ struct Progress {
 
 impl Facts {
     /// The nodes of this cluster that responded, by id.
-    fn nodes(&self) -> BTreeMap<BrokerId, &NodeInfo> {
+    fn nodes(&self) -> SortedMap<BrokerId, &NodeInfo> {
         let is_ours = |node: &&NodeInfo| self.view.as_ref().is_some_and(|view| view.cluster == node.cluster);
         let mut nodes: Vec<_> = self.responses.values().flatten().filter(is_ours).collect();
         // The last one counts, and a node shows less at its controller listener.

@@ -4,9 +4,8 @@ mod gather;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
 use host::Space;
+use model::sorted::SortedMap;
 use model::{BrokerId, ClusterId, TopicId};
 use server::inventory::{Entry, Forecast, Identity, Metadata};
 
@@ -125,7 +124,7 @@ fn identities(facts: &Facts) -> [Option<Finding>; 4] {
     });
 
     let mut contradictions = Vec::new();
-    let mut seen = BTreeMap::new();
+    let mut seen = SortedMap::new();
     let first = facts.identities().next();
     let source =
         |is_set: bool| if is_set { facts.file.as_deref() } else { first.map(|(path, _)| path) }.unwrap_or_default();
@@ -175,8 +174,8 @@ fn identities(facts: &Facts) -> [Option<Finding>; 4] {
 /// Compares the partitions on disk with the metadata.
 fn placement(facts: &Facts) -> [Option<Finding>; 6] {
     let Metadata { is_empty, topics, .. } = &facts.metadata;
-    let mut held = BTreeMap::<(TopicId, i32), Vec<String>>::new();
-    let mut unclaimed = BTreeMap::new();
+    let mut held = SortedMap::<(TopicId, i32), Vec<String>>::new();
+    let mut unclaimed = SortedMap::new();
     for (path, one) in facts.subdirectories().filter(|(_, one)| !facts.is_foreign(one)) {
         match one.entry {
             Entry::Partition { topic, index } => held.entry((topic, index)).or_default().push(path),

@@ -1,10 +1,11 @@
 //! `broker group` for share groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use clap::Args;
 use client::{Admin, ClientError, GroupOffset, TopicPartition};
 use host::real::RealHost;
+use model::sorted::SortedSet;
 
 use super::{in_words, table};
 use crate::command::cluster_access::{ClusterAccess, find_topic, refused};
@@ -44,7 +45,7 @@ pub(super) async fn describe(admin: &Admin<RealHost>, name: &str) -> Result<(), 
     let offsets = admin.share_group_offsets(name).await.map_err(refused)?;
     let assigned = group.members.iter().flat_map(|member| &member.partitions);
     let mut rows = vec![["PARTITION", "START", "LAG", "MEMBERS"].map(str::to_owned)];
-    for partition in offsets.keys().chain(assigned).collect::<BTreeSet<_>>() {
+    for partition in offsets.keys().chain(assigned).collect::<SortedSet<_>>() {
         let (offset, shown) =
             (offsets.get(partition), |number: Option<i64>| number.map_or("-".into(), |n| n.to_string()));
         let members = group.members.iter().filter(|member| member.partitions.contains(partition)).count();

@@ -1,9 +1,9 @@
 //! The committed batches of a partition's directory, for `replay`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 use model::{BatchHeader, Marker, Offset};
 use storage::inspect::{Batches, Content, LogFile, content};
 
@@ -21,7 +21,7 @@ pub(super) struct LogSource {
     segments: Vec<PathBuf>,
     start: Offset,
     /// The base offsets of the transactional batches to leave out.
-    left_out: BTreeSet<Offset>,
+    left_out: SortedSet<Offset>,
 }
 
 impl LogSource {
@@ -33,10 +33,10 @@ impl LogSource {
             files: ReplayedLog::at(directory),
             segments: Vec::new(),
             start: Offset::ZERO,
-            left_out: BTreeSet::new(),
+            left_out: SortedSet::new(),
         };
         log.files.journal_fault.iter().for_each(|fault| eprintln!("warning: {fault}"));
-        let mut open_batches: BTreeMap<i64, Vec<Offset>> = BTreeMap::new();
+        let mut open_batches: SortedMap<i64, Vec<Offset>> = SortedMap::new();
         let mut end = None;
         for (path, kind) in files(directory)? {
             if kind == LogFile::LogStart {

@@ -1,19 +1,19 @@
 //! The ACLs of a cluster, and the decision that they give, as in Kafka's StandardAuthorizer.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use model::sorted::{SortedMap, SortedSet};
 use model::{Acl, AclOperation, Bug, PatternType, Permission, Planted, ResourceType};
 
 /// The ACLs of one name, by principal.
-type OfName = BTreeMap<String, BTreeSet<Acl>>;
+type OfName = SortedMap<String, SortedSet<Acl>>;
 
 /// Indexed so that a decision looks only at the ACLs of its resource and its principal. No inner map is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acls {
-    by_pattern: BTreeMap<(ResourceType, PatternType), BTreeMap<String, Arc<OfName>>>,
+    by_pattern: SortedMap<(ResourceType, PatternType), SortedMap<String, Arc<OfName>>>,
     count: usize,
 }
 
@@ -28,7 +28,7 @@ impl Acls {
 
     /// In ascending order.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
-        self.by_pattern.values().flat_map(BTreeMap::values).flat_map(|of_name| of_name.values()).flatten()
+        self.by_pattern.values().flat_map(SortedMap::values).flat_map(|of_name| of_name.values()).flatten()
     }
 
     pub fn contains(&self, acl: &Acl) -> bool {

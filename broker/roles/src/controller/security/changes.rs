@@ -1,8 +1,8 @@
 //! The controller's decisions about ACLs, SCRAM credentials and quotas.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use model::sorted::SortedSet;
 use model::{
     Acl, AclFilter, Bug, EntityName, MetadataVersion, PatternFilter, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential,
@@ -144,7 +144,7 @@ fn alter_credential(security: &Security, record: &CredentialRecord) -> Changes {
 
 fn alter_quotas(security: &Security, QuotaChange { entity, rates }: &QuotaChange) -> Changes {
     let entity = canonical(entity)?;
-    let (mut keys, mut records) = (BTreeSet::new(), Vec::new());
+    let (mut keys, mut records) = (SortedSet::new(), Vec::new());
     for &(key, rate) in rates {
         if !keys.insert(key) {
             return Err(invalid(format!("the request has {} twice for {entity}", key.name())));

@@ -1,8 +1,7 @@
 //! The memory that the members of a classic group take.
 
-use std::collections::BTreeSet;
-
 use model::Time;
+use model::sorted::SortedSet;
 
 use super::{Classic, Member};
 use crate::footprint::StateKind::Members;
@@ -47,7 +46,7 @@ impl Classic {
         release_if_empty(&mut self.members);
         release_if_empty(&mut self.awaited);
         if self.unsynced.is_empty() {
-            self.unsynced = BTreeSet::new();
+            self.unsynced = SortedSet::new();
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The classic group's side of online migration to and from the consumer protocol.
 
-use std::collections::BTreeMap;
+use model::sorted::SortedMap;
 
 use super::{Classic, Member, Phase};
 use crate::group::consumer::classic_members::Adopted;
@@ -56,7 +56,7 @@ impl Classic {
     }
 
     /// After a downgrade. The group's record has only the selected protocol, and a new member may need another one.
-    pub(in crate::group) fn restore_protocols(&mut self, protocols: BTreeMap<Name, Vec<Protocol>>) {
+    pub(in crate::group) fn restore_protocols(&mut self, protocols: SortedMap<Name, Vec<Protocol>>) {
         for (id, protocols) in protocols {
             self.members.entry(id).and_modify(|member| member.protocols = protocols);
         }

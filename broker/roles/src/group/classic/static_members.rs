@@ -1,6 +1,6 @@
 //! A new process takes the place of a static member (KIP-345).
 
-use std::collections::{BTreeMap, BTreeSet};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{Classic, Phase, new_identity};
 use crate::group::{Answer, JoinGroup, Name, Refusal, Step, Ticket};
@@ -58,14 +58,14 @@ impl Classic {
         if !self.is_of_consumers() {
             return false;
         }
-        let mut given: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+        let mut given: SortedMap<String, SortedSet<i32>> = SortedMap::new();
         for member in self.members.values().filter(|member| !member.assignment.is_empty()) {
             let Some(has) = (step.settings.assignments.read)(&member.assignment) else { return false };
             has.into_iter().for_each(|(topic, partitions)| given.entry(topic).or_default().extend(partitions));
         }
         let said = self.members.values().filter_map(|member| member.said_with(self.protocol.as_ref())?.topics.as_ref());
         let mut wanted = said.flatten().filter_map(|name| step.moment.cluster.topic_by_name(name));
-        let leaves_out = wanted.any(|topic| given.get(&*topic.name).map_or(0, BTreeSet::len) < topic.partitions.len());
+        let leaves_out = wanted.any(|topic| given.get(&*topic.name).map_or(0, SortedSet::len) < topic.partitions.len());
         if leaves_out {
             model::reached!("a member's next process found a partition without an owner");
         }

@@ -7,9 +7,10 @@
 //! join, without a leader or a barrier. A heartbeat response tells them to rejoin when their reconciliation can
 //! advance.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use model::TopicId;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{Consumers, Member, collect, each};
 use crate::controller::Image;
@@ -64,7 +65,7 @@ impl Consumers {
     }
 
     /// The protocols that each classic member supports.
-    pub(in crate::group) fn classic_protocols(&self) -> BTreeMap<Name, Vec<Protocol>> {
+    pub(in crate::group) fn classic_protocols(&self) -> SortedMap<Name, Vec<Protocol>> {
         let of_member = |(id, member): (&Name, &Member)| {
             let topics = || Some(member.said.topics.iter().cloned().collect());
             let protocol =
@@ -224,7 +225,7 @@ impl Consumers {
             self.identify(&id, instance.as_ref()).map(|_| id.clone())
         };
         let found: Vec<Result<Name, Refusal>> = members.iter().map(identify).collect();
-        let ids: BTreeSet<Name> = found.iter().flatten().cloned().collect();
+        let ids: SortedSet<Name> = found.iter().flatten().cloned().collect();
         if !ids.is_empty() {
             self.remove(step, ids);
         }

@@ -1,8 +1,7 @@
 //! The memory that the members of a consumer group take.
 
-use std::collections::BTreeSet;
-
 use model::TopicId;
+use model::sorted::SortedSet;
 
 use super::{Consumers, Member, whole};
 use crate::controller::Image;
@@ -39,7 +38,7 @@ impl Consumers {
                 let said = heartbeat.over(&ConsumerMember::default());
                 let entry =
                     if self.is_empty() { tree_bytes::<(Name, Member)>(1) } else { entry_bytes::<(Name, Member)>() };
-                let own = 2 * (buffer_bytes(heartbeat.member.len()) + tree_bytes::<(TopicId, BTreeSet<i32>)>(1));
+                let own = 2 * (buffer_bytes(heartbeat.member.len()) + tree_bytes::<(TopicId, SortedSet<i32>)>(1));
                 growth.new[Members] = entry + own + subscription_bytes(&said) + self.assignment_growth(cluster, &said);
             }
             Some(_) | None => {}

@@ -2,16 +2,16 @@
 //!
 //! The log does not have a member's principal. It comes with each heartbeat.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+use model::sorted::{SortedMap, SortedSet};
 use model::{AclOperation, Planted, ResourceType, TopicId};
 
 use super::{Consumers, Member, whole};
 use crate::controller::{Action, Authorizer, Image};
 use crate::group::{Name, Refusal};
 
-pub(super) type Wanted = BTreeMap<Name, BTreeSet<TopicId>>;
+pub(super) type Wanted = SortedMap<Name, SortedSet<TopicId>>;
 
 /// A client to which ACLs apply.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +62,7 @@ impl Consumers {
 
     /// The existing topics that each member subscribes to.
     pub(super) fn wanted(&self, cluster: &Image) -> Result<Wanted, Refusal> {
-        let (mut by_pattern, mut by_viewer) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+        let (mut by_pattern, mut by_viewer) = (SortedMap::<_, Vec<_>>::new(), SortedMap::<_, Vec<_>>::new());
         let mut wanted = Wanted::new();
         for (id, Member { said, target, visibility, .. }) in &self.members {
             let topics = wanted.entry(id.clone()).or_default();
@@ -106,6 +106,6 @@ impl Consumers {
     }
 }
 
-fn hash(topics: &BTreeSet<TopicId>) -> u64 {
+fn hash(topics: &SortedSet<TopicId>) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(topics)
 }

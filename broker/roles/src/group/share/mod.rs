@@ -13,6 +13,7 @@ mod topics;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use model::{StateField, StateFields, Time};
 
 pub use self::messages::{
@@ -42,7 +43,7 @@ impl Default for ShareSettings {
 #[derive(Debug, Default)]
 pub(super) struct ShareGroups {
     pub(super) settings: ShareSettings,
-    groups: BTreeMap<Name, ShareGroup>,
+    groups: SortedMap<Name, ShareGroup>,
     /// The epoch of the last change of any group. It outlives the group, whose name may be used again.
     state_epoch: i32,
     /// When each member's session ends, with its group and id.

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId, Timestamp, TopicId};
 
 use super::{ChangeKind, Logged, ShareRecord, ShareResponse, StateChange, Step};
 use crate::group::{Answer, Name, Output, Refusal};
 use crate::replica::Ticket;
 
-type StartOffsets = BTreeMap<PartitionId, Option<Offset>>;
+type StartOffsets = SortedMap<PartitionId, Option<Offset>>;
 
 impl Step<'_> {
     /// Creates state for the partitions of these topics that have none.
@@ -87,7 +88,7 @@ impl Step<'_> {
         }
         topics.initialized.retain(|_, partitions| !partitions.is_empty());
         let state_epoch = self.all.state_epoch.saturating_add(1).max(state_epoch_min(self.moment.clock));
-        topics.pending = Some(StateChange { kind, state_epoch, partitions });
+        topics.pending = Some(StateChange { kind, state_epoch, partitions: partitions.into() });
         topics.metadata_end = topics.metadata_end.max(cluster.end);
         self.append(ShareRecord::StateEpoch(state_epoch));
         self.append(ShareRecord::Topics(Some(topics)));

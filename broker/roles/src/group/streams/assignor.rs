@@ -3,8 +3,7 @@
 //! Members' active task counts differ by at most one. Within that limit a task stays with its member, or else goes to a
 //! process that has its state. No process gets a task twice, so too few processes mean fewer standby tasks.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use model::streams::{Task, Tasks};
 
 use crate::group::Name;
@@ -32,7 +31,7 @@ struct Draft<'a> {
     /// The members of each process.
     threads: Vec<Vec<usize>>,
     tasks: Vec<Placement<'a>>,
-    by_load: BTreeSet<Rank>,
+    by_load: SortedSet<Rank>,
 }
 
 /// A member's load, its position within its process, and the member. So equal loads alternate between processes.
@@ -58,8 +57,8 @@ impl<'a> Draft<'a> {
         let placement = |&(task, is_stateful): &(Task<'a>, bool)| {
             (task, Placement { task, is_stateful, previous_active: None, previous_standby: vec![], processes: vec![] })
         };
-        let mut placements: BTreeMap<Task<'_>, Placement<'a>> = tasks.iter().map(placement).collect();
-        let (mut processes, mut threads, mut members) = (BTreeMap::new(), Vec::<Vec<usize>>::new(), Vec::new());
+        let mut placements: SortedMap<Task<'_>, Placement<'a>> = tasks.iter().map(placement).collect();
+        let (mut processes, mut threads, mut members) = (SortedMap::new(), Vec::<Vec<usize>>::new(), Vec::new());
         for (member, Candidate { process, had }) in candidates.iter().enumerate() {
             let process = *processes.entry(*process).or_insert(threads.len());
             threads.resize(processes.len(), Vec::new());
@@ -160,6 +159,8 @@ impl<'a> Draft<'a> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use proptest::prelude::*;
 
     use super::*;

@@ -1,7 +1,6 @@
 //! The heartbeat of a member: it is checked, updates the group, and moves the member towards its target.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::streams::{EndpointPartitions, Status, Task, TaskSet, Tasks};
 
 use super::assignor::{self, Candidate};
@@ -224,7 +223,7 @@ impl StreamsGroup {
 
     /// Where each partition is processed, for interactive queries.
     fn endpoints(&self, cluster: &Image) -> Vec<EndpointPartitions> {
-        let mut inputs: BTreeMap<&Name, Vec<(&Name, usize)>> = BTreeMap::new();
+        let mut inputs: SortedMap<&Name, Vec<(&Name, usize)>> = SortedMap::new();
         for (topic, subtopology) in self.readers() {
             let count = cluster.topic_by_name(topic).map_or(0, |topic| topic.partitions.len());
             inputs.entry(subtopology).or_default().push((topic, count));

@@ -16,9 +16,10 @@ mod reconcile;
 mod requests;
 mod topics;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::sorted::{SortedMap, SortedSet};
 use model::streams::{Task, Tasks, Topology};
 use model::{Time, Timestamp};
 
@@ -89,8 +90,8 @@ pub(super) struct StreamsGroup {
     /// When this epoch began. For an empty group, that is when its last member left.
     since: Timestamp,
     /// For each subtopology, the partitions and their members, including those that still have to confirm a revocation.
-    holders: BTreeMap<Name, BTreeSet<(i32, Name)>>,
-    sessions: BTreeMap<Name, Session>,
+    holders: SortedMap<Name, SortedSet<(i32, Name)>>,
+    sessions: SortedMap<Name, Session>,
     /// The last result of [`topics::configure`], with the hash of its topics.
     configured: Option<(u64, Configured)>,
     /// The first members wait for others until then.
@@ -177,7 +178,7 @@ impl StreamsGroup {
                 }
                 set(&mut self.logged.current, id, current);
                 if self.logged.current.is_empty() {
-                    self.holders = BTreeMap::new();
+                    self.holders = SortedMap::new();
                 }
             }
         }
@@ -226,7 +227,7 @@ impl StreamsGroup {
     }
 
     /// Every member that has a record.
-    fn ids(&self) -> BTreeSet<Name> {
+    fn ids(&self) -> SortedSet<Name> {
         let Logged { members, targets, current, .. } = &self.logged;
         members.keys().chain(targets.keys()).chain(current.keys()).cloned().collect()
     }
@@ -353,7 +354,7 @@ impl StreamsGroup {
         if *epoch == current.epoch {
             return Ok(());
         }
-        let readers: BTreeMap<&Name, &Name> = self.readers().collect();
+        let readers: SortedMap<&Name, &Name> = self.readers().collect();
         let is_owned = |topic: &Name, partition: i32| {
             let since = readers.get(topic).and_then(|&id| current.task_epochs.get(&(id.clone(), partition)));
             since.is_some_and(|since| since <= epoch)

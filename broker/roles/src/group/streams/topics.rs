@@ -3,8 +3,7 @@
 //! The counts are those that Kafka Streams chooses under the classic protocol, so an application keeps its internal
 //! topics when it changes protocol.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use model::streams::{InternalTopic, Status, Subtopology, Topology};
 
 use crate::controller::Image;
@@ -15,11 +14,11 @@ use crate::limits::{STREAMS_SUBTOPOLOGIES_MAX, STREAMS_TASKS_MAX, TOPIC_NAME_LEN
 #[derive(Clone, Debug, Default)]
 pub(super) struct Configured {
     /// The number of tasks of each subtopology. Empty unless the group is ready.
-    pub(super) tasks: BTreeMap<Name, i32>,
+    pub(super) tasks: SortedMap<Name, i32>,
     /// Why it is not ready.
     pub(super) status: Option<Status>,
     /// The partition count of each internal topic.
-    pub(super) partitions: BTreeMap<Name, i32>,
+    pub(super) partitions: SortedMap<Name, i32>,
 }
 
 enum Problem {
@@ -44,7 +43,7 @@ pub(super) fn sort(topology: &mut Topology) {
 /// Why the topology is invalid.
 pub(super) fn configure(topology: &Topology, cluster: &Image) -> Result<Configured, String> {
     check_shape(topology)?;
-    match (Counts { topology, cluster, decided: BTreeMap::new() }).configure() {
+    match (Counts { topology, cluster, decided: SortedMap::new() }).configure() {
         Ok(configured) => Ok(configured),
         Err(Problem::NotReady(status)) => Ok(Configured { status: Some(status), ..Configured::default() }),
         Err(Problem::Invalid(why)) => Err(why),
@@ -54,7 +53,7 @@ pub(super) fn configure(topology: &Topology, cluster: &Image) -> Result<Configur
 /// The internal topics that do not exist, with their partition counts.
 pub(super) fn missing(topology: &Topology, configured: &Configured, cluster: &Image) -> Vec<InternalTopic> {
     let all = topology.subtopologies.iter().flat_map(Subtopology::internal_topics);
-    let absent: BTreeMap<_, _> =
+    let absent: SortedMap<_, _> =
         all.filter(|topic| cluster.topic_by_name(&topic.name).is_none()).map(|topic| (&topic.name, topic)).collect();
     let sized = |topic: &InternalTopic| {
         configured.partitions.get(&topic.name).map(|&partitions| InternalTopic { partitions, ..topic.clone() })
@@ -72,7 +71,7 @@ fn check_shape(Topology { epoch, subtopologies }: &Topology) -> Result<(), Strin
     if subtopologies.iter().any(|one| TOPIC_NAME_LENGTH_MAX < one.id.len()) {
         return Err(format!("a subtopology id is longer than {TOPIC_NAME_LENGTH_MAX} bytes"));
     }
-    let mut ids = BTreeSet::new();
+    let mut ids = SortedSet::new();
     for Subtopology { id, source_topics, repartition_sources, copartition_groups, .. } in subtopologies {
         if !ids.insert(id) {
             return Err(format!("two subtopologies have the id {id}"));
@@ -93,7 +92,7 @@ struct Counts<'a> {
     topology: &'a Topology,
     cluster: &'a Image,
     /// What each internal topic must have.
-    decided: BTreeMap<Name, i32>,
+    decided: SortedMap<Name, i32>,
 }
 
 impl Counts<'_> {
@@ -121,7 +120,7 @@ impl Counts<'_> {
             Status::new(Status::MISSING_INTERNAL_TOPICS, &format!("Internal topics are missing: {names}"))
         });
         Ok(Configured {
-            tasks: if status.is_none() { tasks } else { BTreeMap::new() },
+            tasks: if status.is_none() { tasks } else { SortedMap::new() },
             status,
             partitions: self.decided,
         })
@@ -144,12 +143,12 @@ impl Counts<'_> {
     fn decide_repartition_topics(&mut self) -> Result<(), Problem> {
         self.decided = self.fixed().map(|topic| (topic.name.clone(), topic.partitions)).collect();
         let subtopologies = &self.topology.subtopologies;
-        let mut readers: BTreeMap<&Name, Vec<usize>> = BTreeMap::new();
+        let mut readers: SortedMap<&Name, Vec<usize>> = SortedMap::new();
         for (index, one) in subtopologies.iter().enumerate() {
             one.repartition_sources.iter().for_each(|topic| readers.entry(&topic.name).or_default().push(index));
         }
         // In passes over the subtopologies, each is visited once one of its inputs has a count.
-        let mut due: BTreeSet<(usize, usize)> = (0..subtopologies.len()).map(|index| (0, index)).collect();
+        let mut due: SortedSet<(usize, usize)> = (0..subtopologies.len()).map(|index| (0, index)).collect();
         let mut is_done = vec![false; subtopologies.len()];
         while let Some((pass, index)) = due.pop_first() {
             if is_done[index] {
@@ -179,13 +178,13 @@ impl Counts<'_> {
 
     /// The repartition topics of a group follow its source topics, else one with a fixed count, else the largest.
     fn copartition(&mut self) -> Result<(), Problem> {
-        let fixed: BTreeSet<Name> = self.fixed().map(|topic| topic.name.clone()).collect();
+        let fixed: SortedSet<Name> = self.fixed().map(|topic| topic.name.clone()).collect();
         for one in &self.topology.subtopologies {
             for group in &one.copartition_groups {
                 let sources = group.source_topics.iter().map(|&index| &one.source_topics[index as usize]);
                 let internal = group.repartition_sources.iter().map(|&at| &one.repartition_sources[at as usize].name);
                 let given = sources.chain(internal.clone().filter(|topic| fixed.contains(*topic)));
-                let given: BTreeMap<&Name, i32> = given.map(|topic| (topic, self.count(topic))).collect();
+                let given: SortedMap<&Name, i32> = given.map(|topic| (topic, self.count(topic))).collect();
                 let largest = || internal.clone().map(|topic| self.count(topic)).max();
                 let Some(count) = given.values().next().copied().or_else(largest) else { continue };
                 if given.values().any(|other| *other != count) {
@@ -200,8 +199,8 @@ impl Counts<'_> {
     }
 
     /// A subtopology has as many tasks, and its changelog topics as many partitions, as its largest input.
-    fn decide_tasks(&mut self) -> Result<BTreeMap<Name, i32>, Problem> {
-        let mut tasks = BTreeMap::new();
+    fn decide_tasks(&mut self) -> Result<SortedMap<Name, i32>, Problem> {
+        let mut tasks = SortedMap::new();
         for one in &self.topology.subtopologies {
             let count = one.inputs().map(|topic| self.count(topic)).max();
             let count = count.ok_or_else(|| Problem::Invalid(format!("subtopology {} has no source topic", one.id)))?;
@@ -228,7 +227,7 @@ fn mismatch(detail: &str) -> Problem {
 /// The first few names, if there are any.
 fn summary<'a>(names: impl Iterator<Item = &'a Name>) -> Option<String> {
     const SHOWN: usize = 3;
-    let names: BTreeSet<&str> = names.map(|name| &**name).collect();
+    let names: SortedSet<&str> = names.map(|name| &**name).collect();
     let shown = names.iter().copied().take(SHOWN).collect::<Vec<_>>().join(", ");
     match names.len() {
         0 => None,

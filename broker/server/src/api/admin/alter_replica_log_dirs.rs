@@ -1,8 +1,7 @@
 //! AlterReplicaLogDirs (KIP-113): moves this broker's replicas to other log directories.
 
-use std::collections::BTreeMap;
-
 use host::Host;
+use model::sorted::SortedMap;
 use protocol::NO_ERROR;
 use protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
@@ -14,7 +13,7 @@ use crate::api::{Handler, RequestContext};
 impl Handler for AlterReplicaLogDirsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AlterReplicaLogDirsResponse {
         // Of several directories for one partition the last counts, as in Kafka.
-        let mut topics = BTreeMap::<_, BTreeMap<i32, &str>>::new();
+        let mut topics = SortedMap::<_, SortedMap<i32, &str>>::new();
         for (path, topic) in request.dirs.iter().flat_map(|dir| dir.topics.iter().map(|topic| (&dir.path, topic))) {
             for &index in &topic.partitions {
                 topics.entry(&topic.name).or_default().insert(index, path.as_str());

@@ -3,11 +3,11 @@
 //! One request may name thousands of topics, and the client repeats it until they exist. So names are deduplicated and
 //! created in batches, one batch at a time, which lets the controller do other work in between.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use host::Host;
 use model::QuotaKey;
+use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
 use protocol::envelope;
 use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrBytes, TopicName, string, topic_name};
@@ -33,9 +33,9 @@ pub(in crate::api) struct Requester {
 
 #[derive(Default)]
 struct Queue {
-    waiting: BTreeMap<TopicName, Option<Arc<Requester>>>,
+    waiting: SortedMap<TopicName, Option<Arc<Requester>>>,
     /// The batch that is being created; empty if no background task is running.
-    in_progress: BTreeSet<TopicName>,
+    in_progress: SortedSet<TopicName>,
 }
 
 impl Queue {
@@ -50,7 +50,7 @@ impl Queue {
 
     /// Finishes the current batch and returns the next one. Topics without a quota go first, so that a throttled
     /// client's retries cannot delay them.
-    fn next_batch(&mut self) -> (BTreeSet<TopicName>, Option<Arc<Requester>>) {
+    fn next_batch(&mut self) -> (SortedSet<TopicName>, Option<Arc<Requester>>) {
         let requester = self.waiting.values().min_by_key(|one| one.is_some()).cloned().flatten();
         let own =
             self.waiting.extract_if(.., |_, one| one.as_ref().map(Arc::as_ptr) == requester.as_ref().map(Arc::as_ptr));

@@ -2,11 +2,11 @@
 //! synonyms.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use config::keys::{Key, Shape, keys};
 use config::{Config, VOID, canonical_name, derived_keys};
 use model::Secret;
+use model::sorted::SortedMap;
 use roles::controller::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL,
     CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image, Kind, SHARE_HEARTBEAT_INTERVAL, SHARE_LOCK_DURATION,
@@ -147,7 +147,7 @@ impl Describer<'_> {
     fn security_settings(&self) -> impl Iterator<Item = Entry> {
         let of_file = self.config.security.settings.public().map(|(name, value)| (name, (value, sources::FILE)));
         let dynamic = self.image.broker_configs_of(Some(self.config.node_id)).filter(|(name, _)| is_tls_setting(name));
-        let all: BTreeMap<_, _> =
+        let all: SortedMap<_, _> =
             of_file.chain(dynamic.map(|(name, value)| (name, (Some(value), sources::BROKER)))).collect();
         all.into_iter().map(|(name, (value, source))| {
             let is_sensitive = Secret::is_key(name);

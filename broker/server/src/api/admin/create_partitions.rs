@@ -1,9 +1,8 @@
 //! CreatePartitions. Other nodes forward it to the active controller, and respond once they have applied the result.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use host::Host;
 use model::BrokerId;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::NO_ERROR;
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -48,10 +47,10 @@ impl Handler for CreatePartitionsRequest {
             CreatePartitionsResponse::default().with_results(request.topics.iter().map(refused).collect())
         });
         // A repeated name has one result.
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         response.results.retain(|result| seen.insert(result.name.clone()));
         if !request.validate_only {
-            let counts: BTreeMap<_, _> = request.topics.iter().map(|topic| (&topic.name, topic.count)).collect();
+            let counts: SortedMap<_, _> = request.topics.iter().map(|topic| (&topic.name, topic.count)).collect();
             wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
                 response.results.iter().filter(|result| result.error_code == NO_ERROR).all(|result| {
                     let known = image.topic_by_name(&result.name).map_or(0, |topic| topic.partitions.len());

@@ -1,9 +1,10 @@
 //! CreateTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::{Disk, Host, OpenFiles, TooManyFiles, on_disk};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, TopicId};
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -29,7 +30,7 @@ impl Handler for CreateTopicsRequest {
         let wait_max = request_timeout(request.timeout_ms);
         let mut response = create(services, context.into(), request.clone()).await;
         // A repeated name has one result.
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         response.topics.retain(|topic| seen.insert(topic.name.clone()));
         wait_until_created(services, &response, wait_max).await;
         for_version(version, with_settings(services, &request, response))
@@ -203,7 +204,7 @@ fn with_settings<H: Host>(
 ) -> CreateTopicsResponse {
     let image = services.cluster.image();
     let describer = Describer { config: &services.config, image: &image };
-    let requested: BTreeMap<_, _> = request.topics.iter().map(|topic| (&topic.name, &topic.configs)).collect();
+    let requested: SortedMap<_, _> = request.topics.iter().map(|topic| (&topic.name, &topic.configs)).collect();
     for topic in response.topics.iter_mut().filter(|topic| topic.error_code == NO_ERROR) {
         let mut configs =
             image.topics.get(&topic_id(topic.topic_id)).map(|known| known.configs.clone()).unwrap_or_default();

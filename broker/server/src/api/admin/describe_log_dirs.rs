@@ -1,9 +1,9 @@
 //! DescribeLogDirs: this broker's disk usage, by log directory and partition (KIP-113, KIP-827).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use host::{Disk, Host, Space};
+use model::sorted::SortedMap;
 use protocol::ErrorCode;
 use protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use protocol::messages::describe_log_dirs_response::{
@@ -64,7 +64,7 @@ fn topics<H: Host>(
     requested: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {
     let image = services.cluster.image();
-    let mut topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
+    let mut topics: SortedMap<&str, Vec<DescribeLogDirsPartition>> = SortedMap::new();
     for (present, partition) in replicas {
         let is_here = *present == directory;
         let copy = services.replicas.moves.progress(partition.id).filter(|copy| !is_here && copy.to == directory);

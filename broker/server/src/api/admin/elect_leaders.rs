@@ -1,9 +1,8 @@
 //! ElectLeaders. Other nodes forward it to the active controller, and respond once they have applied the result.
 
-use std::collections::BTreeMap;
-
 use host::Host;
 use model::Bug;
+use model::sorted::SortedMap;
 use protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, error_message, topic_name};
 use protocol::{ErrorCode, NO_ERROR};
@@ -80,7 +79,7 @@ async fn elect<H: Host>(
             }
             None => {
                 // Kafka lists every topic, even if none of its partitions needed an election.
-                let mut topics: BTreeMap<String, Vec<PartitionResult>> =
+                let mut topics: SortedMap<String, Vec<PartitionResult>> =
                     context.services.cluster.image().topic_ids.keys().map(|name| (name.clone(), Vec::new())).collect();
                 results.for_each(|(topic, result)| topics.entry(topic).or_default().push(result));
                 topics.into_iter().map(|(topic, partitions)| topic_result(&topic, partitions)).collect()

@@ -1,8 +1,7 @@
 //! The log levels of this node, which IncrementalAlterConfigs changes until the node restarts (KIP-412).
 
-use std::collections::BTreeMap;
-
 use config::LogLevel;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use roles::controller::{ConfigOperation, Refusal};
 
@@ -28,7 +27,7 @@ const LEVELS: [&str; 6] = ["FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
 
 /// The levels that have been set, by logger.
 #[derive(Default)]
-pub(crate) struct Loggers(Mutex<BTreeMap<&'static str, &'static str>>);
+pub(crate) struct Loggers(Mutex<SortedMap<&'static str, &'static str>>);
 
 /// A logger with its new level, or with none to inherit its parent's.
 pub(super) type Change = (&'static str, Option<&'static str>);

@@ -2,10 +2,9 @@
 //!
 //! The active controller decides on reassignments. Any node lists those in its own metadata.
 
-use std::collections::BTreeMap;
-
 use host::Host;
 use model::BrokerId;
+use model::sorted::SortedMap;
 use protocol::NO_ERROR;
 use protocol::messages::alter_partition_reassignments_request::ReassignableTopic;
 use protocol::messages::alter_partition_reassignments_response::{
@@ -55,7 +54,7 @@ impl Handler for AlterPartitionReassignmentsRequest {
         });
         if response.error_code == NO_ERROR {
             let requested = request.topics.iter().flat_map(reassignments).zip(accepted(&response));
-            let last: BTreeMap<_, _> = requested
+            let last: SortedMap<_, _> = requested
                 .filter(|(_, accepted)| *accepted)
                 .map(|(one, _)| ((one.topic.clone(), one.index), one))
                 .collect();

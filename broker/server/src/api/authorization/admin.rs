@@ -1,7 +1,6 @@
 //! Guards of the requests that administer topics and configurations.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use protocol::ErrorCode;
 use protocol::NO_ERROR;
 use protocol::Operation::{Create, Delete, Describe, DescribeConfigs};
@@ -24,7 +23,7 @@ const CONFIGS_SINCE: i16 = 5;
 
 /// As in Kafka, a topic that is named twice has one result, which says that the request is invalid.
 fn once_each<N: Ord, T>(denied: Vec<(N, i16)>, result: impl Fn(N, i16) -> T) -> Vec<T> {
-    let mut codes = BTreeMap::new();
+    let mut codes = SortedMap::new();
     for (name, code) in denied {
         codes.entry(name).and_modify(|first| *first = ErrorCode::InvalidRequest.code()).or_insert(code);
     }

@@ -1,8 +1,7 @@
 //! Guards of the requests that read and write partitions.
 
-use std::collections::BTreeMap;
-
 use model::BatchHeader;
+use model::sorted::SortedMap;
 use protocol::Operation::ClusterAction;
 use protocol::Resource::{Topic, TransactionalId};
 use protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
@@ -31,7 +30,7 @@ impl Guarded for ProduceRequest {
             of_id.or_else(|| access.topic_denial(&topic.name, by_id.then_some(topic.topic_id)))
         };
         // As in Kafka, a partition that is named twice has one result.
-        let mut partitions = BTreeMap::<_, BTreeMap<_, _>>::new();
+        let mut partitions = SortedMap::<_, SortedMap<_, _>>::new();
         for (topic, code) in remove(&mut self.topic_data, denial, |topic, code| (topic, code)) {
             // The name is copied, or it would keep the records in memory.
             let of_topic = partitions.entry((topic_name(&topic.name), topic.topic_id)).or_default();
@@ -88,7 +87,7 @@ impl Guarded for DeleteRecordsRequest {
     fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
         let denied = remove(&mut self.topics, |topic| access.denial(Topic, &topic.name), |topic, code| (topic, code));
         // As in Kafka, each partition has one result, and a topic without partitions has none.
-        let mut partitions = BTreeMap::<_, BTreeMap<_, _>>::new();
+        let mut partitions = SortedMap::<_, SortedMap<_, _>>::new();
         for (topic, code) in denied.into_iter().filter(|(topic, _)| !topic.partitions.is_empty()) {
             let of_topic = partitions.entry(topic.name).or_default();
             of_topic.extend(topic.partitions.iter().map(|one| (one.partition_index, code)));

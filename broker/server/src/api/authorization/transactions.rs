@@ -1,7 +1,6 @@
 //! Guards of the requests of transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 use protocol::Operation::{Alter, Describe, IdempotentWrite};
 use protocol::Resource::{Group, Topic, TransactionalId};
@@ -56,9 +55,9 @@ impl Guarded for AddPartitionsToTxnRequest {
         let denials: Vec<_> = topics.iter().map(|topic| access.denial(Topic, &topic.name)).collect();
         // If any partition is denied, none is added. Only here does Kafka merge repeated partitions.
         Guard::unless(denials.iter().flatten().next().copied(), |_| {
-            let mut distinct = BTreeMap::<_, (_, BTreeSet<i32>)>::new();
+            let mut distinct = SortedMap::<_, (_, SortedSet<i32>)>::new();
             for (topic, denial) in topics.iter().zip(denials) {
-                distinct.entry(&topic.name).or_insert((denial, BTreeSet::new())).1.extend(&topic.partitions);
+                distinct.entry(&topic.name).or_insert((denial, SortedSet::new())).1.extend(&topic.partitions);
             }
             let results = distinct.into_iter().map(|(name, (denial, partitions))| {
                 failed(name, &mut partitions.iter(), denial.unwrap_or(ErrorCode::OperationNotAttempted.code()))

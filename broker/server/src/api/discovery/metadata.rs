@@ -1,9 +1,9 @@
 //! Metadata: the live brokers, and the leader and replicas of each partition.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedSet;
 use model::{BrokerId, Bug};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
@@ -78,7 +78,7 @@ fn build_response<H: Host>(context: &RequestContext<H>, request: MetadataRequest
     // Version 0 has no null list: an empty one requests all topics (KIP-4).
     let all = request.topics.is_none() || (version == 0 && request.topics.as_ref().is_some_and(Vec::is_empty));
     let requested = request.topics.unwrap_or_default();
-    let mut ids = BTreeSet::new();
+    let mut ids = SortedSet::new();
     let by_id = requested.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil() && ids.insert(*id));
     let by_id: Vec<_> = by_id.map(|id| view.topic_by_id(id)).collect();
     let topics = if all {
@@ -93,7 +93,7 @@ fn build_response<H: Host>(context: &RequestContext<H>, request: MetadataRequest
         by_id
     } else {
         let may_create = services.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
-        let (mut to_create, mut seen) = (Vec::new(), BTreeSet::new());
+        let (mut to_create, mut seen) = (Vec::new(), SortedSet::new());
         let names = requested.into_iter().filter_map(|topic| topic.name).filter(|name| seen.insert(name.clone()));
         let topics = names.map(|name| by_name(services, &view, name, may_create.then_some(&mut to_create))).collect();
         auto_create::create_for(context, to_create);

@@ -1,9 +1,8 @@
 //! DeleteGroups: deletes empty groups and their committed offsets.
 
-use std::collections::BTreeSet;
-
 use futures_util::future::join_all;
 use host::Host;
+use model::sorted::SortedSet;
 use protocol::NO_ERROR;
 use protocol::messages::delete_groups_response::DeletableGroupResult;
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
@@ -22,7 +21,7 @@ impl Handler for DeleteGroupsRequest {
                 DeletableGroupResult::default().with_group_id(group).with_error_code(code)
             }
         };
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let results: Vec<_> =
             request.groups_names.into_iter().filter(|group| seen.insert(group.clone())).map(delete).collect();
         DeleteGroupsResponse::default().with_results(join_all(results).await)

@@ -1,10 +1,10 @@
 //! OffsetFetch: the committed offsets of groups.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use host::Host;
+use model::sorted::SortedMap;
 use protocol::ErrorCode;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::offset_fetch_response::{
@@ -126,7 +126,7 @@ fn refuse(topic: OffsetFetchRequestTopics, code: i16) -> OffsetFetchResponseTopi
 fn by_topic(
     offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>,
 ) -> impl Iterator<Item = OffsetFetchResponseTopics> {
-    let mut topics: BTreeMap<Name, Vec<OffsetFetchResponsePartitions>> = BTreeMap::new();
+    let mut topics: SortedMap<Name, Vec<OffsetFetchResponsePartitions>> = SortedMap::new();
     for (topic, index, committed) in offsets {
         topics.entry(topic).or_default().push(partition(index, committed));
     }

@@ -1,8 +1,7 @@
 //! The partitions of a request that commits or deletes offsets. Only those that exist go to the coordinator.
 
-use std::collections::BTreeSet;
-
 use host::Host;
+use model::sorted::SortedSet;
 use model::{PartitionId, TopicId};
 use protocol::messages::{TopicName, Uuid, topic_id};
 use protocol::{ErrorCode, NO_ERROR};
@@ -26,7 +25,7 @@ type Codes = Vec<(i32, i16)>;
 #[derive(Default)]
 pub(in crate::api) struct OffsetPartitions {
     topics: Vec<(TopicKey, Codes)>,
-    known: BTreeSet<TopicId>,
+    known: SortedSet<TopicId>,
     has_unknown: bool,
 }
 

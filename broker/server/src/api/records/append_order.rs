@@ -1,9 +1,9 @@
 //! Keeps a producer's batches in order while the transaction coordinator verifies the first of them.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use model::sorted::SortedMap;
 use model::{PartitionId, ProducerId};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -15,7 +15,7 @@ type Waiting = (u64, oneshot::Receiver<Infallible>);
 
 /// The last permit of each partition and producer that has appends queued.
 #[derive(Clone, Default)]
-pub(crate) struct AppendOrder(Arc<Mutex<BTreeMap<Key, Waiting>>>);
+pub(crate) struct AppendOrder(Arc<Mutex<SortedMap<Key, Waiting>>>);
 
 /// The right to append after all earlier permits have been dropped. Dropping it unblocks the next one.
 pub(crate) struct Permit {

@@ -1,7 +1,6 @@
 //! Names the current leader in the error of a partition, so that the client need not refresh its metadata (KIP-951).
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{BrokerId, LeaderEpoch, PartitionId};
 use protocol::messages::{
     StrBytes, fetch_response, produce_response, share_acknowledge_response, share_fetch_response, string,
@@ -12,7 +11,7 @@ use crate::api::wire_id;
 
 /// The leaders that one response names.
 #[derive(Default)]
-pub(in crate::api) struct LeaderHints(BTreeMap<BrokerId, Address>);
+pub(in crate::api) struct LeaderHints(SortedMap<BrokerId, Address>);
 
 struct Address {
     host: StrBytes,

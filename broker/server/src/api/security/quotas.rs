@@ -1,8 +1,7 @@
 //! DescribeClientQuotas and AlterClientQuotas (KIP-546).
 
-use std::collections::BTreeMap;
-
 use host::Host;
+use model::sorted::SortedMap;
 use model::{QuotaEntity, Rate};
 use protocol::messages::describe_client_quotas_request::ComponentData;
 use protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
@@ -29,7 +28,7 @@ impl Handler for DescribeClientQuotasRequest {
             return response.with_error_code(code.code()).with_error_message(Some(string(message))).with_entries(None);
         }
         let image = context.services.cluster.metadata.image();
-        let mut entries: BTreeMap<&QuotaEntity, Vec<ValueData>> = BTreeMap::new();
+        let mut entries: SortedMap<&QuotaEntity, Vec<ValueData>> = SortedMap::new();
         for (key, of_key) in image.security.quotas.iter() {
             for (entity, &rate) in of_key.iter().filter(|(entity, _)| matches(&request, entity)) {
                 entries

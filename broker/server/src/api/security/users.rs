@@ -1,8 +1,7 @@
 //! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use host::Host;
+use model::sorted::{SortedMap, SortedSet};
 use model::{ScramCredential, ScramMechanism};
 use protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use protocol::messages::describe_user_scram_credentials_response::{
@@ -24,7 +23,7 @@ impl Handler for DescribeUserScramCredentialsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeUserScramCredentialsResponse {
         let security = &context.services.cluster.metadata.image().security;
         let requested = request.users.iter().flatten().map(|user| user.name.as_str());
-        let (twice, mut users): (_, BTreeSet<&str>) = (repeated(requested.clone()), requested.collect());
+        let (twice, mut users): (_, SortedSet<&str>) = (repeated(requested.clone()), requested.collect());
         if users.is_empty() {
             users.extend(security.credentials.keys().map(|(user, _)| user.as_str()));
         }
@@ -68,7 +67,7 @@ impl Handler for AlterUserScramCredentialsRequest {
         let altered =
             alter(context, &request, records.clone(), AlterSecurity::Credentials, |results| respond(&request, results));
         let response = altered.await.unwrap_or_else(|error| refuse_all(&request, &error));
-        let done: BTreeSet<&str> =
+        let done: SortedSet<&str> =
             response.results.iter().filter(|one| one.error_code == NO_ERROR).map(|one| &*one.user).collect();
         wait_until_enforced(context, |security| {
             let mut done = records.iter().flatten().filter(|record| done.contains(&*record.user));
@@ -88,7 +87,7 @@ fn respond(
     request: &AlterUserScramCredentialsRequest,
     results: impl IntoIterator<Item = Changed>,
 ) -> AlterUserScramCredentialsResponse {
-    let by_user: BTreeMap<_, _> = users(request).zip(results).collect();
+    let by_user: SortedMap<_, _> = users(request).zip(results).collect();
     let results = by_user.into_iter().map(|(user, result)| {
         let (code, message) = code_and_message(&result);
         AlterUserScramCredentialsResult::default()

@@ -1,9 +1,8 @@
 //! DescribeShareGroupOffsets: the start offset and the lag of a share group in each partition.
 
-use std::collections::BTreeSet;
-
 use host::Host;
 use model::PartitionId;
+use model::sorted::SortedSet;
 use protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as GroupRequest;
 use protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponseGroup as Group, DescribeShareGroupOffsetsResponsePartition as Partition,
@@ -58,7 +57,7 @@ async fn describe<H: Host>(context: &RequestContext<H>, request: GroupRequest) -
             existing.extend(image.partition(partition).map(|_| (ShareKey { group: group.clone(), partition }, result)));
         }
     }
-    let keys: BTreeSet<ShareKey> = existing.iter().map(|(key, _)| key.clone()).collect();
+    let keys: SortedSet<ShareKey> = existing.iter().map(|(key, _)| key.clone()).collect();
     let offsets = context.services.shares.offsets(keys).await;
     for (key, result) in existing {
         let offset = offsets.get(&key).ok_or(CoordinatorError::Unavailable)?;

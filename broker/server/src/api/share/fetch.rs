@@ -2,13 +2,14 @@
 //!
 //! Records are acquired after the acknowledgements are stored, so they are not locked while the response waits.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Host, timeout};
+use model::sorted::SortedMap;
 use model::{PartitionId, Time};
 use protocol::ErrorCode;
 use protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData, ShareFetchableTopicResponse};
@@ -61,7 +62,7 @@ async fn share_fetch<H: Host>(
     if !is_renewal && ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&ACQUIRE_MODE.get(&request.unknown_tagged_fields)) {
         return Err(invalid("unknown ShareAcquireMode"));
     }
-    let acknowledged = if acknowledges { session.acknowledge(batches, is_renewal).await } else { BTreeMap::new() };
+    let acknowledged = if acknowledges { session.acknowledge(batches, is_renewal).await } else { SortedMap::new() };
     if request.share_session_epoch == CLOSING_EPOCH {
         shares.close_session(&session.member);
     } else if !is_renewal {
@@ -106,7 +107,7 @@ struct ShareFetch<'a, H: Host> {
     charge: Charge,
     changes: Arc<Changes>,
     /// By position in the view.
-    results: BTreeMap<usize, Result<Delivery, ErrorCode>>,
+    results: SortedMap<usize, Result<Delivery, ErrorCode>>,
 }
 
 impl<'a, H: Host> ShareFetch<'a, H> {
@@ -132,7 +133,7 @@ impl<'a, H: Host> ShareFetch<'a, H> {
             bytes: 0,
             charge: context.session.account.charge(0),
             changes: Arc::default(),
-            results: BTreeMap::new(),
+            results: SortedMap::new(),
         }
     }
 
@@ -198,7 +199,9 @@ impl<'a, H: Host> ShareFetch<'a, H> {
             self.bytes += records.len();
             self.charge.cover_response(self.bytes);
         }
-        self.results.entry(number).insert_entry(result).get().is_ok()
+        let is_ok = result.is_ok();
+        self.results.insert(number, result);
+        is_ok
     }
 
     fn lease(&self, partition: &SessionPartition<H>) -> Result<Lease<H>, ErrorCode> {
@@ -230,12 +233,12 @@ impl<'a, H: Host> ShareFetch<'a, H> {
 
     fn respond(
         self,
-        acknowledged: BTreeMap<PartitionId, Option<Failure>>,
+        acknowledged: SortedMap<PartitionId, Option<Failure>>,
         is_opening: bool,
     ) -> Reply<ShareFetchResponse> {
         let empty =
             |id: PartitionId| PartitionData::default().with_partition_index(id.index).with_records(Some(Bytes::new()));
-        let (mut partitions, mut hints) = (BTreeMap::new(), LeaderHints::default());
+        let (mut partitions, mut hints) = (SortedMap::new(), LeaderHints::default());
         for (number, result) in self.results {
             let SessionPartition { id, ref must_respond, .. } = *self.view.partitions[number];
             let must_respond = must_respond.swap(result.is_err() && !is_opening, Ordering::Relaxed) || is_opening;

@@ -1,10 +1,10 @@
 //! What ShareFetch and ShareAcknowledge have in common: a member, its partitions, and its acknowledgements.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, timeout};
+use model::sorted::SortedMap;
 use model::{AcknowledgeType, Offset, PartitionId, TopicId};
 use protocol::messages::{GroupId, StrBytes, string};
 use protocol::{ErrorCode, Resource};
@@ -40,7 +40,7 @@ pub(super) fn invalid(message: &str) -> Failure {
 }
 
 /// By partition: the first offset, the last offset, and one type for all offsets or one for each.
-pub(super) type Batches<'a> = BTreeMap<PartitionId, Vec<(i64, i64, &'a [i8])>>;
+pub(super) type Batches<'a> = SortedMap<PartitionId, Vec<(i64, i64, &'a [i8])>>;
 
 /// The [`Batches`] of either request.
 macro_rules! batches_of {
@@ -92,8 +92,8 @@ impl<'a, H: Host> SessionRequest<'a, H> {
         &self,
         batches: Batches<'_>,
         is_renewal: bool,
-    ) -> BTreeMap<PartitionId, Option<Failure>> {
-        let (services, mut results, mut applied) = (&self.context.services, BTreeMap::new(), Vec::new());
+    ) -> SortedMap<PartitionId, Option<Failure>> {
+        let (services, mut results, mut applied) = (&self.context.services, SortedMap::new(), Vec::new());
         let mut has_any = false;
         for (id, batches) in batches {
             let mut apply = || {
@@ -154,8 +154,8 @@ fn decode(batches: &[(i64, i64, &[i8])], is_renewal: bool) -> Result<Vec<Acknowl
     Ok(decoded)
 }
 
-pub(super) fn by_topic<T>(partitions: impl IntoIterator<Item = (PartitionId, T)>) -> BTreeMap<TopicId, Vec<T>> {
-    let mut topics: BTreeMap<TopicId, Vec<T>> = BTreeMap::new();
+pub(super) fn by_topic<T>(partitions: impl IntoIterator<Item = (PartitionId, T)>) -> SortedMap<TopicId, Vec<T>> {
+    let mut topics: SortedMap<TopicId, Vec<T>> = SortedMap::new();
     partitions.into_iter().for_each(|(id, partition)| topics.entry(id.topic).or_default().push(partition));
     topics
 }

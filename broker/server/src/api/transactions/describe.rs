@@ -1,9 +1,8 @@
 //! DescribeTransactions: the state of transactional ids (KIP-664).
 
-use std::collections::BTreeMap;
-
 use futures_util::future::join_all;
 use host::Host;
+use model::sorted::SortedMap;
 use protocol::ErrorCode;
 use protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use protocol::messages::{
@@ -35,7 +34,7 @@ impl Handler for DescribeTransactionsRequest {
 }
 
 fn describe(response: TransactionState, Described(state): &Described) -> TransactionState {
-    let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<&Name, Vec<i32>> = SortedMap::new();
     state.partitions.iter().for_each(|(topic, index)| topics.entry(topic).or_default().push(*index));
     let topic = |(name, partitions): (&Name, Vec<i32>)| {
         TopicData::default().with_topic(topic_name(name)).with_partitions(partitions)

@@ -1,9 +1,8 @@
 //! ListTransactions: the transactional ids that this broker coordinates (KIP-664).
 
-use std::collections::BTreeSet;
-
 use futures_util::future::join_all;
 use host::Host;
+use model::sorted::SortedSet;
 use protocol::ErrorCode;
 use protocol::messages::list_transactions_response::TransactionState;
 use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, WireProducerId, string, transactional_id};
@@ -24,7 +23,7 @@ impl Handler for ListTransactionsRequest {
         let is_known = |filter: &str| {
             Status::ALL.iter().any(|status| status.name() == filter) || TRANSIENT_STATES.contains(&filter)
         };
-        let unknown: BTreeSet<_> = request.state_filters.iter().filter(|filter| !is_known(filter)).collect();
+        let unknown: SortedSet<_> = request.state_filters.iter().filter(|filter| !is_known(filter)).collect();
         response.unknown_state_filters = unknown.into_iter().cloned().collect();
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
         let pattern = match pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() {

@@ -2,11 +2,11 @@
 //!
 //! There is a queue for each partition of `__transaction_state`, so that one that cannot commit delays no other.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use host::{Host, buggify};
+use model::sorted::{SortedMap, SortedSet};
 use model::{PartitionId, ProducerId};
 use parking_lot::Mutex;
 use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -29,7 +29,7 @@ const BATCH_MAX: usize = 1_000;
 const UNAVAILABLE: i16 = ErrorCode::CoordinatorNotAvailable.code();
 
 #[derive(Default)]
-pub(crate) struct Verifications(Mutex<BTreeMap<PartitionId, Queue>>);
+pub(crate) struct Verifications(Mutex<SortedMap<PartitionId, Queue>>);
 
 #[derive(Default)]
 struct Queue {
@@ -106,12 +106,12 @@ impl Verifications {
 
 /// A verification without a result is dropped, which its caller takes for an unavailable coordinator.
 async fn send_batch<H: Host>(services: &Arc<Services<H>>, coordinator: PartitionId, batch: Vec<Verification>) {
-    let mut by_transaction: BTreeMap<TransactionKey, Vec<Verification>> = BTreeMap::new();
+    let mut by_transaction: SortedMap<TransactionKey, Vec<Verification>> = SortedMap::new();
     batch.into_iter().for_each(|one| by_transaction.entry(one.transaction.clone()).or_default().push(one));
     let transactions = by_transaction.iter().map(|(key, verifications)| to_wire(key, verifications)).collect();
     let results = call_coordinator(services, coordinator, transactions).await.unwrap_or_default();
     for (verifications, result) in by_transaction.into_values().zip(results) {
-        let mut codes = BTreeMap::new();
+        let mut codes = SortedMap::new();
         for topic in &result.topic_results {
             let partitions = topic.results_by_partition.iter();
             codes.extend(partitions.map(|one| ((topic.name.as_str(), one.partition_index), one.partition_error_code)));
@@ -123,11 +123,11 @@ async fn send_batch<H: Host>(services: &Arc<Services<H>>, coordinator: Partition
 }
 
 fn to_wire(key: &TransactionKey, verifications: &[Verification]) -> AddPartitionsToTxnTransaction {
-    let mut topics: BTreeMap<&Name, BTreeSet<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<&Name, SortedSet<i32>> = SortedMap::new();
     for Verification { partition: (topic, index), .. } in verifications {
         topics.entry(topic).or_default().insert(*index);
     }
-    let topic = |(name, indexes): (&Name, BTreeSet<i32>)| {
+    let topic = |(name, indexes): (&Name, SortedSet<i32>)| {
         AddPartitionsToTxnTopic::default().with_name(topic_name(name)).with_partitions(indexes.into_iter().collect())
     };
     AddPartitionsToTxnTransaction::default()

@@ -1,9 +1,8 @@
 //! WriteTxnMarkers: a transaction coordinator has commit or abort markers written to partitions.
 
-use std::collections::BTreeMap;
-
 use futures_util::future::join_all;
 use host::Host;
+use model::sorted::SortedMap;
 use model::{Marker, ProducerId};
 use protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use protocol::messages::write_txn_markers_response::{
@@ -17,7 +16,7 @@ use crate::coordinator::transaction::markers;
 use crate::replication::partition::MarkerRequest;
 
 /// The error codes of one producer's markers, by topic and partition.
-type Codes = BTreeMap<TopicName, BTreeMap<i32, i16>>;
+type Codes = SortedMap<TopicName, SortedMap<i32, i16>>;
 
 impl Handler for WriteTxnMarkersRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> WriteTxnMarkersResponse {
@@ -28,7 +27,7 @@ impl Handler for WriteTxnMarkersRequest {
                 writes.extend(topic.partition_indexes.iter().map(write));
             }
         }
-        let mut by_producer: BTreeMap<WireProducerId, Codes> = BTreeMap::new();
+        let mut by_producer: SortedMap<WireProducerId, Codes> = SortedMap::new();
         for (producer, topic, index, code) in join_all(writes).await {
             by_producer.entry(producer).or_default().entry(topic).or_default().insert(index, code);
         }
@@ -57,7 +56,7 @@ async fn write_marker<H: Host>(
 fn to_wire((producer, codes): (WireProducerId, Codes)) -> WritableTxnMarkerResult {
     let partition =
         |(index, code)| WritableTxnMarkerPartitionResult::default().with_partition_index(index).with_error_code(code);
-    let topic = |(name, codes): (TopicName, BTreeMap<i32, i16>)| {
+    let topic = |(name, codes): (TopicName, SortedMap<i32, i16>)| {
         WritableTxnMarkerTopicResult::default()
             .with_name(name)
             .with_partitions(codes.into_iter().map(partition).collect())

@@ -7,11 +7,11 @@
 //! If the configuration and the log have different addresses for a peer, either may be the newer one, so the task tries
 //! them in turn.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{CallError, Channel};
 use host::{Host, Task, buggify, spawn};
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug, Endpoint, MetadataVersion};
 use protocol::messages::{AnyRequest, StrBytes};
 use roles::controller::RecordError;
@@ -57,7 +57,7 @@ pub(super) struct Peers<H: Host> {
     configured: VoterSet,
     timeout: Duration,
     completions: mpsc::Sender<Completion>,
-    handles: BTreeMap<BrokerId, PeerHandle>,
+    handles: SortedMap<BrokerId, PeerHandle>,
 }
 
 struct Queued {
@@ -98,7 +98,7 @@ impl<H: Host> Peers<H> {
             configured,
             timeout,
             completions,
-            handles: BTreeMap::new(),
+            handles: SortedMap::new(),
         };
         (peers, received)
     }

@@ -8,7 +8,7 @@
 
 mod writes;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::future::pending;
 use std::io;
 use std::pin::Pin;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, buggify};
+use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Bug, Endpoint, Event, LeaderEpoch, MetadataVersion, Offset, PartitionId, SnapshotId, Time};
 use roles::controller::{Command, FeatureLevel, Image, Record, RegisteredSettings, Settings};
 use roles::quorum::{
@@ -60,8 +61,8 @@ pub(super) struct MetadataTask<H: Host> {
     /// Where everybody begins to look: whom one finds there nobody needs to be told of.
     configured: VoterSet,
     voters: watch::Sender<VoterSet>,
-    replies: BTreeMap<Ticket, oneshot::Sender<QuorumResponse>>,
-    changing: BTreeMap<Ticket, oneshot::Sender<Result<(), ChangeRefusal>>>,
+    replies: SortedMap<Ticket, oneshot::Sender<QuorumResponse>>,
+    changing: SortedMap<Ticket, oneshot::Sender<Result<(), ChangeRefusal>>>,
     next_ticket: u64,
     snapshots: Snapshots<H>,
     history: History<H>,
@@ -78,7 +79,7 @@ pub(super) struct MetadataTask<H: Host> {
     to_persist: Option<(u64, QuorumState)>,
     /// What was last witnessed of the state on disk.
     kept: (LeaderEpoch, Option<BrokerId>),
-    resigning: Option<(oneshot::Sender<()>, BTreeSet<RequestId>)>,
+    resigning: Option<(oneshot::Sender<()>, SortedSet<RequestId>)>,
     closing: Option<oneshot::Sender<()>>,
     images: watch::Sender<Arc<Image>>,
     is_current: watch::Sender<bool>,
@@ -127,8 +128,8 @@ impl<H: Host> MetadataTask<H> {
             own: parts.own,
             configured: parts.configured,
             voters: parts.voters,
-            replies: BTreeMap::new(),
-            changing: BTreeMap::new(),
+            replies: SortedMap::new(),
+            changing: SortedMap::new(),
             next_ticket: 0,
             syncing: None,
             snapshotting: None,
@@ -343,7 +344,7 @@ impl<H: Host> MetadataTask<H> {
                 self.step(Input::ChangeVoters { ticket, change })
             }
             Call::Resign { done } => {
-                self.resigning = Some((done, BTreeSet::new()));
+                self.resigning = Some((done, SortedSet::new()));
                 self.step(Input::Resign)?;
                 if self.resigning.as_ref().is_some_and(|(_, unacked)| unacked.is_empty()) {
                     self.resigning = None;

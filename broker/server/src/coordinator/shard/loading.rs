@@ -4,13 +4,13 @@
 //! the other takes over. The last in-sync replica waits for the others for a limited time. Then it skips what it cannot
 //! read, and logs the offsets and what is at risk.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Host, buggify, on_disk};
+use model::sorted::SortedMap;
 use model::{BatchHeader, Bug, Marker, Offset, ProducerId, Time};
 use protocol::records::batch_records;
 use storage::Records;
@@ -66,7 +66,7 @@ struct Replay<R: Role> {
     state: R::ReplayState,
     end: Offset,
     /// The first offset of each producer's open transaction.
-    open: BTreeMap<ProducerId, Offset>,
+    open: SortedMap<ProducerId, Offset>,
     skipped: Vec<Range<Offset>>,
 }
 
@@ -150,7 +150,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             role: R::new(&self.coordinators.config, self.host.planted(), self.host.now()),
             state: R::ReplayState::default(),
             end: Offset::ZERO,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             skipped: Vec::new(),
         };
         while replay.end < until {

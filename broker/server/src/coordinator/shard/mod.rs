@@ -10,7 +10,7 @@
 mod difference;
 mod loading;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::marker::PhantomData;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,6 +21,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use host::{Host, Task, buggify, spawn};
+use model::sorted::SortedMap;
 use model::{BatchHeader, Bug, Event, KeySent, LeaderEpoch, Offset, ProducerId, Time, mark_transactional};
 use protocol::records::{Compression, ProducerFields, Record, encode_batch, record_size};
 use roles::controller::Image;
@@ -205,17 +206,17 @@ struct ActiveCoordinator<'a, H: Host, R: Role> {
     /// Records of the log were skipped, so the role cannot be compared with it.
     has_gaps: bool,
     loaded_at: Time,
-    replies: BTreeMap<Ticket, Reply<R>>,
+    replies: SortedMap<Ticket, Reply<R>>,
     next_ticket: u64,
     decisions: Vec<Decision<R>>,
     /// Uncommitted batches: the end offset of each, and the receiver of its commit result.
     appended: VecDeque<(Offset, partition::PendingAppend)>,
     /// For each key with uncommitted records, the end offset of the last one.
-    uncommitted: BTreeMap<Name, Offset>,
+    uncommitted: SortedMap<Name, Offset>,
     /// Responses that wait for a commit, ordered by the end offset that they need and then by arrival.
-    waiting: BTreeMap<(Offset, Ticket), Result<R::Response, R::Error>>,
+    waiting: SortedMap<(Offset, Ticket), Result<R::Response, R::Error>>,
     /// Effects that wait for a commit, in the same order.
-    pending_effects: BTreeMap<(Offset, u64), R::Effect>,
+    pending_effects: SortedMap<(Offset, u64), R::Effect>,
     running_effects: FuturesUnordered<Pin<Box<dyn Future<Output = R::Event> + Send>>>,
     end: Offset,
 }
@@ -238,13 +239,13 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             role,
             has_gaps,
             loaded_at: coordinator.host.now(),
-            replies: BTreeMap::new(),
+            replies: SortedMap::new(),
             next_ticket: 0,
             decisions: Vec::new(),
             appended: VecDeque::new(),
-            uncommitted: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            pending_effects: BTreeMap::new(),
+            uncommitted: SortedMap::new(),
+            waiting: SortedMap::new(),
+            pending_effects: SortedMap::new(),
             running_effects: FuturesUnordered::new(),
             end: Offset::ZERO,
         }

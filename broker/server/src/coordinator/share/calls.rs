@@ -1,12 +1,12 @@
 //! Requests to the share coordinator of a share-partition, on this broker or another one.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::iter;
 use host::{Host, buggify, timeout};
+use model::sorted::SortedMap;
 use model::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
@@ -35,7 +35,7 @@ const CHANGES_MAX: usize = 8 * CONCURRENCY_MAX;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 pub(in crate::coordinator) struct CallLimits {
-    by_broker: Mutex<BTreeMap<BrokerId, Arc<Semaphore>>>,
+    by_broker: Mutex<SortedMap<BrokerId, Arc<Semaphore>>>,
     changes: Semaphore,
 }
 

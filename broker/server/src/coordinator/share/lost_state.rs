@@ -3,11 +3,11 @@
 //! Fault model: `__share_group_state` may lose records whenever a partition of it gets a new leader, and the topic may
 //! be deleted. Only the group coordinator then knows that there was state, so its broker checks after each such change.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, PartitionId};
 use protocol::ErrorCode;
 use protocol::messages::initialize_share_group_state_request::PartitionData;
@@ -24,7 +24,7 @@ const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 /// Below every epoch that a group coordinator assigns, so a request with it cannot replace existing state.
 const LOST_STATE_EPOCH: i32 = 0;
 
-type Epochs = BTreeMap<PartitionId, LeaderEpoch>;
+type Epochs = SortedMap<PartitionId, LeaderEpoch>;
 
 pub(crate) async fn run<H: Host>(coordinators: Arc<Coordinators<H>>) {
     if model::planted!(
@@ -38,7 +38,7 @@ pub(crate) async fn run<H: Host>(coordinators: Arc<Coordinators<H>>) {
     }
     let (mut images, own) = (coordinators.cluster.applied.subscribe(), Some(coordinators.config.node_id));
     // For each of this broker's group coordinators, the share coordinators with which it was last compared.
-    let mut checked: BTreeMap<(PartitionId, LeaderEpoch), Epochs> = BTreeMap::new();
+    let mut checked: SortedMap<(PartitionId, LeaderEpoch), Epochs> = SortedMap::new();
     loop {
         let image = images.borrow_and_update().clone();
         let (states, mut groups) = (leader_epochs(&image, SHARE_STATE_TOPIC), leader_epochs(&image, GROUPS_TOPIC));

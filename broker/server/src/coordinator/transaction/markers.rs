@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use host::{Host, buggify, timeout};
+use model::sorted::SortedMap;
 use model::{BrokerId, Bug, LeaderEpoch, Marker, PartitionId};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{WireProducerId, WriteTxnMarkersRequest, topic_name};
@@ -79,7 +80,7 @@ async fn send_marker<H: Host>(
             join_all(partitions.iter().map(|(name, index)| write_locally(coordinators, request, name, *index)));
         return done(partitions.iter().cloned().zip(results.await));
     }
-    let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<&Name, Vec<i32>> = SortedMap::new();
     partitions.iter().for_each(|(name, index)| topics.entry(name).or_default().push(*index));
     let topic = |(name, indexes): (&Name, Vec<i32>)| {
         WritableTxnMarkerTopic::default().with_name(topic_name(name)).with_partition_indexes(indexes)

@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, BufMut, Bytes};
+use model::sorted::SortedMap;
 use model::{ProducerId, Timestamp};
 use protocol::internal::{Field, NO_TAGS, get, length, put_length, put_tags, tags};
 use protocol::records::Record;
@@ -46,7 +47,7 @@ fn put_state(state: &State) -> Vec<u8> {
     out.put_i16(state.epoch);
     state.timeout.put(&mut out);
     out.put_i8(state.status as i8);
-    let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<&Name, Vec<i32>> = SortedMap::new();
     state.partitions.iter().for_each(|(topic, partition)| topics.entry(topic).or_default().push(*partition));
     put_length(&mut out, topics.len());
     for (topic, partitions) in topics {
@@ -141,6 +142,7 @@ fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
 
 #[cfg(test)]
 mod tests {
+
     use std::time::Duration;
 
     use super::*;

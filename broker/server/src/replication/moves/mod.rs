@@ -12,12 +12,12 @@ mod former_logs;
 mod requests;
 mod switching;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Disk, Host, on_disk};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId};
 use parking_lot::Mutex;
 use roles::controller::Image;
@@ -38,14 +38,14 @@ pub(crate) struct Moves<D: Disk> {
     /// Locked during each step, and by requests.
     running: Arc<AsyncMutex<Running<D>>>,
     /// The same moves, for readers that must not wait.
-    progress: Mutex<BTreeMap<PartitionId, Progress>>,
+    progress: Mutex<SortedMap<PartitionId, Progress>>,
     /// The destinations of replicas that this broker does not have yet, by topic and partition.
-    deferred: Mutex<BTreeMap<(String, i32), usize>>,
+    deferred: Mutex<SortedMap<(String, i32), usize>>,
     former_logs: Mutex<Vec<FormerLog>>,
     requested: Notify,
 }
 
-type Running<D> = BTreeMap<PartitionId, Move<D>>;
+type Running<D> = SortedMap<PartitionId, Move<D>>;
 
 struct Move<D: Disk> {
     id: PartitionId,

@@ -1,10 +1,10 @@
 //! Begins, redirects and cancels moves.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use host::{Disk, Host, on_disk};
 use model::PartitionId;
+use model::sorted::SortedSet;
 use protocol::ErrorCode;
 use roles::controller::check_topic_name;
 
@@ -30,7 +30,7 @@ impl<H: Host> ReplicaManager<H> {
             });
         }
         self.moves.requested.notify_one();
-        for to in results.iter().flatten().copied().collect::<BTreeSet<usize>>() {
+        for to in results.iter().flatten().copied().collect::<SortedSet<usize>>() {
             let (disk, path) = (self.host.disk().clone(), self.directories.path(to).to_owned());
             let syncing = async move { disk.sync_directory(&path).await };
             if let Err(error) = on_disk(&self.host, self.directories.path(to), syncing).await {

@@ -22,7 +22,6 @@ mod transactions;
 mod unknown_producers;
 mod watchers;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -31,6 +30,7 @@ use bytes::{Bytes, BytesMut};
 use config::FlushPolicy;
 use host::{Disk, Host, buggify};
 use model::remote::RemoteLog;
+use model::sorted::{SortedMap, SortedSet};
 use model::{
     Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, BrokerId, Bug, Event, KeySent, LeaderEpoch,
     LogStartReason, Offset, PartitionEpoch, PartitionId, Planted, ProducerStamp, Timestamp, batch_checksum, batches,
@@ -169,7 +169,7 @@ struct State<H: Host> {
     place: Place<H::Disk>,
     /// During a [`Pause`].
     is_switching: bool,
-    responses: BTreeMap<Ticket, oneshot::Sender<Result<Offset, Refusal>>>,
+    responses: SortedMap<Ticket, oneshot::Sender<Result<Offset, Refusal>>>,
     next_ticket: u64,
     sync: SyncStage,
     is_checkpoint_queued: bool,
@@ -180,7 +180,7 @@ struct State<H: Host> {
     /// In this leader epoch no follower could get past a damaged batch.
     blocked_followers_in: Option<LeaderEpoch>,
     /// The followers that have fetched since [`Partition::watch_fetches`].
-    fetched_by: Option<BTreeSet<BrokerId>>,
+    fetched_by: Option<SortedSet<BrokerId>>,
     /// Up to where its leader had committed when it was last heard.
     leader_high_watermark: Offset,
     /// Where the log is about to begin, and why.
@@ -234,7 +234,7 @@ impl<H: Host> Partition<H> {
             log,
             place,
             is_switching: false,
-            responses: BTreeMap::new(),
+            responses: SortedMap::new(),
             next_ticket: 0,
             sync: SyncStage::Idle,
             is_checkpoint_queued: false,

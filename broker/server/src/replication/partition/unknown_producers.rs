@@ -4,10 +4,10 @@
 //! exceptions. The batch may be the retry of one that this replica never saw, because its log was reset. Or it may have
 //! overtaken an earlier batch whose verification failed.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::Host;
+use model::sorted::SortedMap;
 use model::{Offset, ProducerId, ProducerStamp, Producers, Time, Timestamp};
 
 /// Well above the time for which clients retry a batch by default: two minutes in Java, five in librdkafka.
@@ -19,7 +19,7 @@ const CLOCK_SKEW_MS: i64 = 10_000;
 pub(super) struct UnknownProducers {
     loss: Option<Loss>,
     /// The earliest batch of each producer that waited for verification.
-    first_batches: BTreeMap<ProducerId, FirstBatch>,
+    first_batches: SortedMap<ProducerId, FirstBatch>,
 }
 
 /// The last time at which this replica may have lost producer state.
@@ -41,7 +41,7 @@ struct FirstBatch {
 impl UnknownProducers {
     pub(super) fn new<H: Host>(host: &H, log_start: Offset) -> UnknownProducers {
         let loss = Loss { at: host.now(), clock: host.wall_clock(), is_certain: false };
-        UnknownProducers { loss: (Offset::ZERO < log_start).then_some(loss), first_batches: BTreeMap::new() }
+        UnknownProducers { loss: (Offset::ZERO < log_start).then_some(loss), first_batches: SortedMap::new() }
     }
 
     /// The log skips the offsets below `to`, and so forgets all producers.

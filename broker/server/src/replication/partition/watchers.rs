@@ -139,6 +139,7 @@ pub(super) fn wake(watchers: &mut Vec<Weak<Notify>>) {
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     fn watcher(changes: &Arc<Changes>, number: usize) -> Watcher<'_> {

@@ -14,12 +14,12 @@ mod survey;
 mod unexplained;
 mod upload;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use host::{Host, Task, timeout};
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId, Time};
 use parking_lot::Mutex;
 use roles::replica::Refusal;
@@ -132,7 +132,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
         identifying: tokio::sync::Mutex::default(),
         is_only_user: Mutex::new(false),
     });
-    let mut tasks: BTreeMap<PartitionId, (Arc<Notify>, Task)> = BTreeMap::new();
+    let mut tasks: SortedMap<PartitionId, (Arc<Notify>, Task)> = SortedMap::new();
     let _others = [
         host::spawn(&host, tiering.clone().probe()),
         host::spawn(&host, tiering.clone().clean_up()),
@@ -208,7 +208,7 @@ impl<H: Host> Tiering<H> {
 
     /// Deletes the objects of deleted topics, and forgets the problems and sizes of partitions that have left.
     async fn clean_up(self: Arc<Self>) {
-        let mut deleted = BTreeMap::new();
+        let mut deleted = SortedMap::new();
         loop {
             self.replicas.host.sleep(self.interval).await;
             self.clear_deleted_topics(&mut deleted).await;
@@ -223,7 +223,7 @@ impl<H: Host> Tiering<H> {
     }
 
     /// The active broker with the lowest id does this. `deleted` has the time at which it first saw each partition.
-    async fn clear_deleted_topics(&self, deleted: &mut BTreeMap<PartitionId, (Time, Schedule)>) {
+    async fn clear_deleted_topics(&self, deleted: &mut SortedMap<PartitionId, (Time, Schedule)>) {
         let (host, image) = (&self.replicas.host, self.replicas.cluster.image());
         let first = image.brokers.keys().find(|broker| image.is_active(**broker));
         let is_own = |id: &PartitionId| first == Some(&self.replicas.config.node_id) && image.partition(*id).is_none();

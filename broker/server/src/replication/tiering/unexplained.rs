@@ -3,11 +3,11 @@
 //! A leader's survey finds those among its own. Restored metadata may also lack a whole remote log, if the partition
 //! was created or became tiered after the backup. Each broker looks for such directories once after its start.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use host::Host;
 use model::remote::{RemoteObject, RemoteSegment};
+use model::sorted::SortedMap;
 use model::{LeaderEpoch, Offset, PartitionId};
 
 use super::{Schedule, Tiering};
@@ -62,9 +62,9 @@ impl<H: Host> Tiering<H> {
         }
     }
 
-    async fn list_forgotten(&self, has_id: bool) -> Result<BTreeMap<PartitionId, Unexplained>, RemoteError> {
+    async fn list_forgotten(&self, has_id: bool) -> Result<SortedMap<PartitionId, Unexplained>, RemoteError> {
         let is_forgotten = |id: &PartitionId| !self.replicas.cluster.image().remote_logs().contains_key(id);
-        let (mut found, mut partitions) = (BTreeMap::new(), self.store.partitions().await?);
+        let (mut found, mut partitions) = (SortedMap::new(), self.store.partitions().await?);
         partitions.retain(is_forgotten);
         for id in partitions {
             let (mut listing, mut objects) = (self.store.list_all(id), None);
@@ -85,7 +85,7 @@ impl<H: Host> Tiering<H> {
 }
 
 /// Those that this broker reports: as the partition's leader or, without one, as the active broker with the lowest id.
-fn forgotten<H: Host>(replicas: &ReplicaManager<H>) -> BTreeMap<PartitionId, Unexplained> {
+fn forgotten<H: Host>(replicas: &ReplicaManager<H>) -> SortedMap<PartitionId, Unexplained> {
     let (image, mut found) = (replicas.cluster.image(), replicas.forgotten_objects.lock().clone());
     let first = image.brokers.keys().copied().find(|broker| image.is_active(*broker));
     let reporter = |id| image.partition(id).and_then(|state| state.leader).or(first);

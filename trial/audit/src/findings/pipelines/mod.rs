@@ -2,10 +2,10 @@
 
 mod order;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
@@ -43,7 +43,7 @@ pub(crate) struct Place<'a> {
 }
 
 /// The places of the records with each id.
-type ById<'a> = BTreeMap<Bytes, Vec<Place<'a>>>;
+type ById<'a> = SortedMap<Bytes, Vec<Place<'a>>>;
 
 /// The inputs and outputs of one pipeline.
 pub(crate) struct Matched<'a> {
@@ -88,7 +88,7 @@ impl<'a> Matched<'a> {
     /// # Errors
     /// If a duplicate, which the guarantee allows, could then hide most losses.
     fn ambiguity(&self) -> Result<Option<String>, String> {
-        let contents = |places: &Vec<Place<'_>>| places.iter().map(|place| place.hash).collect::<BTreeSet<_>>().len();
+        let contents = |places: &Vec<Place<'_>>| places.iter().map(|place| place.hash).collect::<SortedSet<_>>().len();
         let (records, ids) = (self.inputs.values().map(contents).sum::<usize>(), self.inputs.len());
         let Pipeline { input, input_id, guarantee, .. } = self.pipeline;
         let text = format!(
@@ -192,12 +192,12 @@ pub(super) fn judge(
 /// The attempts to write the outputs of a pipeline, in their order.
 struct Sends<'a> {
     traffic: &'a Traffic,
-    by_id: BTreeMap<Bytes, Vec<&'a Send>>,
+    by_id: SortedMap<Bytes, Vec<&'a Send>>,
 }
 
 impl<'a> Sends<'a> {
     fn new(traffic: &'a Traffic, pipeline: &Pipeline) -> Sends<'a> {
-        let mut by_id: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut by_id: SortedMap<_, Vec<_>> = SortedMap::new();
         for send in traffic.own_sends().filter(|send| pipeline.writes(&send.partition.topic)) {
             for id in send.records.iter().filter_map(|one| pipeline.output_id.of(&one.record)) {
                 by_id.entry(id).or_default().push(send);
@@ -228,9 +228,9 @@ struct Lacking {
 fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: bool) -> Lacking {
     let (traffic, mut lacking) = (sends.traffic, Lacking::default());
     let reads = traffic.reads.iter().filter(|read| *read.partition.topic == *matched.pipeline.input);
-    let last_fetches: BTreeMap<(&Partition, i64), &Read> =
+    let last_fetches: SortedMap<(&Partition, i64), &Read> =
         reads.flat_map(|read| read.records.iter().map(move |(offset, _)| ((&read.partition, *offset), read))).collect();
-    let first_sends: BTreeMap<(&Partition, i64), &Send> = (matched.inputs.iter())
+    let first_sends: SortedMap<(&Partition, i64), &Send> = (matched.inputs.iter())
         .filter_map(|(id, places)| Some(((places[0].partition, places[0].offset), *sends.of(id).first()?)))
         .collect();
     // An attempt to write its output shows that a record has passed the filter.
@@ -326,13 +326,13 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
             continue;
         };
         let explained = outputs.iter().filter(|(id, _)| inputs.contains_key(*id)).flat_map(|(_, places)| places);
-        let explained: BTreeSet<_> = explained.map(|place| (place.partition, place.offset)).collect();
+        let explained: SortedSet<_> = explained.map(|place| (place.partition, place.offset)).collect();
         orphans.retain(|(_, places)| !explained.contains(&(places[0].partition, places[0].offset)));
     }
     orphans.sort_by_key(|(_, places)| places[0].offset);
     let Pipeline { input, input_id, .. } = matched.pipeline;
     let reads = sends.traffic.reads.iter().rev().filter(|read| *read.partition.topic == **input);
-    let hidden: BTreeMap<_, _> = reads
+    let hidden: SortedMap<_, _> = reads
         .flat_map(|read| read.hidden.iter().map(move |(offset, record, _)| (record, (&read.partition, *offset))))
         .filter_map(|(record, place)| Some((input_id.of(record)?, place)))
         .collect();

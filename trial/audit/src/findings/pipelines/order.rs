@@ -1,7 +1,7 @@
 //! Whether a pipeline keeps the order of the inputs that have the same key. Only the first output of each counts, since
 //! an at-least-once pipeline writes older ones again after a restart.
 
-use std::collections::{BTreeMap, BTreeSet};
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{Matched, Place, Sends};
 use crate::causes::Cause;
@@ -16,12 +16,12 @@ pub(super) fn judge(sends: &Sends<'_>, matched: &Matched<'_>) -> Result<Option<F
     }
     let mut inputs: Vec<_> = matched.inputs.iter().map(|(id, places)| (id, places[0])).collect();
     inputs.retain(|(_, input)| input.key.is_some());
-    if inputs.iter().map(|(_, input)| (input.partition, input.key)).collect::<BTreeSet<_>>().len() == inputs.len() {
+    if inputs.iter().map(|(_, input)| (input.partition, input.key)).collect::<SortedSet<_>>().len() == inputs.len() {
         return Err("no two inputs of a partition have the same key; feed a template or a file whose keys repeat");
     }
     inputs.sort_by_key(|(_, input)| std::cmp::Reverse(input.offset));
     // By input partition, key and output topic: the later input whose output comes first, with that output.
-    let (mut earliest, mut instances) = (BTreeMap::<_, [Place<'_>; 2]>::new(), Vec::new());
+    let (mut earliest, mut instances) = (SortedMap::<_, [Place<'_>; 2]>::new(), Vec::new());
     let mut is_scattered = false;
     for (id, input) in inputs {
         let outputs = matched.outputs.get(id).map_or(&[][..], Vec::as_slice);

@@ -1,9 +1,9 @@
 //! The faults of `trial test`. Each is aimed at a partition or a request that the application has used.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use audit::{Checks, Partition, Usage, topic_name};
+use model::sorted::SortedMap;
 use scenarios::{Scenario, Span};
 use sim::Stream;
 
@@ -306,7 +306,7 @@ fn coordinators(kind: Kind, usage: &Usage) -> Vec<String> {
 
 /// Skips topics with few records, such as one for dead letters: a fault could wait long for their next request.
 fn busy_topics(partitions: &[(Partition, usize)]) -> Vec<&str> {
-    let mut records = BTreeMap::new();
+    let mut records = SortedMap::new();
     partitions.iter().for_each(|(partition, count)| *records.entry(&*partition.topic).or_insert(0) += count);
     let most = records.values().copied().max().unwrap_or(0);
     records.into_iter().filter(|(_, count)| most <= count * 4).map(|(topic, _)| topic).collect()

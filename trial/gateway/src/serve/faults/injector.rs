@@ -7,6 +7,7 @@ use audit::InjectedFault;
 use client::{Admin, Election, TopicPartition};
 use evidence::What;
 use host::Host;
+use model::sorted::SortedMap;
 use model::{BrokerId, Time};
 use scenarios::{PartitionName, Span};
 use sim::World;
@@ -43,9 +44,9 @@ pub(crate) struct Injector {
     /// As in [`Plan::services`].
     services: Vec<(String, u32)>,
     /// The index of each fault in the traffic, by id.
-    indexes: BTreeMap<u32, usize>,
+    indexes: SortedMap<u32, usize>,
     /// The id that an armed fault got when it began, by the id under which it was armed.
-    begun_as: BTreeMap<u32, u32>,
+    begun_as: SortedMap<u32, u32>,
     /// The faults that were asked for and did not happen, a sentence each.
     pub(crate) missed: Vec<String>,
 }
@@ -67,8 +68,8 @@ impl Injector {
             copies,
             has_simulated_time: plan.has_simulated_time,
             services,
-            indexes: BTreeMap::new(),
-            begun_as: BTreeMap::new(),
+            indexes: SortedMap::new(),
+            begun_as: SortedMap::new(),
             missed: Vec::new(),
         }
     }

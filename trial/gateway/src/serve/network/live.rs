@@ -1,6 +1,5 @@
 //! The simulation's side of a session with real sockets. It records the input, and takes turns with the `frontend`.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
@@ -11,6 +10,7 @@ use std::thread::Builder;
 use std::time::{Duration, SystemTime};
 
 use model::Timestamp;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use sim::Knock;
 
@@ -66,7 +66,7 @@ pub struct Hand {
 struct Shared {
     record: Mutex<Record>,
     /// Who waits for an answer.
-    asking: Mutex<BTreeMap<u32, Sender<Result<String, String>>>>,
+    asking: Mutex<SortedMap<u32, Sender<Result<String, String>>>>,
     next_question: AtomicU32,
     has_sent_stop: AtomicBool,
 }

@@ -1,13 +1,13 @@
 //! TLS and SASL for a served cluster, and the files that its clients need.
 #![allow(clippy::disallowed_methods, reason = "real files, for real clients")]
 
-use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use miette::{IntoDiagnostic, WrapErr, bail, miette};
+use model::sorted::SortedSet;
 use model::{ClientAuth, ScramMechanism, Secret, Store, TlsSettings};
 use security::jwt::Keys;
 use security::{ANONYMOUS, Mechanism, Protocol};
@@ -74,7 +74,7 @@ impl Security {
 
     /// Not left to clap, whose errors repeat the value.
     fn parsed_users(&self) -> miette::Result<Vec<(String, Secret)>> {
-        let (mut users, mut names) = (Vec::new(), BTreeSet::from([ANONYMOUS, "ca"]));
+        let (mut users, mut names) = (Vec::new(), SortedSet::from([ANONYMOUS, "ca"]));
         for (text, place) in self.users.iter().zip(1..) {
             let (name, password) = text.split_once('=').unwrap_or_default();
             let is_name =

@@ -1,11 +1,11 @@
 //! All real sockets of a session. They are served in a fixed order: the ports, then the connections by their numbers.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, OnceLock};
 
 use model::Timestamp;
+use model::sorted::SortedMap;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::connections::Connection;
@@ -21,7 +21,7 @@ const SEND_BUFFER_MIN: usize = 2_048;
 
 pub(crate) struct Sockets {
     ports: Vec<Port>,
-    connections: BTreeMap<u32, Connection>,
+    connections: SortedMap<u32, Connection>,
     serial: u32,
     terminator: Arc<OnceLock<Arc<Terminator>>>,
     buffer: Vec<u8>,

@@ -2,12 +2,12 @@
 //! none. It verifies a login with the broker's own code, and then logs in to the broker as the same user with a
 //! placeholder. After a failed login it sends a wrong placeholder, so that it is the broker that refuses the client.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use model::sorted::SortedMap;
 use model::{Planted, ScramCredential, ScramMechanism, Secret, Timestamp};
 use protocol::messages::{ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, string};
 use protocol::wire::{Request, Response, decode_request};
@@ -24,7 +24,7 @@ pub struct Terminator {
     has_sasl: bool,
     /// The first one is the user of a client with neither SASL nor a certificate.
     users: Vec<(String, Secret)>,
-    credentials: BTreeMap<(ScramMechanism, String), ScramCredential>,
+    credentials: SortedMap<(ScramMechanism, String), ScramCredential>,
     token_keys: Keys,
     token_rules: TokenRules,
 }
@@ -34,7 +34,7 @@ impl Terminator {
     /// If the operating system gives no random numbers.
     pub fn new(tls: Option<tls_core::Server>, has_sasl: bool, users: Vec<(String, Secret)>) -> io::Result<Terminator> {
         let iterations = *ScramCredential::ITERATIONS.start();
-        let mut credentials = BTreeMap::new();
+        let mut credentials = SortedMap::new();
         for (user, password) in &users {
             for mechanism in ScramMechanism::ALL {
                 let salt = tls_core::generate::random()?.to_be_bytes();

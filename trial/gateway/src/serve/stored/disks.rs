@@ -3,12 +3,12 @@
 //! Changes count once a commit record follows them. So a kill at any moment leaves the disks of all servers as they
 //! were at one instant, which is the same to them as a crash of all processes.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use model::sorted::SortedMap;
 use serde::{Deserialize, Serialize};
 use sim::{DiskChange, DiskExport, DiskImage, Node};
 
@@ -27,7 +27,7 @@ const TRUNCATE: u8 = 7;
 const COMMIT: u8 = 8;
 
 /// Disks by the name of their server.
-pub(crate) type Images = BTreeMap<String, DiskImage>;
+pub(crate) type Images = SortedMap<String, DiskImage>;
 pub(crate) type Exports = Vec<(String, DiskExport)>;
 
 /// Which cluster the disks belong to.

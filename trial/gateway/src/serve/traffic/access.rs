@@ -2,13 +2,13 @@
 //!
 //! Their real passwords stay with the [`Terminator`](crate::serve::Terminator). Here each has the same placeholder.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::{Admin, ClientError};
 use host::Host;
+use model::sorted::SortedMap;
 use model::{Acl, AclFilter, AclOperation, PatternType, Permission, QuotaEntity, QuotaKey, ResourceType};
 use protocol::Header;
 use protocol::messages::{AnyRequest, ApiKey, SaslAuthenticateRequest};
@@ -172,9 +172,9 @@ pub(crate) fn placeholder_login(header: &Header, user: &str, is_right: bool) -> 
 pub(crate) struct Access {
     pub(crate) users: Vec<String>,
     /// By id, with their words.
-    pub(crate) active: BTreeMap<u32, (AccessFault, String)>,
+    pub(crate) active: SortedMap<u32, (AccessFault, String)>,
     /// How often each user's logins were expired.
-    pub(crate) expiries: BTreeMap<String, u32>,
+    pub(crate) expiries: SortedMap<String, u32>,
 }
 
 /// The user of a connection, and its count in [`Access::expiries`] at the login.

@@ -1,6 +1,5 @@
 //! The node that proxies each external connection over a simulated one, which is subject to network faults.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use audit::Origin;
 use bytes::Bytes;
 use host::{Host, Task};
+use model::sorted::SortedMap;
 use model::{Endpoint, Timestamp};
 use parking_lot::Mutex;
 use sim::{Knock, Network, SimHost, World};
@@ -100,7 +100,7 @@ pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: 
 
 impl Gateway {
     async fn forward_inputs(&self, host: &SimHost) {
-        let mut proxied: BTreeMap<u32, Proxied> = BTreeMap::new();
+        let mut proxied: SortedMap<u32, Proxied> = SortedMap::new();
         let mut next = host.now();
         self.link.0.outside.lock().begin(host.wall_clock());
         loop {

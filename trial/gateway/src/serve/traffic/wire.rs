@@ -1,9 +1,9 @@
 //! What the gateway shares with the session: the tap on its traffic, and the faults that wait for a request.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use audit::{Logs, Observed, Origin, Tap, Trigger};
+use model::sorted::SortedMap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -49,7 +49,7 @@ pub(crate) struct State {
     pub(crate) tap: Tap,
     pub(crate) armed: Vec<Armed>,
     /// The error for each batch that fails until its client gives up, by process and [`audit::batch_identities`].
-    pub(crate) failing: BTreeMap<(u32, u64), i16>,
+    pub(crate) failing: SortedMap<(u32, u64), i16>,
     pub(crate) access: Access,
     /// The application's machine is asleep.
     pub(crate) is_suspended: bool,
@@ -67,7 +67,7 @@ impl Wire {
                 state: Arc::new(Mutex::new(State {
                     tap,
                     armed: Vec::new(),
-                    failing: BTreeMap::new(),
+                    failing: SortedMap::new(),
                     access: Access { users, ..Access::default() },
                     is_suspended: false,
                     running_feeds: 0,

@@ -5,13 +5,13 @@
 mod states;
 mod steps;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use evidence::{Entry, What};
 use model::Event;
+use model::sorted::{SortedMap, SortedSet};
 use sim::digest::fingerprint;
 use sim::{Confined, Randomness, World};
 use tokio::sync::Notify;
@@ -46,11 +46,11 @@ struct State {
     faults: Vec<(Fork, String)>,
     hits: Vec<Hit>,
     /// Messages since the last event that changed a node's state, as fingerprints.
-    messages: BTreeSet<u64>,
+    messages: SortedSet<u64>,
     /// What followed the last step fault, as fingerprints. Empty before the first.
-    recovery: BTreeSet<u64>,
+    recovery: SortedSet<u64>,
     /// How often each application has taken each kind of step, by fingerprint.
-    occurrences: BTreeMap<u64, u32>,
+    occurrences: SortedMap<u64, u32>,
     planted_checks: u64,
     states: StateLog,
 }

@@ -1,17 +1,16 @@
 //! Turns the states that coordinators and metadata tasks publish into a list of changes, for `trial why`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::{Entry, NodeName, What};
 use invariants::StateChange;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, PartitionId, StateFields, Time};
 
 /// A new coordinator continues the state of its predecessor, so what it fails to load is a change too.
 #[derive(Default)]
 pub(super) struct StateLog {
     last_event: u64,
-    coordinators: BTreeMap<PartitionId, (Option<NodeName>, StateFields)>,
-    images: BTreeMap<NodeName, StateFields>,
+    coordinators: SortedMap<PartitionId, (Option<NodeName>, StateFields)>,
+    images: SortedMap<NodeName, StateFields>,
     pub(super) changes: Vec<StateChange>,
 }
 
@@ -30,7 +29,7 @@ impl StateLog {
             None => self.images.entry(node.clone()).or_default(),
         };
         let changed = known.keys().chain(fields.keys()).filter(|field| known.get(*field) != fields.get(*field));
-        self.changes.extend(changed.collect::<BTreeSet<_>>().into_iter().map(|field| StateChange {
+        self.changes.extend(changed.collect::<SortedSet<_>>().into_iter().map(|field| StateChange {
             event: self.last_event,
             time,
             node: node.clone(),

@@ -8,11 +8,11 @@
 //! Applications also get each [`Variant`]. Their timeouts are unknown, so the long ones last over a minute, in which
 //! the applications' workload goes on. No second fault is placed after one of those.
 
-use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::time::Duration;
 
 use evidence::What;
+use model::sorted::SortedSet;
 use sim::digest::fingerprint;
 use sim::{Links, NodeIndex, Step, StepResult, Survivors};
 
@@ -111,7 +111,7 @@ impl State {
         };
         if let Some((fork, placed)) = here.as_ref().and_then(|fork| Some((fork, fork.placed()?))) {
             if can_hit(placed) {
-                self.recovery = BTreeSet::from([fingerprint(&(placed.name, node))]);
+                self.recovery = SortedSet::from([fingerprint(&(placed.name, node))]);
                 self.messages.clear();
                 self.branch.list_placements &= !placed.variant.is_long();
                 return Some(placed);

@@ -1,9 +1,8 @@
 //! Reads which records are on which disk, from the files alone.
 
-use std::collections::BTreeMap;
-
 use evidence::{FoundLog, NodeName, OperatorStep};
 use host::Disk;
+use model::sorted::SortedMap;
 use model::{BatchHeader, LeaderEpoch, Offset, PartitionId, batches};
 use sim::SimDisk;
 use storage::journal;
@@ -12,7 +11,7 @@ use storage::stocktaking::{Stock, take_stock};
 use super::session::Session;
 use crate::nodes::stored_logs::{DELETE_SUFFIX, owner};
 
-type Journaled = BTreeMap<String, BTreeMap<Offset, BatchHeader>>;
+type Journaled = SortedMap<String, SortedMap<Offset, BatchHeader>>;
 
 impl Session {
     /// Records the logs on every server's disk in the trace, whether the node runs or not.

@@ -18,12 +18,12 @@ mod procedures;
 mod recovery;
 mod session;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use evidence::{OperatorStep, What};
 use model::Endpoint;
+use model::sorted::SortedMap;
 use parking_lot::Mutex;
 use scenarios::{FaultKind, OperatorFault, Range, Scenario, Spec};
 use sim::{Stream, World};
@@ -55,7 +55,7 @@ pub(crate) struct Operator {
 #[derive(Default)]
 struct Progress {
     /// Unfinished procedures, by the id of their fault.
-    open: BTreeMap<u32, OperatorFault>,
+    open: SortedMap<u32, OperatorFault>,
     /// What the current one waits for.
     waiting_for: String,
     /// What did not go as the documentation says.

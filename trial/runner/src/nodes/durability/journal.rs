@@ -1,10 +1,10 @@
 //! The entries of a journal that would survive a power loss. The format is in `docs/internals/journal.md`; it is parsed
 //! here without the broker's code, and each frame only once.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Buf;
+use model::sorted::SortedMap;
 use sim::{DiskState, FileView};
 
 pub(super) const SUFFIX: &str = ".frames";
@@ -27,7 +27,7 @@ struct JournalFile {
     lap: Option<u64>,
     next_frame: u64,
     /// The positions that it has of each segment, by marker id, in order.
-    entries: BTreeMap<u64, Vec<Range<u64>>>,
+    entries: SortedMap<u64, Vec<Range<u64>>>,
 }
 
 impl Journal {
@@ -67,7 +67,7 @@ impl JournalFile {
         let lap = header.map(|header| (&header[8..]).get_u64());
         let has_new_lap = lap != self.lap;
         if has_new_lap {
-            (self.lap, self.next_frame, self.entries) = (lap, BLOCK, BTreeMap::new());
+            (self.lap, self.next_frame, self.entries) = (lap, BLOCK, SortedMap::new());
         }
         while let Some(end) = self.read_frame() {
             self.next_frame = end.next_multiple_of(BLOCK);

@@ -1,7 +1,6 @@
 //! Compares what one log has reported as durable with the synced state of its files.
 
-use std::collections::BTreeMap;
-
+use model::sorted::SortedMap;
 use model::{Offset, PartitionId};
 use sim::DiskState;
 
@@ -25,9 +24,9 @@ struct Files {
     directory: String,
     /// The index of its log directory.
     root: usize,
-    segments: BTreeMap<Offset, Segment>,
+    segments: SortedMap<Offset, Segment>,
     /// By path.
-    markers: BTreeMap<String, Marker>,
+    markers: SortedMap<String, Marker>,
     /// The names to look up again before the next check.
     changed: Vec<String>,
 }
@@ -152,7 +151,8 @@ impl Log {
             let directory = log_files::directories(disk, roots, &suffix).remove(&self.partition)?;
             let (parent, _) = directory.rsplit_once('/')?;
             let (root, changed) = (roots.iter().position(|root| root == parent)?, disk.names_in(&directory));
-            self.files = Some(Files { directory, root, segments: BTreeMap::new(), markers: BTreeMap::new(), changed });
+            self.files =
+                Some(Files { directory, root, segments: SortedMap::new(), markers: SortedMap::new(), changed });
         }
         let files = self.files.as_mut()?;
         while let Some(name) = files.changed.pop() {

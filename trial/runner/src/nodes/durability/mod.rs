@@ -11,10 +11,9 @@
 mod journal;
 mod log;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use evidence::What;
 use evidence::audit::Audit;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Offset, PartitionId};
 use sim::{DiskState, DurabilityEvent, NodeIndex};
 
@@ -46,8 +45,8 @@ struct Server {
     roots: Vec<String>,
     /// One for each of `roots`.
     journals: Vec<Journal>,
-    logs: BTreeMap<PartitionId, Log>,
-    seen: BTreeSet<PartitionId>,
+    logs: SortedMap<PartitionId, Log>,
+    seen: SortedSet<PartitionId>,
     /// Some log must be checked again.
     has_changes: bool,
 }
@@ -57,7 +56,16 @@ impl Server {
         let (node, roots) = (nodes.node(member), nodes.log_dirs(member));
         let journals = roots.iter().map(|root| Journal::new(root)).collect();
         let (node, disk) = (node.index(), node.disk().clone());
-        Server { member, node, disk, roots, journals, logs: BTreeMap::new(), seen: BTreeSet::new(), has_changes: false }
+        Server {
+            member,
+            node,
+            disk,
+            roots,
+            journals,
+            logs: SortedMap::new(),
+            seen: SortedSet::new(),
+            has_changes: false,
+        }
     }
 
     /// What the last process has reported must stay durable during recovery, unless the files were exchanged.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
+use model::sorted::SortedMap;
 use protocol::wire::{Request, decode_request};
 use reports::internal::{Message, Wire};
 use sim::{NodeIndex, Segment, World};
@@ -19,7 +20,7 @@ const FRAME_BYTES_MAX: usize = 100 << 20;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capture {
     segments: Vec<Segment>,
-    names: BTreeMap<NodeIndex, String>,
+    names: SortedMap<NodeIndex, String>,
 }
 
 impl Capture {
@@ -38,11 +39,11 @@ struct Stream {
     /// Where each unread frame ends, and its messages.
     unread: VecDeque<(usize, Range<usize>)>,
     /// The last routine text of each partition.
-    routine: BTreeMap<Option<String>, String>,
+    routine: SortedMap<Option<String>, String>,
 }
 
 /// Requests without a response, with their versions, by connection and correlation id.
-type Pending = BTreeMap<(u64, i32), (i16, Request)>;
+type Pending = SortedMap<(u64, i32), (i16, Request)>;
 
 impl Finished {
     /// Empty without [`Branch::list_messages`](crate::Branch::list_messages).

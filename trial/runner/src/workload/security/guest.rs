@@ -2,7 +2,6 @@
 //!
 //! Its requests change nothing even if they are allowed, so the other invariants need not know of it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use evidence::{NodeName, Probe, Seen, What};
 use host::Host;
 use model::AclOperation::{self, Describe, Read, Write};
 use model::ResourceType::{self, Topic};
+use model::sorted::SortedMap;
 use model::{Endpoint, QuotaKey, Time};
 use parking_lot::Mutex;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -42,9 +42,9 @@ pub(super) struct Guest {
     pub(super) brokers: Vec<Endpoint>,
     pub(super) topics: Vec<String>,
     /// Those that any guest has been shown.
-    pub(super) topic_ids: Arc<Mutex<BTreeMap<String, Uuid>>>,
+    pub(super) topic_ids: Arc<Mutex<SortedMap<String, Uuid>>>,
     /// By the number of the password. Reusing them saves salting it again.
-    pub(super) known: Arc<Mutex<BTreeMap<Option<i32>, Security>>>,
+    pub(super) known: Arc<Mutex<SortedMap<Option<i32>, Security>>>,
 }
 
 /// One visit to a broker.

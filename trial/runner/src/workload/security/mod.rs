@@ -12,6 +12,7 @@ use std::time::Duration;
 use client::{Admin, ClientError, UserInfo};
 use evidence::{Probe, Seen, What};
 use host::Host;
+use model::sorted::SortedMap;
 use model::{AclFilter, ScramCredential, SecurityChange, Time};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
@@ -29,7 +30,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const ROTATIONS: u32 = 12;
 
 /// The iterations of each SCRAM guest's newest password. Each password has one more than the last.
-type Passwords = Arc<Mutex<BTreeMap<String, i32>>>;
+type Passwords = Arc<Mutex<SortedMap<String, i32>>>;
 
 pub(super) struct Guests(Vec<Node>);
 

@@ -1,9 +1,8 @@
 //! Checks of topics: leaders, replicas, reassignments, transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use client::{Move, PartitionInfo};
 use model::BrokerId;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{Facts, Progress};
 use crate::command::doctor::finding::{Finding, joined};
@@ -65,7 +64,7 @@ impl Partition<'_> {
 }
 
 pub(super) fn check(facts: &Facts) -> Vec<Finding> {
-    let moves: BTreeMap<(&str, i32), &Move> = facts
+    let moves: SortedMap<(&str, i32), &Move> = facts
         .moves
         .iter()
         .map(|Progress { moving, .. }| ((&*moving.partition.topic, moving.partition.partition), moving))
@@ -139,7 +138,7 @@ fn stuck_moves(facts: &Facts) -> Option<Finding> {
     let live = facts.live_brokers();
     // Partitions take turns under a throttle, so the moves of a topic are judged together.
     let advancing = facts.moves.iter().filter(|one| one.advances);
-    let advancing: BTreeSet<_> = advancing.map(|one| &one.moving.partition.topic).collect();
+    let advancing: SortedSet<_> = advancing.map(|one| &one.moving.partition.topic).collect();
     let stuck = facts.moves.iter().filter_map(|Progress { moving, .. }| {
         let why = match moving.adding.iter().find(|id| !live.contains(id)) {
             Some(id) => format!("broker {id} is not live"),

@@ -1,8 +1,7 @@
 //! Checks of the metadata quorum.
 
-use std::collections::BTreeSet;
-
 use client::{NodeInfo, QuorumInfo, QuorumReplica};
+use model::sorted::SortedSet;
 use model::{BrokerId, Timestamp};
 
 use super::Facts;
@@ -18,9 +17,9 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     let mut findings: Vec<Finding> =
         quorum.voters.iter().filter_map(|voter| voter_fault(facts, quorum, voter)).collect();
 
-    let voters: BTreeSet<BrokerId> = quorum.voters.iter().map(|voter| voter.id).collect();
+    let voters: SortedSet<BrokerId> = quorum.voters.iter().map(|voter| voter.id).collect();
     let following = quorum.observers.iter().filter(|one| is_recent(quorum, one.last_fetch)).map(|one| one.id);
-    let observers: BTreeSet<BrokerId> = following.filter(|id| !voters.contains(id)).collect();
+    let observers: SortedSet<BrokerId> = following.filter(|id| !voters.contains(id)).collect();
     let nodes = facts.nodes();
     // An observer that is no broker can only be a controller.
     let is_controller = |id: &BrokerId| {

@@ -4,10 +4,10 @@
 //! partition is *settled*: it is skipped until it reports a change or the follower names it. All partitions are still
 //! read periodically, because a follower stays in sync only if its fetches are recorded, even empty ones.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::Time;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::{Follower, Key};
 use crate::replication::partition::Changes;
@@ -17,9 +17,9 @@ pub(super) struct ChangedPartitions {
     follower: Follower,
     /// The changes that partitions report, by their numbers in `keys`.
     changes: Arc<Changes>,
-    keys: BTreeMap<usize, Key>,
+    keys: SortedMap<usize, Key>,
     /// The partitions that the next fetch must read.
-    unsettled: BTreeSet<Key>,
+    unsettled: SortedSet<Key>,
     last_full_scan: Time,
     /// A fetch is in progress. If the next one arrives anyway, this one was abandoned and the changes it took are lost.
     is_fetching: bool,
@@ -84,7 +84,7 @@ impl ChangedPartitions {
         self.is_fetching = false;
     }
 
-    pub(super) fn unsettled(&self) -> &BTreeSet<Key> {
+    pub(super) fn unsettled(&self) -> &SortedSet<Key> {
         &self.unsettled
     }
 

@@ -14,10 +14,10 @@
 mod changed_partitions;
 mod session;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Planted, Time, TopicId};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
@@ -159,7 +159,7 @@ pub(crate) struct FetchSessions {
 
 #[derive(Default)]
 struct Slots {
-    by_id: BTreeMap<i32, Slot>,
+    by_id: SortedMap<i32, Slot>,
     /// The total of all sessions.
     partitions: usize,
 }
@@ -336,7 +336,7 @@ fn next_epoch(epoch: i32) -> i32 {
 
 /// A partition that a request names twice is read once, in its first position and with its last parameters.
 fn full_requests(named: impl Iterator<Item = (Key, FetchParams)>) -> Vec<PartitionRequest> {
-    let (mut requests, mut numbers) = (Vec::<PartitionRequest>::new(), BTreeMap::new());
+    let (mut requests, mut numbers) = (Vec::<PartitionRequest>::new(), SortedMap::new());
     for (key, params) in named {
         let number = *numbers.entry(key.clone()).or_insert(requests.len());
         match requests.get_mut(number) {

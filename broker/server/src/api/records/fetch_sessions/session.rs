@@ -1,9 +1,9 @@
 //! One fetch session: the fetch parameters of each partition, and the offsets that were last sent for it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::sorted::SortedMap;
 use model::{Bug, LeaderEpoch, Planted, Time};
 use protocol::NO_ERROR;
 use smallvec::SmallVec;
@@ -21,7 +21,7 @@ pub(crate) struct Session {
     /// The epoch that the next request must have.
     pub(super) epoch: i32,
     pub(super) has_topic_ids: bool,
-    partitions: BTreeMap<Key, CachedPartition>,
+    partitions: SortedMap<Key, CachedPartition>,
     /// The highest `turn` so far.
     last_turn: u64,
     /// The partitions that must be read. Only a follower's session tracks them; other fetches read all partitions.
@@ -48,7 +48,7 @@ impl Session {
         results: &[PartitionResult],
     ) -> Session {
         let mut session =
-            Session { epoch, has_topic_ids, partitions: BTreeMap::new(), last_turn: 0, changed_partitions: None };
+            Session { epoch, has_topic_ids, partitions: SortedMap::new(), last_turn: 0, changed_partitions: None };
         for PartitionResult { key, params, response } in results {
             session.last_turn += 1;
             let mut cached = CachedPartition::unsent(*params, session.last_turn);

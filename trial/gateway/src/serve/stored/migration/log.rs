@@ -3,9 +3,8 @@
 //! A batch whose response was guessed has a known offset. The others are placed in order of arrival: into the gaps
 //! between known offsets, or at the end.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 
 /// Entries times offsets, up to which a combination is searched that fills a gap exactly.
 const COMBINING_STEPS_MAX: usize = 1 << 24;
@@ -52,7 +51,7 @@ pub(super) struct Log {
     order: Vec<usize>,
     pub(super) start: i64,
     pub(super) end: i64,
-    pub(super) sequences: BTreeMap<Sequence, usize>,
+    pub(super) sequences: SortedMap<Sequence, usize>,
 }
 
 impl Entry {
@@ -201,7 +200,7 @@ impl Log {
         let must_stay = |entry: &Entry| !is_exact && may_be_acknowledged(entry) && entry.latest < newest;
         let chosen =
             candidates.into_iter().zip(taken).filter(|(index, is_taken)| *is_taken || must_stay(&self.entries[*index]));
-        let chosen: BTreeSet<usize> = chosen.map(|(index, _)| index).collect();
+        let chosen: SortedSet<usize> = chosen.map(|(index, _)| index).collect();
         others.extract_if(.., |index| chosen.contains(index)).collect()
     }
 }

@@ -24,6 +24,7 @@ mod transactions;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use model::sorted::SortedMap;
 use scenarios::Scenario;
 
 use self::connection::Connection;
@@ -61,7 +62,7 @@ struct Partition {
     /// Offsets below this one that no batch has were transaction markers.
     end: i64,
     /// Offset and metadata by group.
-    committed: BTreeMap<String, (i64, String)>,
+    committed: SortedMap<String, (i64, String)>,
 }
 
 #[derive(Debug)]
@@ -77,7 +78,7 @@ impl Contents {
     /// Works out the effect of the recorded requests on a cluster of this scenario.
     pub fn of(recorded: &Recorded, scenario: &Scenario) -> Contents {
         let mut model = Model::new(scenario, recorded.header.epoch);
-        let mut connections: BTreeMap<u32, Connection> = BTreeMap::new();
+        let mut connections: SortedMap<u32, Connection> = SortedMap::new();
         let (mut inputs, mut sent) = (recorded.inputs.iter().peekable(), recorded.sent.iter().peekable());
         loop {
             // A tick begins with its inputs.

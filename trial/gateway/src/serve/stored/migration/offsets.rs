@@ -3,8 +3,7 @@
 //! OffsetCommit v10 names topics by id, and no request pairs an id with a name. So each id gets the best-fitting topic:
 //! one that its group subscribed to, that has the partitions, and whose logs ended where the client read.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use model::sorted::{SortedMap, SortedSet};
 use protocol::messages::Uuid;
 
 use super::topics::{Place, Topics};
@@ -33,14 +32,14 @@ pub(super) struct Commit {
 
 #[derive(Default)]
 pub(super) struct Offsets {
-    commits: BTreeMap<(String, TopicKey, i32), Commit>,
-    pub(super) subscriptions: BTreeMap<String, BTreeSet<String>>,
+    commits: SortedMap<(String, TopicKey, i32), Commit>,
+    pub(super) subscriptions: SortedMap<String, SortedSet<String>>,
     /// For each id, the points of each topic that existed when a client first used the id.
-    points: BTreeMap<Uuid, BTreeMap<usize, i64>>,
-    seen: BTreeSet<(Uuid, i32, i64)>,
+    points: SortedMap<Uuid, SortedMap<usize, i64>>,
+    seen: SortedSet<(Uuid, i32, i64)>,
 }
 
-pub(super) type Committed = BTreeMap<Place, BTreeMap<String, (i64, String)>>;
+pub(super) type Committed = SortedMap<Place, SortedMap<String, (i64, String)>>;
 
 impl Offsets {
     pub(super) fn commit(&mut self, commit: Commit) {
@@ -106,26 +105,26 @@ impl Offsets {
     }
 
     /// The topics that each id may stand for.
-    fn meanings(&self, topics: &Topics) -> BTreeMap<Uuid, Vec<usize>> {
+    fn meanings(&self, topics: &Topics) -> SortedMap<Uuid, Vec<usize>> {
         let mut open = self.points.clone();
         let by_id = |commit: &'_ Commit| match commit.topic {
             TopicKey::Id(id) => Some((id, commit.group.clone())),
             TopicKey::Index(_) => None,
         };
-        for (id, group) in self.commits.values().filter_map(by_id).collect::<BTreeSet<_>>() {
+        for (id, group) in self.commits.values().filter_map(by_id).collect::<SortedSet<_>>() {
             let is_subscribed =
                 |topic: usize| self.subscriptions.get(&group).is_some_and(|all| all.contains(&topics.all[topic].name));
             let subscribed = open.get_mut(&id).into_iter().flatten().filter(|(topic, _)| is_subscribed(**topic));
             subscribed.for_each(|(_, points)| *points = points.saturating_add(SUBSCRIBED));
         }
-        let best = |points: &BTreeMap<usize, i64>| {
+        let best = |points: &SortedMap<usize, i64>| {
             let most = points.values().max().copied();
             (
                 most,
                 points.iter().filter(|(_, points)| Some(**points) == most).map(|(topic, _)| *topic).collect::<Vec<_>>(),
             )
         };
-        let mut meanings = BTreeMap::new();
+        let mut meanings = SortedMap::new();
         loop {
             let unique = open.iter().map(|(id, points)| (best(points), *id)).filter(|((_, best), _)| best.len() == 1);
             let Some(((_, topic), id)) = unique.max() else { break };

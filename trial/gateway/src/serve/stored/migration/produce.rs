@@ -3,9 +3,8 @@
 //! The first guess is that every batch got the offset that its arrival order predicts. Then it varies one thing at a
 //! time: which batches were refused, which other requests came first, one offset, one log start, the append time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::BufMut;
+use model::sorted::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 use protocol::messages::TopicName;
 use xxhash_rust::xxh3::xxh3_64;
@@ -177,7 +176,7 @@ impl<'a> Search<'a> {
             .filter(|(_, message)| message.map_or(excess == 0, |text| excess.is_multiple_of(text.len())))
             .any(|refusal| {
                 let mut refuse = |is_refused: &dyn Fn(usize) -> bool| {
-                    let mut missing: BTreeMap<Place, i64> = BTreeMap::new();
+                    let mut missing: SortedMap<Place, i64> = SortedMap::new();
                     self.fits(|at, requested, reply| {
                         let missing = missing.entry(requested.place).or_default();
                         reply.base -= *missing;
@@ -237,7 +236,7 @@ impl<'a> Search<'a> {
             around
         };
         let around: Vec<_> = self.batches.iter().map(others_of).collect();
-        let others: BTreeSet<u64> = around.iter().flatten().map(|(entry, _)| entry.request).collect();
+        let others: SortedSet<u64> = around.iter().flatten().map(|(entry, _)| entry.request).collect();
         let cuts: Vec<u64> = others.into_iter().chain([u64::MAX]).collect();
         // For each batch and cut: how far the batch moves if exactly the requests below the cut are before it.
         let shifts_of = |around: &Vec<(&Entry, bool)>| -> Vec<i64> {

@@ -1,8 +1,7 @@
 //! The transactions of the recorded cluster: how each ended, and where its markers went.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
+use model::sorted::{SortedMap, SortedSet};
 
 use super::log::{Entry, Evidence};
 use super::offsets::{Commit, Offsets};
@@ -22,7 +21,7 @@ pub(super) struct Transaction {
     /// The tick of its last request.
     active_at: u64,
     /// Partitions that have no marker yet.
-    pub(super) unmarked: BTreeSet<Place>,
+    pub(super) unmarked: SortedSet<Place>,
     pub(super) offsets: Vec<Commit>,
     /// What the last EndTxn request that was not refused asked for: true to commit.
     pub(super) decision: Option<bool>,
@@ -33,9 +32,9 @@ pub(super) struct Transaction {
 pub(super) struct Transactions {
     pub(super) all: Vec<Transaction>,
     /// The open transaction of each transactional id.
-    open: BTreeMap<String, usize>,
+    open: SortedMap<String, usize>,
     /// `transaction.timeout.ms` by transactional id.
-    pub(super) timeouts: BTreeMap<String, u64>,
+    pub(super) timeouts: SortedMap<String, u64>,
 }
 
 /// What the end of a transaction changes.
