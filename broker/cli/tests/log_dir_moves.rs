@@ -189,3 +189,37 @@ fn losing_the_target_disk_of_a_move_leaves_the_replica_offline_with_its_old_log(
         std::thread::sleep(Duration::from_millis(20));
     }
 }
+
+#[test]
+fn losing_the_source_disk_during_the_switch_loses_no_record() {
+    let mut node = Node::new();
+    node.stop();
+    node.copy_log();
+    std::fs::remove_dir_all(node.path("one")).unwrap();
+    node.start();
+    assert!(printed(node.run("topic describe orders")).contains("none"), "the copy may be outdated");
+
+    printed(node.run("elect orders --unclean"));
+    node.assert_has_every_record();
+    node.until_only_in("two");
+}
+
+#[test]
+fn a_source_disk_that_returns_replaces_the_outdated_copy_of_a_move() {
+    let mut node = Node::new();
+    node.stop();
+    node.copy_log();
+    std::fs::rename(node.path("two/orders-0"), node.path("outdated")).unwrap();
+    node.start();
+    node.produce();
+    node.stop();
+    std::fs::rename(node.path("outdated"), node.path("two/orders-0")).unwrap();
+    std::fs::rename(node.path("one"), node.path("unmounted")).unwrap();
+    node.start();
+    node.stop();
+
+    std::fs::remove_dir_all(node.path("one")).unwrap();
+    std::fs::rename(node.path("unmounted"), node.path("one")).unwrap();
+    node.start();
+    node.assert_has_every_record();
+}

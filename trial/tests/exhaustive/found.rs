@@ -89,3 +89,8 @@ fn a_restored_controller_with_a_slow_clock_reuses_no_producer_id() {
 fn a_damaged_snapshot_may_return_with_its_log_from_another_directory() {
     assert_passes(include_str!("found/damaged-snapshot-moves-back.toml"));
 }
+
+#[test]
+fn a_log_keeps_its_start_offset_if_the_source_of_its_move_is_wiped_during_the_switch() {
+    assert_passes(include_str!("found/source-of-a-move-is-wiped.toml"));
+}

@@ -266,6 +266,7 @@ impl<H: Host> ReplicaManager<H> {
         {
             return Some(only);
         }
+        let mut complete_copy = None;
         for directory in online {
             // Only a new partition is certain to have no log on a disk that cannot be searched.
             if origin == Origin::NewPartition && self.is_stalled(directory) {
@@ -278,7 +279,7 @@ impl<H: Host> ReplicaManager<H> {
             match self.host.disk().list(&path).map(|names| (owner(), moved_logs::has_marker(&names))) {
                 // What a topic of this name left there that is gone has nothing to do with this one.
                 Ok((Some(other), _)) if other != id.topic => {}
-                Ok((_, true)) => {}
+                Ok((_, true)) => complete_copy = Some(directory),
                 Ok(_) => return Some(directory),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => self.handle_storage_error(directory, id, &StorageError::of(&path, &error)),
@@ -297,7 +298,14 @@ impl<H: Host> ReplicaManager<H> {
             self.directories.mark_lost(id, lost);
             return None;
         }
-        self.directories.choose_directory(state.directories.get(&self.config.node_id).copied())
+        let assigned = state.directories.get(&self.config.node_id).copied();
+        // The disk with the log is gone, and with it the name that tells whether a move had switched to its copy. The
+        // controller takes the replica for lost either way, but the copy may have the last acknowledged records.
+        if complete_copy.is_some() && assigned.is_some_and(|id| self.directories.find_online(id).is_none()) {
+            model::reached!("a start used the copy of a move whose source was lost");
+            return complete_copy;
+        }
+        self.directories.choose_directory(assigned)
     }
 
     pub(super) async fn open(
