@@ -420,16 +420,9 @@ fn recovery_is_excused_only_for_data_that_a_disk_fault_destroyed() {
         TraceBuilder::replicated().hurts(2, harm, "orders-0").says(1, damaged()).breaks(INVARIANT);
         TraceBuilder::replicated().hurts(2, harm, "orders-0").loses_power(1).recovers(1, 2).breaks(INVARIANT);
     }
-    let former_log_of = |name| format!("{name}.{:032x}.{:032x}-moved", 7, 8);
-    let loses = |harm, name| {
-        let hurt = What::DiskHurt { harm, file: format!("data/{}/", former_log_of(name)), position: 0, length: 0 };
-        let mut builder = TraceBuilder::replicated();
-        builder.watch.name_topic("orders", P.topic);
-        builder.crashes(1).what(1, hurt).recovers(1, 0)
-    };
-    loses(Harm::MovedAway, "orders-0").keeps();
-    loses(Harm::MovedAway, "orders-1").breaks(INVARIANT);
-    loses(Harm::Rotted, "orders-0").breaks(INVARIANT);
+    // A move leaves this name only after its copy is complete.
+    let former_log = format!("orders-0.{:032x}.{:032x}-moved", 7, 8);
+    TraceBuilder::replicated().crashes(1).hurts(1, Harm::MovedAway, &former_log).recovers(1, 0).breaks(INVARIANT);
     TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-1").loses_power(1).recovers(1, 2).breaks(INVARIANT);
     TraceBuilder::replicated().hurts(1, Harm::Unreadable, "orders-0").loses_power(1).recovers(1, 2).breaks(INVARIANT);
     let repaired = TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);

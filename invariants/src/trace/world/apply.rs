@@ -99,8 +99,7 @@ impl World {
     }
 
     fn hurt(&mut self, node: NodeId, harm: Harm, file: &str) {
-        let former_log = || self.partition_of_former_log(file).filter(|_| harm == Harm::MovedAway);
-        let Some(partition) = self.partition_of(file).or_else(former_log) else { return };
+        let Some(partition) = self.partition_of(file) else { return };
         let now = self.now;
         let replica = self.replica_mut(partition, node);
         replica.damaged_at = Some(now);
@@ -145,8 +144,7 @@ impl World {
         Some(PartitionId { topic, index: index.parse().ok()? })
     }
 
-    /// The partition of `data/orders-0.<topic id>.<destination's id>-moved/`. After a crash during a move, that
-    /// directory is the only evidence that the copy has replaced the log.
+    /// The partition of `data/orders-0.<topic id>.<destination's id>-moved/`, the log that a move has replaced.
     pub(crate) fn partition_of_former_log(&self, directory: &str) -> Option<PartitionId> {
         let log = directory.strip_suffix("-moved/")?.rsplitn(3, '.').nth(2)?;
         self.partition_of(&format!("{log}/"))
