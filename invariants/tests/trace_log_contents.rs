@@ -34,6 +34,9 @@ fn a_log_start_advances_only_for_a_valid_reason() {
     let deleted = || ground().advances(1, 2, size(1_000)).crashes(1);
     deleted().says(1, recovers(2)).keeps();
     deleted().says(1, recovers(0)).breaks(INVARIANT);
+    // Only the loss of this log explains it.
+    deleted().hurts(1, Harm::MovedAway, "orders-0").says(1, recovers(0)).keeps();
+    deleted().hurts(1, Harm::MovedAway, "journal").says(1, recovers(0)).breaks(INVARIANT);
     // Its node had let the replica go, and got it again; another node's removal is none of its business.
     let let_go = |n| deleted().says(n, Event::ReplicaRemoved { partition: P });
     let again = Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 };

@@ -224,9 +224,12 @@ impl Invariant for RetentionTakesWhatItMay {
                 self.starts.remove(&(*partition, node));
                 Ok(())
             }
-            What::DiskHurt { harm: Harm::Wiped | Harm::MovedAway, file, .. } => {
-                let only = before.partition_of(file);
-                self.starts.retain(|(id, owner), _| *owner != node || only.is_some_and(|only| only != *id));
+            What::DiskHurt { harm: Harm::Wiped, .. } => {
+                self.starts.retain(|(_, owner), _| *owner != node);
+                Ok(())
+            }
+            What::DiskHurt { harm: Harm::MovedAway, file, .. } => {
+                before.partition_of(file).map(|partition| self.starts.remove(&(partition, node)));
                 Ok(())
             }
             What::DiskHurt { file, .. } if file.ends_with("/log-start-offset-checkpoint") => {
