@@ -224,6 +224,13 @@ impl Watch {
         partitions.filter_map(|id| Some((self.world.topic_names().get(&id.topic)?.clone(), id.index))).collect()
     }
 
+    /// True while the metadata names a leader in `topic` whose disk has been replaced.
+    #[doc(hidden)]
+    pub fn has_leader_on_replaced_disk(&self, topic: &str) -> bool {
+        let topic = self.world.topics_by_name().get(topic);
+        self.convergence.invariant.led_from_replaced_disks().any(|id| Some(&id.topic) == topic)
+    }
+
     /// A client uses weaker `acks` than the scenario's own producers.
     pub fn lower_acks(&mut self, acks: Acks) {
         if self.expectations.claims.acks == Acks::All {

@@ -227,6 +227,14 @@ fn a_stall_names_the_replaced_disk_of_the_last_in_sync_replica() {
 }
 
 #[test]
+fn a_leader_is_on_a_replaced_disk_until_the_controller_has_noticed() {
+    let is_unnoticed = |builder: TraceBuilder| builder.watch.has_leader_on_replaced_disk("orders");
+    assert!(!is_unnoticed(served().what(2, wipe())));
+    assert!(is_unnoticed(served().what(1, wipe())));
+    assert!(!is_unnoticed(served().what(1, wipe()).state(2, 9, None, 9, &[1])));
+}
+
+#[test]
 fn a_new_partition_is_on_a_replaced_disk_only_until_its_broker_registers() {
     let created_after = |broker_epoch| {
         let versions = MetadataVersions::default();

@@ -108,6 +108,12 @@ impl ConvergesAfterHealing {
         offline.map(|(id, _)| *id).filter(|id| world.high_watermark(*id) == Offset::ZERO)
     }
 
+    /// The partitions whose leader has lost its disk, which the controller has not noticed yet.
+    pub(crate) fn led_from_replaced_disks(&self) -> impl Iterator<Item = PartitionId> {
+        let is_replaced = |id, state: &State| state.leader.is_some_and(|leader| self.replaced.holds(id, leader));
+        self.partitions.iter().filter(move |(id, state)| is_replaced(**id, state)).map(|(id, _)| *id)
+    }
+
     fn is_on_replaced_disks(&self, partition: PartitionId, state: &State) -> bool {
         let is_replaced = |broker: &BrokerId| self.replaced.holds(partition, *broker);
         state.leader.is_none() && state.in_sync.len() == 1 && state.in_sync.iter().all(is_replaced)

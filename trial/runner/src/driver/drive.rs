@@ -53,7 +53,11 @@ impl Workload {
         for topic in &scenario.topics {
             log.completed(log.requested(admin_log::create_topic(topic, scenario)));
         }
-        let changes = Changes::start(world, scenario, start, &bootstrap, &log);
+        // The trace of a real cluster does not show when a replica on a new disk begins to lead.
+        let simulated = nodes.real.is_none().then(|| monitor.clone());
+        let has_unnoticed_loss =
+            Arc::new(move |topic: &str| simulated.iter().any(|monitor| monitor.has_leader_on_replaced_disk(topic)));
+        let changes = Changes::start(world, scenario, start, &bootstrap, &log, has_unnoticed_loss);
         log_dir_moves::start(world, scenario, start, &bootstrap, &changes);
         nodes.first_voter_removal = changes.voter_removals.iter().min().copied();
         nodes.reassignments.extend(scenario.changes.iter().filter_map(|change| match &change.kind {

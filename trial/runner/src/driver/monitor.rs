@@ -233,6 +233,10 @@ impl Monitor {
         state.observations.iter().flat_map(|all| all.invariants.empty_partitions_on_replaced_disks()).collect()
     }
 
+    pub(super) fn has_leader_on_replaced_disk(&self, topic: &str) -> bool {
+        self.0.lock().observations.iter().any(|all| all.invariants.has_leader_on_replaced_disk(topic))
+    }
+
     /// The current id of each topic.
     pub(super) fn topics(&self) -> BTreeMap<String, TopicId> {
         let state = self.0.lock();

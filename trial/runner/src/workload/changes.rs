@@ -23,6 +23,9 @@ pub(super) const PAUSE: Duration = Duration::from_millis(300);
 /// Why the last attempt failed, if one did.
 pub(super) type LastError = Arc<Mutex<Option<String>>>;
 
+/// Whether a leader in this topic has lost its disk, and the controller has not noticed yet.
+pub(crate) type HasUnnoticedLoss = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+
 /// The changes of a run: which are not done yet, and what came of them.
 #[derive(Clone, Default)]
 pub(crate) struct Changes {
@@ -42,6 +45,7 @@ impl Changes {
         zero: Time,
         bootstrap: &[Endpoint],
         admin_log: &AdminLog,
+        has_unnoticed_loss: HasUnnoticedLoss,
     ) -> Changes {
         let mut changes = Changes::default();
         let listeners: BTreeMap<BrokerId, Endpoint> =
@@ -64,7 +68,7 @@ impl Changes {
             let creation = topic.as_ref().map(|topic| create_topic(topic, scenario));
             let admin_log = admin_log.clone();
             let (world, change, bootstrap, own) = (world.clone(), change.clone(), bootstrap.to_vec(), changes.clone());
-            let listeners = listeners.clone();
+            let (listeners, has_unnoticed_loss) = (listeners.clone(), has_unnoticed_loss.clone());
             let first: Vec<LastError> =
                 begun.iter().filter(|(other, _)| waits_for(&change, other)).map(|(_, one)| one.clone()).collect();
             tasks::start(&world.clone(), &name, move |host| {
@@ -72,11 +76,17 @@ impl Changes {
                 let (bootstrap, own, listeners) = (bootstrap.clone(), own.clone(), listeners.clone());
                 let (first, admin_log, creation, last_error) =
                     (first.clone(), admin_log.clone(), creation.clone(), last_error.clone());
+                let has_unnoticed_loss = has_unnoticed_loss.clone();
                 async move {
                     *last_error.lock() = Some("it is due after the end of the run; set `duration` in [cluster]".into());
                     sleep_until(&host, at).await;
                     *last_error.lock() = None;
                     while first.iter().any(|one| own.open.lock().iter().any(|(_, open)| Arc::ptr_eq(open, one))) {
+                        host.sleep(PAUSE).await;
+                    }
+                    // An election changes nothing while the metadata has a leader, and would not be repeated.
+                    while matches!(&change.kind, ChangeKind::ElectUnclean(topic) if has_unnoticed_loss(topic)) {
+                        *last_error.lock() = Some("the controller has not noticed that a leader lost its disk".into());
                         host.sleep(PAUSE).await;
                     }
                     world.note(What::Note { text: format!("requested: {change}") });
