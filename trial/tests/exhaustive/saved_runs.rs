@@ -140,6 +140,22 @@ fn runs_of_earlier_releases_still_open() {
     assert!(trial(home.path(), "replay older.jsonl", 0).1.contains("a different run"));
 }
 
+/// Without `run.jsonl`, only the manifest says which bug to plant.
+#[test]
+fn the_manifest_of_release_0_1_4_is_still_read() {
+    let home = tempfile::tempdir().unwrap();
+    let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/8b8e7242/saved-run");
+    let commands = ["why . --no-forks", "report .", "replay ."];
+    for (name, commands) in [("scenario.toml", &["run scenario.toml"][..]), ("run.jsonl", &commands)] {
+        std::fs::copy(saved.join(name), home.path().join(name)).unwrap();
+        for command in commands {
+            let (out, notes) = trial(home.path(), command, i32::from(!command.starts_with("why")));
+            assert!(out.contains("one leader per epoch") && !out.contains("not reproduced"), "{command}: {out}");
+            assert!(!(out + &notes).contains("release 0.1.3 or earlier"), "{command}: {notes}");
+        }
+    }
+}
+
 #[test]
 fn files_of_one_name_keep_separate_reports() {
     let home = tempfile::tempdir().unwrap();

@@ -368,6 +368,22 @@ async fn a_store_of_an_earlier_release_is_adopted_and_an_empty_one_is_not() {
     assert!(printed(node.run(&format!("consume {TOPIC} --from earliest"))).lines().eq(&expected));
 }
 
+/// Release 0.1.4 has written 30 records, which only the store has. The store and the metadata have the store's id.
+#[tokio::test]
+async fn the_store_id_of_an_earlier_release_is_still_required() {
+    const ID: &str = "128bd863ec69f92aaf0a9b4b4cf694ff/id/f34f0fd52746a79b";
+    let home = tempfile::tempdir().unwrap();
+    copy_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/tiered-7-with-id"), home.path());
+    let other = home.path().join("other");
+    copy_files(&home.path().join("store"), &other);
+    std::fs::rename(other.join(ID), other.join(ID).with_file_name("0123456789abcdef")).unwrap();
+    let node = Node::start(home, "other", Uuid::nil()).await;
+    node.until_doctor_says(&format!("the object store lacks {ID}"));
+    let node = node.restart("store").await;
+    let expected: Vec<String> = (0..30).map(|number| number.to_string()).collect();
+    assert!(printed(node.run(&format!("consume {TOPIC} --from earliest"))).lines().eq(&expected));
+}
+
 #[tokio::test]
 async fn a_downgrade_is_refused_and_a_short_disabling_deletes_the_remote_records() {
     let node = Node::tiered().await;
