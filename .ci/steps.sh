@@ -1,7 +1,14 @@
 # shellcheck shell=bash
 # Steps and background jobs for the scripts in this directory, which source this file.
 
-step() { printf '\n== %s (%s s)\n' "$1" "$SECONDS"; }
+step_name='' step_began=0
+
+# step NAME: begins a step, and prints how long the one before it took.
+step() {
+  [ -z "$step_name" ] || printf -- '-- %s: %s s\n' "$step_name" $((SECONDS - step_began))
+  step_name=$1 step_began=$SECONDS
+  printf '\n== %s (at %s s)\n' "$1" "$SECONDS"
+}
 
 failed_steps=()
 
@@ -22,25 +29,16 @@ conclude() {
   fi
 }
 
-# For a command that links nothing, and so need not compile OpenSSL if the system has it.
-with_system_openssl() {
-  if pkg-config --exists openssl 2>/dev/null; then OPENSSL_NO_VENDOR=1 "$@"; else "$@"; fi
-}
-
-# For a command that would compile the same OpenSSL as `cargo test` has, which takes minutes.
-with_built_openssl() {
-  local root
-  root=$(sed -n 's/^cargo:root=//p' "${CARGO_TARGET_DIR:-target}"/debug/build/openssl-sys-*/output | tail -n 1)
-  if [ -n "$root" ]; then OPENSSL_NO_VENDOR=1 OPENSSL_DIR=$root "$@"; else "$@"; fi
-}
-
 declare -A job_pids=()
 job_logs=$(mktemp -d)
 
 # start_job NAME COMMAND...: runs the command in the background, in a process group of its own, and keeps its output.
 start_job() {
   set -m
-  "${@:2}" </dev/null >"$job_logs/$1" 2>&1 &
+  {
+    TIMEFORMAT='the job took %0R s, and %0U + %0S s of CPU time'
+    time "${@:2}"
+  } </dev/null >"$job_logs/$1" 2>&1 &
   job_pids[$1]=$!
   set +m
 }
@@ -48,7 +46,7 @@ start_job() {
 # finish_job NAME: waits for the job, prints its output, and fails if the job failed.
 finish_job() {
   local code=0
-  step "background job: $1"
+  step "waiting for the background job: $1"
   wait "${job_pids[$1]}" || code=$?
   # A job that failed may have left processes behind.
   kill -- "-${job_pids[$1]}" 2>/dev/null || true

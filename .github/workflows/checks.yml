@@ -19,14 +19,14 @@ concurrency:
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 330
+    timeout-minutes: 360
     # Do not set RUSTFLAGS, or use an action that does: it replaces the `--cfg madsim` of .cargo/config.toml.
     env:
       RUSTUP_TOOLCHAIN: "1.95"
     steps:
       - uses: actions/checkout@v5
         with:
-          # .ci/semver needs the last release.
+          # .ci/semver, in the nightly checks, needs the last release.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-python@v6
@@ -36,7 +36,7 @@ jobs:
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           sudo apt-get update -qq
-          sudo apt-get install -y -qq kcat
+          sudo apt-get install -y -qq kcat libssl-dev pkg-config
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
