@@ -130,7 +130,7 @@ fn read_base(mut tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
     Ok(scenario)
 }
 
-fn read_spec(mut tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
+pub(crate) fn read_spec(mut tree: Spanned<DeTable<'_>>) -> Result<Spec, toml::de::Error> {
     let (span, nested) = (tree.span(), Nested::take(tree.get_mut(), nested::ALL)?);
     let (additions, base): (DeTable, DeTable) =
         tree.into_inner().into_iter().partition(|(key, _)| Additions::KEYS.contains(&&**key.get_ref()));

@@ -168,9 +168,8 @@ impl Spec {
         if Nested::is_in(&table) {
             return Spec::parse_ground("", &table.to_string()).ok();
         }
-        let (additions, base): (Table, Table) =
-            table.into_iter().partition(|(key, _)| Additions::KEYS.contains(&key.as_str()));
-        Some(Spec::new(base.try_into().ok()?, additions.try_into().ok()?))
+        // Reading the table directly would compile all deserializers of a scenario a second time.
+        crate::parse::read_spec(toml::de::DeTable::parse(&table.to_string()).ok()?).ok()
     }
 }
 
