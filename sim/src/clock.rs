@@ -219,7 +219,8 @@ impl Clock {
         let wait = deadline.0.saturating_sub(elapsed / DILATION).max(WAIT_MIN.as_nanos() as u64);
         let Alarm { base, sleep } = &mut *self.0.alarm.lock();
         sleep.as_mut().reset(*base + Duration::from_nanos(elapsed + wait * DILATION));
-        let _pending = sleep.as_mut().poll(&mut Context::from_waker(waker));
+        let for_tokio = crate::guest::idle::timer_waker(waker);
+        let _pending = sleep.as_mut().poll(&mut Context::from_waker(for_tokio.as_ref().unwrap_or(waker)));
     }
 
     /// Drops all timers at the end of a run, because they hold tasks that hold this clock. madsim drops its own only

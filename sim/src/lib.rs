@@ -12,6 +12,7 @@
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
+mod activity;
 pub mod bench;
 mod buggify;
 mod clock;

@@ -21,8 +21,8 @@ thread_local! {
     /// Nesting depth of process polls on this thread.
     static POLLING: Cell<u32> = const { Cell::new(0) };
     static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
-    /// The first panic in [`caught_anywhere`].
-    static FIRST: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// The panics since [`take_seen`], also those that the code has caught itself.
+    static SEEN: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The payload of [`stop`].
@@ -38,7 +38,7 @@ pub(crate) fn watch() {
                 return before(panic);
             }
             let place = panic.location().map(|place| format!("{}:{}", place.file(), place.line()));
-            FIRST.with_borrow_mut(|first| _ = first.get_or_insert_with(|| describe(place.clone(), panic.payload())));
+            SEEN.with_borrow_mut(|seen| seen.push(describe(place.clone(), panic.payload())));
             PLACE.set(place);
         }));
     });
@@ -58,11 +58,9 @@ pub(crate) fn caught<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// The same, also for a panic that `poll` catches itself, as tokio does for its tasks.
-pub(crate) fn caught_anywhere<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
-    FIRST.set(None);
-    let result = caught(poll);
-    FIRST.take().map_or(result, Err)
+/// The location and message of each panic in a simulated process since the last call.
+pub(crate) fn take_seen() -> Vec<String> {
+    SEEN.take()
 }
 
 /// Ends the calling process with exactly this error.

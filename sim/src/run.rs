@@ -4,7 +4,6 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
-use std::io::Write;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
@@ -18,6 +17,7 @@ use futures_util::future::{Either, select};
 use madsim::runtime::Runtime;
 use model::{Planted, Time, Timestamp, coverage};
 
+use crate::activity::{self, Activity};
 use crate::clock::Clock;
 use crate::digest::Recording;
 use crate::panics::{PanicEnds, message};
@@ -72,11 +72,7 @@ impl Options {
             observer: Box::new(|_| ControlFlow::Continue(())),
             patience: Duration::from_secs(30),
             stuck: Box::new(|seed| {
-                // Not `eprintln!`: `cargo test` captures that, and the exit would discard it.
-                let _closed = writeln!(
-                    std::io::stderr(),
-                    "watchdog: the run of seed {seed} makes no progress: a task never yields"
-                );
+                activity::report_stuck(seed);
                 std::process::exit(4);
             }),
         }
@@ -188,8 +184,10 @@ where
     let plan = Plan { seed, time_limit, nodes, keep, observer };
     let (sender, receiver) = channel();
     let thread = Builder::new().name(format!("seed {seed}")).stack_size(STACK_LENGTH);
+    let activity = Activity::new(seed);
+    let shared = activity.clone();
     let thread = thread.spawn(move || {
-        let result = live(plan, scenario, &sender);
+        let result = shared.during(|| live(plan, scenario, &sender));
         let _nobody_waits_if_stuck = sender.send(News::Ended(result));
     });
     let empty = |world_time| Box::new(Outcome { world_time, ..Outcome::nothing(seed) });
@@ -206,6 +204,7 @@ where
             result
         }
         Err(world_time) => {
+            activity.note_stuck();
             stuck(seed);
             Err(Failure { reason: Reason::Stuck(patience), outcome: empty(world_time) })
         }

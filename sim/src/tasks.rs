@@ -21,6 +21,7 @@ use model::Time;
 
 use crate::clock::Clock;
 use crate::confined::Confined;
+use crate::guest::idle;
 use crate::heap::Heaps;
 use crate::life::Life;
 use crate::panics::caught;
@@ -190,6 +191,7 @@ impl Tasks {
     }
 
     fn leave(&self, crew: TaskGroup) {
+        idle::wake_drivers();
         self.0.clock.end_poll();
         POLLED.set(None);
         let CrewState { ready, waker, is_called } = &mut self.0.state.lock().crews[crew.0];
@@ -416,12 +418,17 @@ impl Drop for Running {
         drop(waker);
         let crew = self.crew.0;
         self.tasks.heaps().measure(&self.name, || self.tasks.drop_tasks(|of| of.0 == crew));
+        idle::wake_drivers();
     }
 }
 
 /// Wakers that are numbers: the world's in the upper half, the task's in the lower.
 static BY_NUMBER: RawWakerVTable =
     RawWakerVTable::new(|number| RawWaker::new(number, &BY_NUMBER), wake, wake, |_number| ());
+
+pub(crate) fn is_task_waker(waker: &Waker) -> bool {
+    std::ptr::eq(waker.vtable(), &BY_NUMBER)
+}
 
 fn wake(number: *const ()) {
     let number = number.addr() as u64;

@@ -4,6 +4,7 @@
 //! set, and the process's own tokio runtime entered. One more task runs that runtime's tasks and timers, so they pause
 //! and die with the process.
 
+pub(crate) mod idle;
 mod runtime;
 pub(crate) mod system_clocks;
 mod unsupported;
@@ -19,6 +20,7 @@ use tokio::runtime::Handle;
 use tracing::Dispatch;
 
 pub use self::unsupported::UNSUPPORTED;
+use crate::activity;
 use crate::clock::Clock;
 use crate::confined::Confined;
 use crate::network::Wiretap;
@@ -48,10 +50,13 @@ pub struct Guest {
 /// What the tasks of one guest share.
 pub(crate) struct Environment {
     guest: Guest,
+    node: Arc<str>,
     clocks: Clocks,
     tokio: Handle,
     /// The task that runs tokio's tasks.
     driver: Confined<Option<Waker>>,
+    /// The last tick for which that task was given a timer.
+    alarm: Confined<Time>,
     load: Confined<Load>,
 }
 
@@ -82,14 +87,17 @@ impl Guest {
     pub async fn run<T>(self, host: &SimHost, main: BoxFuture<'static, T>) -> T {
         let (process, core) = (&*host.0, &host.0.core);
         *core.has_guests.lock() = true;
+        activity::watch_exits();
         let clocks = Clocks { world: core.clock.clone(), origin: process.origin, wall: process.wall_clock.clone() };
         clocks.set();
         let runtime = runtime::build(core.streams.stream(&format!("tasks/tokio/{:?}", process.crew)));
         let environment = Arc::new(Environment {
             guest: self,
+            node: host.name().into(),
             clocks,
             tokio: runtime.handle().clone(),
             driver: Confined::default(),
+            alarm: Confined::new(Time::ZERO),
             load: Confined::new(Load { next_tick: core.clock.now() + TICK, polls: 0, busy_ticks: 0 }),
         });
         assert!(process.guest.set(environment.clone()).is_ok(), "a process runs only one guest");
@@ -129,18 +137,27 @@ impl Environment {
         if load.polls <= POLLS_PER_TICK_MAX { Ok(load.next_tick) } else { Err(load.next_tick) }
     }
 
-    /// Runs the user's code, and ends the process if that has panicked or done what cannot be simulated.
-    fn enter<T>(&self, poll: impl FnOnce() -> Result<T, String>) -> T {
+    /// Makes sure that the runtime gets a turn at `next_tick`.
+    fn wake_driver_at(&self, next_tick: Time) {
+        if let Some(driver) = &*self.driver.lock()
+            && std::mem::replace(&mut *self.alarm.lock(), next_tick) != next_tick
+        {
+            self.clocks.world.wake_at(next_tick, driver);
+        }
+    }
+
+    /// Runs the user's code as [`unsupported::watch`] does, and ends the process if that cannot be simulated.
+    fn enter<T>(&self, poll: impl FnOnce() -> T) -> (Result<T, String>, Vec<String>) {
         self.clocks.set();
         let _subscriber = self.guest.subscriber.as_ref().map(tracing::dispatcher::set_default);
-        unsupported::watch(poll).unwrap_or_else(|error| stop(error))
+        activity::as_application(&self.node, || unsupported::watch(poll)).unwrap_or_else(|error| stop(error))
     }
 
     /// Runs destructors, which may spawn. They would not run in a process that was killed, so a panic does not count.
     fn clean_up(&self, destroy: impl FnOnce()) {
         let _subscriber = self.guest.subscriber.as_ref().map(tracing::dispatcher::set_default);
         let _tokio = self.tokio.enter();
-        let _ignored = caught(destroy);
+        let _ignored = activity::as_application(&self.node, || caught(destroy));
     }
 }
 
@@ -149,17 +166,19 @@ impl<T> Future for Task<T> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         let Task { environment, future: Some(future) } = self.get_mut() else { return Poll::Pending };
-        if let Err(next_tick) = environment.admit_poll() {
-            environment.clocks.world.wake_at(next_tick, context.waker());
-            return Poll::Pending;
-        }
+        let next_tick = match environment.admit_poll() {
+            Ok(next_tick) => next_tick,
+            Err(next_tick) => {
+                environment.clocks.world.wake_at(next_tick, context.waker());
+                return Poll::Pending;
+            }
+        };
         // Unlike `Handle::enter`, `block_on` also gives `select!` the runtime's seeded generator.
         let once = lazy(|_| future.as_mut().poll(context));
-        let poll = environment.enter(|| caught(|| environment.tokio.block_on(once)));
-        if 0 < environment.tokio.metrics().global_queue_depth() {
-            environment.driver.lock().iter().for_each(Waker::wake_by_ref);
-        }
-        poll
+        let (poll, _caught_by_the_user) = environment.enter(|| environment.tokio.block_on(once));
+        // This task may have set one of tokio's timers.
+        environment.wake_driver_at(next_tick);
+        poll.unwrap_or_else(|panic| stop(panic))
     }
 }
 

@@ -4,6 +4,8 @@
 //! simulation, so a wrong program would pass. With glibc they are noticed here.
 
 use std::cell::{Cell, RefCell};
+
+use crate::panics::{caught, take_seen};
 use std::collections::BTreeMap;
 
 /// Prefix of the error of a process that did what cannot be simulated.
@@ -35,18 +37,22 @@ thread_local! {
     static FOUND: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// `poll` runs the user's code, and returns its panic.
-pub(super) fn watch<T>(poll: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+/// Runs the user's code. Returns its result or its panic, and all its panics, also those that it has caught itself.
+///
+/// # Errors
+/// If the code did what cannot be simulated. That counts even if it has caught the panic, as middleware does.
+pub(super) fn watch<T>(poll: impl FnOnce() -> T) -> Result<(Result<T, String>, Vec<String>), String> {
+    take_seen();
     IS_WATCHING.set(true);
-    let result = poll();
+    let result = caught(poll);
     IS_WATCHING.set(false);
-    if let Some(cause) = FOUND.take() {
-        return Err(format!("{UNSUPPORTED}{cause}"));
+    let panics = take_seen();
+    let explain =
+        |panic: &String| PANICS.iter().find(|(part, _)| panic.contains(part)).map(|(_, cause)| (*cause).into());
+    match FOUND.take().or_else(|| panics.iter().chain(result.as_ref().err()).find_map(explain)) {
+        Some(cause) => Err(format!("{UNSUPPORTED}{cause}")),
+        None => Ok((result, panics)),
     }
-    result.map_err(|panic| match PANICS.iter().find(|(part, _)| panic.contains(part)) {
-        Some((_, cause)) => format!("{UNSUPPORTED}{cause}"),
-        None => panic,
-    })
 }
 
 pub(super) fn busy_loop() -> String {

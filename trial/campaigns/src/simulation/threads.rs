@@ -1,5 +1,7 @@
 //! Runs branches on the threads of this process, since a worker process would lack the user's code.
 
+use std::thread::Builder;
+
 use model::sorted::SortedMap;
 use runner::{Branch, Fork, Placements};
 
@@ -13,7 +15,10 @@ pub(super) fn run_all(replay: &Replay, branches: &[Branch]) -> impl Iterator<Ite
         let mut results: Vec<BranchResult> = branches.iter().map(|_| BranchResult::default()).collect();
         std::thread::scope(|scope| {
             for (branch, result) in branches.iter().zip(&mut results) {
-                scope.spawn(move || *result = BranchResult::of(replay.run(branch)));
+                // The watchdog takes the name of the test from the thread.
+                let thread = Builder::new().name(std::thread::current().name().unwrap_or("main").into());
+                let started = thread.spawn_scoped(scope, move || *result = BranchResult::of(replay.run(branch)));
+                started.unwrap_or_else(|error| panic!("cannot start a thread: {error}"));
             }
         });
         results
