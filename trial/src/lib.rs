@@ -28,9 +28,9 @@ mod released;
 
 pub use audit;
 pub use campaigns::{
-    ApplicationResult, Bug, Context, Emitted, Explore, FailedRun, Failure, Observed, Offset, Seen, ShrinkLimits,
+    ApplicationResult, Bug, Context, Emitted, Explore, FailedRun, Failure, Marks, Observed, Offset, Seen, ShrinkLimits,
     Shrunk, Simulation, Time, Timestamp, assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with,
-    client, evidence, machine, results, scenarios, shrink_spec,
+    client, evidence, machine, results, scenarios, shrink_spec, sometimes,
 };
 pub use gateway::{application, assert_application, real, serve, with_cluster, with_recorded_cluster};
 pub use released::*;

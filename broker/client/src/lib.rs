@@ -152,6 +152,8 @@ mod like_java;
 mod log_dirs;
 mod look_up;
 pub mod machine;
+#[doc(hidden)]
+pub mod marks;
 mod node;
 mod partition;
 mod placement;

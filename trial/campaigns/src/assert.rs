@@ -255,7 +255,7 @@ pub(crate) fn report_if_slow<T>(seed: u64, run: impl FnOnce() -> T) -> T {
 }
 
 /// Writes to standard error directly: `cargo test` captures `eprintln!` until the test has ended.
-fn report_now(line: &str) {
+pub(crate) fn report_now(line: &str) {
     let _closed = writeln!(std::io::stderr(), "trial: {line}");
 }
 

@@ -44,12 +44,13 @@ pub mod why;
 pub mod workers;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
+pub use client::sometimes;
 pub use model::{Bug, Offset, Time, Timestamp};
 pub use released::*;
 pub use runner::workload::application::{ApplicationResult, Context, Emitted, Observed};
 pub use runner::{Finished, Reason, StepFault};
 pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, shrink_spec};
-pub use simulation::{Explore, FailedRun, Simulation};
+pub use simulation::{Explore, FailedRun, Marks, Simulation};
 pub use {client, evidence, scenarios};
 
 /// The types and traits behind a [`Context`].

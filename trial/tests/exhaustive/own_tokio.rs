@@ -119,6 +119,119 @@ fn a_panic_in_a_detached_task_fails_the_run_and_shows_the_log() {
 }
 
 #[test]
+fn a_panic_that_the_application_catches_does_not_fail_the_run() {
+    async fn handle() {
+        assert!(std::panic::catch_unwind(|| panic!("a bad record")).is_err());
+    }
+    let catches = simulation("").application("billing", |_| async {
+        handle().await;
+        Ok(tokio::spawn(handle()).await?)
+    });
+    catches.run(1).unwrap();
+    let panics_later = simulation("").application("billing", |_| async {
+        let task = tokio::spawn(async {
+            handle().await;
+            panic!("a bug")
+        });
+        assert!(task.await.is_err());
+        Ok(())
+    });
+    assert_fails(panics_later, &["own_tokio.rs", "a bug"]);
+    let hides_a_thread = simulation("").application("billing", |_| async {
+        assert!(std::panic::catch_unwind(|| drop(std::thread::spawn(|| ()))).is_err());
+        Ok(())
+    });
+    assert_fails(hides_a_thread, &["cannot simulate threads"]);
+}
+
+#[test]
+fn an_idle_application_is_not_polled_and_still_wakes_on_time() {
+    const WAITS_MS: [u64; 7] = [1, 2, 63, 65, 1_000, 4_097, 12_345];
+    async fn measure(context: Context) {
+        for (index, wait) in WAITS_MS.into_iter().enumerate() {
+            let (began, wait) = (Instant::now(), Duration::from_millis(wait));
+            if index % 2 == 0 {
+                sleep(wait).await
+            } else {
+                context.sleep(wait).await
+            }
+            let (middle, first) = (Instant::now(), began.elapsed());
+            if index % 2 == 0 {
+                context.sleep(wait).await
+            } else {
+                sleep(wait).await
+            }
+            context.emit([first, middle.elapsed()].map(|took| (took - wait).as_micros()));
+        }
+    }
+    let applications = "[[applications]]\nname = 'other'\ndrain = '60s'";
+    let sleeping = simulation(applications)
+        .application("billing", |context| async { Ok(tokio::spawn(measure(context)).await?) })
+        .application("other", |context| async {
+            measure(context).await;
+            Ok(())
+        });
+    let delays: Vec<[u64; 2]> = emitted(&sleeping, 1);
+    assert_eq!(delays.len(), 2 * WAITS_MS.len());
+    assert!(delays.as_flattened().iter().all(|micros| *micros <= 2_000), "{delays:?}");
+
+    if cfg!(all(target_os = "linux", target_env = "gnu")) {
+        let polls = |count: u32| {
+            let others = format!("[[applications]]\nname = 'other'\ncount = {count}");
+            let idle = |_| std::future::pending();
+            let run = simulation(&others).application("billing", idle).application("other", idle).run(1).unwrap();
+            run.tally.polls
+        };
+        // With a turn each millisecond, each instance would add 14,000.
+        assert!(polls(11) < polls(1) + 2_000, "{} and {}", polls(11), polls(1));
+    }
+}
+
+/// `std::process::exit` and the watchdog end the whole program, so the test runs itself as a child process.
+#[test]
+fn an_exit_or_an_endless_loop_names_the_test_the_seed_and_the_application() {
+    const NAME: &str = "own_tokio::an_exit_or_an_endless_loop_names_the_test_the_seed_and_the_application";
+    if let Ok(mistake) = std::env::var("MISTAKE") {
+        let exits = mistake == "exit";
+        let simulation = simulation("").application("billing", move |_| async move {
+            if exits {
+                std::process::exit(0);
+            }
+            loop {
+                std::thread::park();
+            }
+        });
+        return drop(simulation.run(7));
+    }
+    let child = |mistake| {
+        let mut command = std::process::Command::new(std::env::current_exe().unwrap());
+        command.args(["--exact", NAME, "--test-threads=2"]).env("MISTAKE", mistake).output().unwrap()
+    };
+    for (mistake, code, cause) in [("exit", 101, "std::process::exit"), ("loop", 4, "never yields")] {
+        let ended = child(mistake);
+        let said = String::from_utf8_lossy(&ended.stderr);
+        assert_eq!(ended.status.code(), Some(code), "{said}");
+        assert!([NAME, "seed 7", "application billing", cause].iter().all(|part| said.contains(part)), "{said}");
+    }
+}
+
+#[test]
+fn fuzz_counts_the_seeds_that_reach_each_mark() {
+    let simulation = simulation("").application("billing", |context| async move {
+        trial::sometimes!("it started");
+        trial::sometimes!(context.name() == "shop", "it has another name");
+        if std::hint::black_box(false) {
+            trial::sometimes!("the impossible happened");
+        }
+        Ok(())
+    });
+    let marks = simulation.fuzz_with_marks(1..=2).unwrap();
+    assert_eq!(marks.unreached(), ["it has another name", "the impossible happened"]);
+    assert_eq!(marks.seeds("it started"), 2);
+    assert!(marks.to_string().contains("0 of 2 seeds: it has another name (trial/tests/exhaustive/own_tokio.rs:"));
+}
+
+#[test]
 fn what_cannot_be_simulated_is_named() {
     let directory = tempfile::tempdir().unwrap();
     let calling = |call: fn(&std::path::Path)| {

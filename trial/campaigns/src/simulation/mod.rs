@@ -3,6 +3,7 @@
 mod determinism;
 mod failed;
 mod log;
+mod marks;
 mod threads;
 
 use std::ops::RangeInclusive;
@@ -15,8 +16,9 @@ use runner::{Finished, Fork, Options, StepFault};
 use scenarios::{Application, INVARIANTS, Spec};
 
 pub use self::failed::FailedRun;
+pub use self::marks::Marks;
 use self::threads::Exploration;
-use crate::assert::{Seeds, fail, read, report_if_slow, test_command};
+use crate::assert::{Seeds, fail, read, report_if_slow, report_now, test_command};
 use crate::explore::{Coverage, explore};
 use crate::replay::{Replay, without_expectations};
 use crate::shard::Shard;
@@ -246,6 +248,17 @@ impl Simulation {
     /// # Errors
     /// As [`run`](Self::run).
     pub fn fuzz(&self, seeds: RangeInclusive<u64>) -> Result<(), FailedRun> {
+        self.fuzz_with_marks(seeds)?.warning().iter().for_each(|warning| report_now(warning));
+        Ok(())
+    }
+
+    /// As [`fuzz`](Self::fuzz), but returns how many seeds reached each [`sometimes!`](crate::sometimes) mark, where
+    /// `fuzz` prints those that no seed reached.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    pub fn fuzz_with_marks(&self, seeds: RangeInclusive<u64>) -> Result<Marks, FailedRun> {
+        let mut marks = Marks::new();
         let scenario = without_expectations(self.scenario.clone());
         for (index, seed) in Seeds::new(seeds, None).enumerate() {
             if index == 0 && !self.applications.checks.is_empty() {
@@ -254,12 +267,14 @@ impl Simulation {
             }
             let mut replay = self.replay_of(scenario.with_random_faults(seed), seed);
             replay.applications.may_lack_input = true;
+            replay.applications.marks = Default::default();
             let first = report_if_slow(seed, || determinism::record(&replay));
+            marks.add_seed(&replay.applications.marks);
             if index == 0 || !first.is_as_expected() {
                 FailedRun::confirm(replay, first, test_command(seed)).map_err(FailedRun::shrink)?;
             }
         }
-        Ok(())
+        Ok(marks)
     }
 
     /// Runs the scenario once for every fault at every write, sync and message of the applications, or of all nodes if

@@ -56,6 +56,8 @@ pub struct ApplicationOptions {
     allowed: Vec<&'static str>,
     /// Gets the `tracing` events of the applications.
     pub subscriber: Option<tracing::Dispatch>,
+    /// Gets the "sometimes" marks that the applications reach.
+    pub marks: client::marks::Reached,
 }
 
 /// What the applications of a run share with its driver.
@@ -177,6 +179,7 @@ impl ApplicationTask {
         sleep_until(&host, from).await;
         let (node, started) = (world.node(host.name()), world.now());
         let Shared { options, wire, workload_ends } = context.applications.clone();
+        options.marks.collect_on_this_thread();
         let mut guest = Guest::default();
         guest.subscriber = options.subscriber.clone();
         guest.tap = Some(Box::new(wire.of_new_process(&world)));
