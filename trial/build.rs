@@ -7,10 +7,13 @@ fn main() {
         return;
     }
     for line in [
-        "trial needs the compiler flag `--cfg madsim`. Add it to .cargo/config.toml in your repository:",
+        "this crate needs the compiler flag `--cfg madsim`, which must stay out of your production build.",
+        "To test an unchanged service or a scenario file, use the crate `driver`, which needs none (`trial init`).",
+        "For `Simulation`, run cargo in a test crate with a folder of its own (`trial new --simulation NAME`).",
+        "Only the .cargo/config.toml in that folder gets the flags:",
         "    [build]",
         "    rustflags = [\"--cfg\", \"madsim\", \"--cfg\", \"tokio_unstable\"]",
-        "RUSTFLAGS overrides that file: unset it, or add --cfg madsim to it.",
+        "RUSTFLAGS overrides that file: unset it for these tests.",
         "To install the binary: RUSTFLAGS=\"--cfg madsim\" cargo install …",
     ] {
         println!("cargo::error={line}");

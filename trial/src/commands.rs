@@ -6,6 +6,7 @@
 //! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
 //! test        the flags of `trial test`
 //! real        the flags for a real cluster
+//! new/        set up a Rust crate: new, init
 //! conform/    compare a broker with Apache Kafka
 //! course/     the lessons: lesson, play, site
 //! bench/      the speed of the simulator

@@ -58,8 +58,10 @@ enum Command {
     Compare(run::compare::Arguments),
     /// Check a history of client operations from any Kafka cluster
     Check(run::check::Arguments),
-    /// Create a crate with a first scenario and a first test
+    /// Create a Rust crate with a small Kafka service and its tests
     New(new::Arguments),
+    /// Add a first test to an existing Rust package
+    Init(new::init::Arguments),
     /// Learn about distributed logs, in five-minute lessons
     Lesson(course::lesson::Arguments),
     /// List the lessons
@@ -86,7 +88,7 @@ enum Command {
 
 /// Each heading of `trial --help`, and the commands below it.
 const TASKS: &[(&str, &[&str])] = &[
-    ("Test your application", &["test", "serve", "fault", "heal", "status", "replay", "new"]),
+    ("Test your application", &["test", "serve", "fault", "heal", "status", "replay", "new", "init"]),
     ("Ask about your cluster", &["import", "sweep"]),
     ("Run scenarios", &["run", "scenarios", "invariants", "report", "bench"]),
     ("Search for failures", &["fuzz", "explore", "hunt"]),
@@ -145,6 +147,7 @@ fn main() -> ExitCode {
         Some(Command::Worker) => campaign::worker(),
         Some(Command::Check(arguments)) => run::check::check(arguments),
         Some(Command::New(arguments)) => new::new(arguments),
+        Some(Command::Init(arguments)) => new::init::init(arguments),
         Some(Command::Lesson(arguments)) => course::lesson::lesson(arguments),
         Some(Command::Lessons) => course::lesson::lessons(),
         Some(Command::Play(arguments)) => course::live::play(arguments),

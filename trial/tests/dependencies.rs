@@ -41,12 +41,13 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "trial",
         "allocator sim-server runner campaigns gateway audit conform model protocol roles host storage client \
-         security server tls figures page evidence sim scenarios invariants reports tracer version",
+         security server tls figures page evidence sim scenarios invariants reports tracer version driver",
     ),
     ("trial/allocator", "sim"),
     ("trial/audit", "model protocol evidence invariants page"),
     ("trial/campaigns", "model host client server evidence sim scenarios invariants reports runner"),
     ("trial/conform", "model compression host"),
+    ("trial/driver", ""),
     (
         "trial/gateway",
         "model protocol host client security server tls-core evidence sim scenarios invariants reports audit \
@@ -222,6 +223,14 @@ fn a_crate_that_simulates_its_own_code_builds_no_gateway() {
     for name in ["gateway", "tracer", "rustls", "owo-colors"] {
         assert!(!names.contains(name), "examples/outbox depends on {name}");
     }
+}
+
+/// Every user compiles it before the first verdict.
+#[test]
+fn the_driver_builds_only_a_json_parser() {
+    let names = dependency_tree(&["--package", "driver", "--edges", "normal,build", "--prune", "serde_json"]);
+    assert_eq!(names, ["driver".to_owned()].into());
+    assert!(!dependency_tree(&["--package", "driver", "--edges", "normal,build"]).contains("syn"));
 }
 
 /// `cargo run` builds it with the features that the broker needs too.

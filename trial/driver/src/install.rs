@@ -1,0 +1,143 @@
+//! Builds the `trial` binary from the source that this crate came with, once for each machine and version.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use crate::process::{self, say};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
+const LOG_LINES_SHOWN: usize = 30;
+
+/// Only the crates in which a run spends its time are optimized. That takes half as long as a release build.
+const OPTIMIZED_OWN: &str = "allocator assignors audit client compression evidence host invariants model protocol \
+                             roles runner server sim sim-server storage tracer";
+const OPTIMIZED_OTHER: &str = "async-task bytes crc32c libmimalloc-sys madsim naive-timer parking_lot proto-kafka \
+                               rand_chacha tokio xxhash-rust";
+
+/// Variables with which the user has configured the build of the test. They must not change this one.
+const FOREIGN_PREFIXES: [&str; 6] =
+    ["CARGO_PROFILE_", "CARGO_BUILD_TARGET", "CARGO_UNSTABLE_", "CARGO_MAKEFLAGS", "MAKEFLAGS", "RUSTC_BOOTSTRAP"];
+
+pub(crate) struct Installer {
+    /// The name of the binary's package.
+    package: String,
+    /// Its folder. None: it comes from the registry.
+    source: Option<PathBuf>,
+    /// The folder for this version, in the user's cache.
+    folder: PathBuf,
+}
+
+impl Installer {
+    pub(crate) fn of_this_crate() -> Result<Installer, String> {
+        let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+        let cache = variable("XDG_CACHE_HOME").or_else(|| Some(std::env::home_dir()?.join(".cache")));
+        let cache =
+            cache.ok_or("there is no cache folder in which to build trial; set XDG_CACHE_HOME or TRIAL_BINARY")?;
+        Ok(Installer::new(env!("CARGO_PKG_NAME"), env!("CARGO_MANIFEST_DIR").as_ref(), &cache))
+    }
+
+    fn new(own_name: &str, own_folder: &Path, cache: &Path) -> Installer {
+        let parent = own_folder.parent().unwrap_or(own_folder);
+        // `packaging/crates` gives the packages a prefix, which is also the name of the binary's package.
+        let (package, source) = match own_name.strip_suffix("-driver") {
+            None => ("trial", Some(parent.into())),
+            Some(prefix) => (prefix, Some(parent.join(format!("{prefix}-{VERSION}"))).filter(|folder| folder.is_dir())),
+        };
+        let (architecture, system) = (std::env::consts::ARCH, std::env::consts::OS);
+        let folder = cache.join("trial").join(format!("{VERSION}-{architecture}-{system}"));
+        Installer { package: package.into(), source, folder }
+    }
+
+    /// Returns the path of the binary.
+    pub(crate) fn install(&self) -> Result<PathBuf, String> {
+        let binary = self.folder.join("trial");
+        if !binary.exists() {
+            self.build_once(&binary).map_err(|error| {
+                let remedy = "To use a binary from elsewhere, put it into the PATH or set TRIAL_BINARY.";
+                format!("cannot build trial {VERSION} in {}: {error}\n{remedy}", self.folder.display())
+            })?;
+        }
+        Ok(binary)
+    }
+
+    fn build_once(&self, binary: &Path) -> io::Result<()> {
+        if let Some(source) = self.source.as_ref().filter(|source| !source.join("Cargo.toml").is_file()) {
+            return Err(io::Error::other(format!("its source is not in {}", source.display())));
+        }
+        fs::create_dir_all(&self.folder)?;
+        let lock = File::create(self.folder.join("lock"))?;
+        if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+            say(&format!("waiting for another process, which is building {}", binary.display()));
+        }
+        lock.lock()?;
+        if binary.exists() {
+            return Ok(());
+        }
+        let (work, log, began) = (self.folder.join("build"), self.folder.join("build.log"), Instant::now());
+        say(&format!("found no `trial` in TRIAL_BINARY or the PATH, so building {}", binary.display()));
+        say(&format!("that takes about ten minutes on two cores, once for version {VERSION}; log: {}", log.display()));
+        let report = |time: Duration| say(&format!("still building, after {} min", time.as_secs() / 60));
+        let built = process::watch(PROGRESS_INTERVAL, &report, || self.build(&work, &log));
+        // The binary appears at once and whole, so finding it needs no lock.
+        let moved = built.and_then(|()| fs::rename(work.join("bin/trial"), binary));
+        // After a kill the folder stays, and the next test continues the build.
+        let _only_wastes_space = fs::remove_dir_all(&work);
+        moved.inspect(|()| say(&format!("built in {} s", began.elapsed().as_secs())))
+    }
+
+    fn build(&self, work: &Path, log: &Path) -> io::Result<()> {
+        let (target, profile, output) = (work.join("target"), work.join("profile.toml"), File::create(log)?);
+        fs::create_dir_all(work)?;
+        fs::write(&profile, self.profile())?;
+        let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+        // With `--locked`, cargo writes nothing into the source, which may be its own git checkout.
+        cargo.args(["install", "--locked", "--force", "--no-track", "--bin", "trial", "--profile", "driver"]);
+        cargo.args(["--target", "host-tuple", "--color", "never"]).arg("--root").arg(work);
+        match &self.source {
+            Some(source) => cargo.arg("--path").arg(source),
+            None => cargo.arg(format!("{}@={VERSION}", self.package)).args(project_configuration()?),
+        };
+        cargo.arg("--config").arg(profile).arg("--target-dir").arg(&target).env("CARGO_BUILD_BUILD_DIR", &target);
+        for (name, _) in std::env::vars_os() {
+            if FOREIGN_PREFIXES.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+                cargo.env_remove(name);
+            }
+        }
+        // These win over `RUSTFLAGS` and every configuration file. Coverage tools work through the wrappers.
+        cargo.env("CARGO_ENCODED_RUSTFLAGS", ["--cfg", "madsim", "--cfg", "tokio_unstable"].join("\x1f"));
+        cargo.envs([("RUSTC_WRAPPER", ""), ("RUSTC_WORKSPACE_WRAPPER", ""), ("CARGO_INCREMENTAL", "0")]);
+        let ended = process::output(cargo.current_dir(work).stdout(output.try_clone()?).stderr(output));
+        let status = ended.map_err(|error| io::Error::other(format!("cannot run cargo: {error}")))?.status;
+        if status.success() {
+            return Ok(());
+        }
+        let text = String::from_utf8_lossy(&fs::read(log)?).into_owned();
+        let end: Vec<&str> = text.lines().skip(text.lines().count().saturating_sub(LOG_LINES_SHOWN)).collect();
+        Err(io::Error::other(format!("cargo ended with {status}; the end of {}:\n{}", log.display(), end.join("\n"))))
+    }
+
+    /// It repeats the settings of the workspace, which a package from a registry does not have.
+    fn profile(&self) -> String {
+        let prefix = if self.package == "trial" { String::new() } else { format!("{}-", self.package) };
+        let own = OPTIMIZED_OWN.split(' ').map(|name| format!("{prefix}{name}"));
+        let names = own.chain(OPTIMIZED_OTHER.split(' ').map(String::from));
+        let packages = names.map(|name| format!("{name} = {{ opt-level = 1, debug-assertions = false }}\n"));
+        format!(
+            "[profile.driver]\ninherits = 'dev'\nopt-level = 0\ndebug = false\ndebug-assertions = false\n\
+             overflow-checks = true\nlto = 'off'\npanic = 'unwind'\ncodegen-units = 4\n[profile.driver.package]\n{}",
+            packages.collect::<String>()
+        )
+    }
+}
+
+/// The flags that give `cargo install` the project's configuration, and so the mirror that this crate came from.
+fn project_configuration() -> io::Result<Vec<PathBuf>> {
+    let here = std::env::current_dir()?;
+    let files = here.ancestors().map(|folder| folder.join(".cargo/config.toml")).filter(|file| file.is_file());
+    // The nearest file comes last, so that it wins.
+    Ok(files.collect::<Vec<_>>().into_iter().rev().flat_map(|file| ["--config".into(), file]).collect())
+}

@@ -1,0 +1,1 @@
+../../examples/rdkafka/src/main.rs
