@@ -2,9 +2,11 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
 mod dependencies;
+mod driver;
 mod features;
 mod forks;
 mod links;
+mod new;
 mod sources;
 mod traffic;
 mod triggers;

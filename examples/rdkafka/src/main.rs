@@ -3,8 +3,8 @@
 //! With `MISTAKE=1` it keeps librdkafka's default, which stores an order's offset as soon as `recv` returns it. The
 //! auto-commit can then run ahead of the invoice, and a crash loses the order.
 
-use std::env;
 use std::error::Error;
+use std::{env, process};
 
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::producer::{FutureProducer, FutureRecord};
@@ -36,8 +36,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
         };
         let invoice = format!("invoice for {}", String::from_utf8_lossy(order.payload().unwrap_or_default()));
         let record = FutureRecord::to("invoices").key(order.key().unwrap_or_default()).payload(&invoice);
-        // If the invoice cannot be written, the service exits, and reads the order again after its restart.
-        producer.send(record, Timeout::Never).await.map_err(|(error, _)| error)?;
+        // The service reads the order again after its restart.
+        if let Err((error, _)) = producer.send(record, Timeout::Never).await {
+            eprintln!("cannot write an invoice: {error}");
+            process::exit(1);
+        }
         // This fails if the partition has a new owner, which then reads the order again.
         if !has_mistake && let Err(error) = consumer.store_offset_from_message(&order) {
             eprintln!("cannot store the offset: {error}");

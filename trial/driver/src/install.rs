@@ -128,7 +128,8 @@ impl Installer {
         let packages = names.map(|name| format!("{name} = {{ opt-level = 1, debug-assertions = false }}\n"));
         format!(
             "[profile.driver]\ninherits = 'dev'\nopt-level = 0\ndebug = false\ndebug-assertions = false\n\
-             overflow-checks = true\nlto = 'off'\npanic = 'unwind'\ncodegen-units = 4\n[profile.driver.package]\n{}",
+             overflow-checks = true\nlto = 'off'\npanic = 'unwind'\ncodegen-units = 4\n\
+             [profile.driver.package]\n'*' = {{ opt-level = 0, debug = false }}\n{}",
             packages.collect::<String>()
         )
     }
@@ -140,4 +141,63 @@ fn project_configuration() -> io::Result<Vec<PathBuf>> {
     let files = here.ancestors().map(|folder| folder.join(".cargo/config.toml")).filter(|file| file.is_file());
     // The nearest file comes last, so that it wins.
     Ok(files.collect::<Vec<_>>().into_iter().rev().flat_map(|file| ["--config".into(), file]).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOME: &str = "INSTALL_TEST_HOME";
+    const PROGRAM: &str = "#[cfg(all(madsim, tokio_unstable, panic = \"unwind\"))]\nfn main() { print!(\"built\") }";
+
+    /// A small package in place of the real one, which takes minutes to build.
+    fn write_package(folder: &Path, name: &str, program: &str) {
+        let manifest = format!("[package]\nname = '{name}'\nversion = '1.0.0'\n[[bin]]\nname = 'trial'\npath = 'a.rs'");
+        fs::create_dir_all(folder).unwrap();
+        fs::write(folder.join("Cargo.toml"), manifest).unwrap();
+        fs::write(folder.join("a.rs"), program).unwrap();
+    }
+
+    fn names_in(folder: &Path) -> Vec<String> {
+        let names = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let mut names: Vec<String> = names.collect();
+        names.sort();
+        names
+    }
+
+    #[test]
+    fn two_processes_build_once_whatever_their_settings_for_cargo() {
+        let installer = |home: &Path| Installer::new("driver", &home.join("trial/driver"), home.join("cache").as_ref());
+        if let Some(home) = std::env::var_os(HOME) {
+            let binary = installer(home.as_ref()).install().unwrap();
+            return assert_eq!(Command::new(binary).output().unwrap().stdout, b"built");
+        }
+        let home = tempfile::tempdir().unwrap();
+        write_package(&home.path().join("trial"), "trial", PROGRAM);
+        let children = [(); 2].map(|()| {
+            let mut child = Command::new(std::env::current_exe().unwrap());
+            child.args(["--exact", std::thread::current().name().unwrap()]).env(HOME, home.path());
+            child.envs([("RUSTFLAGS", "-Dwarnings"), ("CARGO_PROFILE_DEV_PANIC", "abort"), ("RUSTC_WRAPPER", "false")]);
+            child.envs([("CARGO_BUILD_TARGET", "missing"), ("CARGO_PROFILE_DEV_LTO", "invalid")]);
+            child.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, home.path().join("theirs"))));
+            child.stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped()).spawn().unwrap()
+        });
+        let outputs = children.map(|child| child.wait_with_output().unwrap());
+        assert!(outputs.iter().all(|output| output.status.success()), "{outputs:?}");
+        let said = String::from_utf8(outputs.map(|output| output.stderr).concat()).unwrap();
+        assert_eq!([said.matches("minutes").count(), said.matches("built in").count()], [1, 1], "{said}");
+        assert_eq!(names_in(&installer(home.path()).folder), ["build.log", "lock", "trial"]);
+        assert_eq!(names_in(home.path()), ["cache", "trial"]);
+        assert_eq!(names_in(&home.path().join("trial")), ["Cargo.toml", "a.rs"]);
+    }
+
+    #[test]
+    fn a_failed_build_of_a_packaged_crate_shows_its_log_and_leaves_no_binary() {
+        let home = tempfile::tempdir().unwrap();
+        write_package(&home.path().join(format!("prefix-{VERSION}")), "prefix", "compile_error!(\"no way\");");
+        let installer = Installer::new("prefix-driver", &home.path().join("prefix-driver"), home.path());
+        let error = installer.install().unwrap_err();
+        assert!(error.contains("error: no way") && error.contains("TRIAL_BINARY"), "{error}");
+        assert_eq!(names_in(&installer.folder), ["build.log", "lock"]);
+    }
 }
