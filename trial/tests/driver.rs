@@ -211,17 +211,25 @@ fn a_scenario_runs_the_seeds_of_its_test_its_file_or_the_environment() {
     }
 }
 
+fn planted() -> Scenario {
+    std::fs::write("one.toml", ONE_PRODUCE).unwrap();
+    Scenario::new("one.toml").plant("ack-wrong-offset").set("producers.0.for", "1s").seeds(2..=3)
+}
+
+#[test]
+fn a_violation_is_a_finding_and_an_invalid_scenario_is_not() {
+    in_child(|| {
+        let failure = planted().run_expecting("acks are honest");
+        assert!(failure.seed() == Some(2) && failure.report().unwrap().is_file(), "{failure}");
+        let invalid = planted().set("cluster.brokerz", 1).try_run().unwrap_err();
+        assert!(invalid.seed().is_none() && invalid.to_string().contains("brokerz"), "{invalid}");
+    });
+}
+
 #[test]
 fn a_failing_scenario_panics_with_its_violation_its_report_and_its_replay_command() {
     if is_child() {
-        std::fs::write("one.toml", ONE_PRODUCE).unwrap();
-        let planted = Scenario::new("one.toml").plant("ack-wrong-offset").set("producers.0.for", "1s").seeds(2..=3);
-        let failure = planted.try_run().unwrap_err();
-        assert!(failure.report().unwrap().is_file(), "{failure}");
-        assert_eq!(planted.run_expecting(&failure.findings()[0]).seed(), Some(2));
-        let invalid = planted.clone().set("cluster.brokerz", 1).try_run().unwrap_err();
-        assert!(invalid.seed().is_none() && invalid.to_string().contains("brokerz"), "{invalid}");
-        return planted.run();
+        return planted().run();
     }
     for (time, is_shrunk) in [("1ms", true), ("0s", false)] {
         let (has_passed, printed) = outcome(&[("TRIAL_SHRINK", time)]);
