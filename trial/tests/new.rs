@@ -116,7 +116,7 @@ fn init_chooses_a_binary_only_if_there_is_no_doubt() {
         (&["model"], "has no binary"),
         (&["--bin", "other"], "choose from back-office"),
         (&["--bin", "shop"], "already has a test shop_faults"),
-        (&["missing"], "cannot read Cargo.toml"),
+        (&["missing"], "there is no Cargo.toml"),
     ] {
         assert!(home.init(arguments, 2).contains(words), "{words}");
     }

@@ -145,6 +145,8 @@ fn project_configuration() -> io::Result<Vec<PathBuf>> {
 
 #[cfg(test)]
 mod tests {
+    use std::process::Stdio;
+
     use super::*;
 
     const HOME: &str = "INSTALL_TEST_HOME";
@@ -156,6 +158,14 @@ mod tests {
         fs::create_dir_all(folder).unwrap();
         fs::write(folder.join("Cargo.toml"), manifest).unwrap();
         fs::write(folder.join("a.rs"), program).unwrap();
+    }
+
+    /// The same test in another process, whose messages do not reach the terminal.
+    fn child(home: &Path) -> Command {
+        let mut child = Command::new(std::env::current_exe().unwrap());
+        child.args(["--exact", std::thread::current().name().unwrap()]).env(HOME, home);
+        child.stdout(Stdio::piped()).stderr(Stdio::piped());
+        child
     }
 
     fn names_in(folder: &Path) -> Vec<String> {
@@ -175,12 +185,11 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         write_package(&home.path().join("trial"), "trial", PROGRAM);
         let children = [(); 2].map(|()| {
-            let mut child = Command::new(std::env::current_exe().unwrap());
-            child.args(["--exact", std::thread::current().name().unwrap()]).env(HOME, home.path());
+            let mut child = child(home.path());
             child.envs([("RUSTFLAGS", "-Dwarnings"), ("CARGO_PROFILE_DEV_PANIC", "abort"), ("RUSTC_WRAPPER", "false")]);
             child.envs([("CARGO_BUILD_TARGET", "missing"), ("CARGO_PROFILE_DEV_LTO", "invalid")]);
             child.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, home.path().join("theirs"))));
-            child.stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped()).spawn().unwrap()
+            child.spawn().unwrap()
         });
         let outputs = children.map(|child| child.wait_with_output().unwrap());
         assert!(outputs.iter().all(|output| output.status.success()), "{outputs:?}");
@@ -193,11 +202,15 @@ mod tests {
 
     #[test]
     fn a_failed_build_of_a_packaged_crate_shows_its_log_and_leaves_no_binary() {
+        let installer = |home: &Path| Installer::new("prefix-driver", &home.join("prefix-driver"), home);
+        if let Some(home) = std::env::var_os(HOME) {
+            let error = installer(home.as_ref()).install().unwrap_err();
+            return assert!(error.contains("error: no way") && error.contains("TRIAL_BINARY"), "{error}");
+        }
         let home = tempfile::tempdir().unwrap();
         write_package(&home.path().join(format!("prefix-{VERSION}")), "prefix", "compile_error!(\"no way\");");
-        let installer = Installer::new("prefix-driver", &home.path().join("prefix-driver"), home.path());
-        let error = installer.install().unwrap_err();
-        assert!(error.contains("error: no way") && error.contains("TRIAL_BINARY"), "{error}");
-        assert_eq!(names_in(&installer.folder), ["build.log", "lock"]);
+        let output = child(home.path()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(names_in(&installer(home.path()).folder), ["build.log", "lock"]);
     }
 }

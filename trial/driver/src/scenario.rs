@@ -127,11 +127,15 @@ impl Scenario {
     /// `seed` comes with the flag that selects it. None is the pinned one.
     fn run_seed(&self, binary: &Binary, seed: Option<(u64, String)>) -> Result<Run, Failure> {
         let (seed, flag) = seed.unzip();
-        let name = match seed {
+        let notice = match seed {
             Some(seed) => format!("seed {seed} is still running after 5 s; replay: {}", test_command(seed)),
             None => format!("{} is still running after 5 s", self.file.display()),
         };
-        let report = |time| (time == SLOW_RUN).then(|| say(&name)).unwrap_or_default();
+        let report = |time| {
+            if time == SLOW_RUN {
+                say(&notice);
+            }
+        };
         let arguments = self.arguments(flag.into_iter().chain(["--json".into()]).map(OsString::from).collect());
         let ended = watch(SLOW_RUN, &report, || binary.run(&arguments))?;
         let run = Run::read(&ended.stdout).filter(|run| ended.status.code() == Some(i32::from(!run.as_expected)));

@@ -66,10 +66,11 @@ struct Dependency {
 }
 
 pub(crate) fn init(arguments: &Arguments) -> miette::Result<Exit> {
-    let manifest_path = arguments.folder.join("Cargo.toml").canonicalize().map_err(|error| {
+    let manifest_path = arguments.folder.canonicalize().map(|folder| folder.join("Cargo.toml"));
+    let Some(manifest_path) = manifest_path.ok().filter(|file| file.is_file()) else {
         let help = "give the folder of a package, or create one with `trial new`";
-        miette!(help = help, "cannot read Cargo.toml in {}: {error}", arguments.folder.display())
-    })?;
+        bail!(help = help, "there is no Cargo.toml in {}", arguments.folder.display());
+    };
     let workspace = Workspace::read(&manifest_path)?;
     let (package, binary) = workspace.choose(&manifest_path, arguments.bin.as_deref())?;
     let test = format!("{}_faults", binary.name.replace('-', "_"));
