@@ -214,8 +214,8 @@ fn add_test_target(manifest: &mut DocumentMut, name: &str, features: &[String]) 
 fn test_text(driver: &str, binary: &str, arguments: &Arguments) -> String {
     let (feed, pipeline) = (arguments.feed.to_string(), arguments.expect.to_string());
     format!(
-        r#"//! Runs the service against a simulated Kafka cluster, while brokers crash, responses get lost and the service is
-//! killed. For more seeds: `TRIAL_SEEDS=50 cargo test`.
+        r#"//! Runs the service against a simulated Kafka cluster, while brokers crash, responses get lost and the
+//! service is killed. For more seeds: `TRIAL_SEEDS=50 cargo test`.
 
 #[test]
 fn the_service_survives_faults() {{
