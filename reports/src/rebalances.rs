@@ -246,7 +246,7 @@ mod tests {
             generation: 2,
             from: Time::ZERO,
             to: Time::ZERO,
-            causes: BTreeMap::new(),
+            causes: SortedMap::new(),
             first_assigned: Time::ZERO,
             is_start: false,
             needs_second_round: false,

@@ -185,7 +185,6 @@ fn members(table: &Table) -> Vec<(u32, Member)> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
 
     use super::*;
 
@@ -230,7 +229,7 @@ mod tests {
         let members = members_of(
             steps.into_iter().flat_map(|(action, value, at)| ["invoke", "ok"].map(|kind| (kind, action, value, at))),
         );
-        let owned = |seconds| members[0].1.had_before(Time::ZERO + Duration::from_secs(seconds)).map(BTreeSet::len);
+        let owned = |seconds| members[0].1.had_before(Time::ZERO + Duration::from_secs(seconds)).map(SortedSet::len);
         assert_eq!([owned(60), owned(61)], [Some(1), Some(0)]);
     }
 

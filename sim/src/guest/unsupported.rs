@@ -6,7 +6,6 @@
 use std::cell::{Cell, RefCell};
 
 use crate::panics::{caught, take_seen};
-use std::collections::BTreeMap;
 
 /// Prefix of the error of a process that did what cannot be simulated.
 pub const UNSUPPORTED: &str = "cannot simulate ";

@@ -114,16 +114,15 @@ fn alternating_racks(brokers: &SortedMap<BrokerId, Option<&str>>) -> Vec<BrokerI
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use super::*;
 
-    fn brokers(racks: &[Option<&'static str>]) -> BTreeMap<BrokerId, Option<&'static str>> {
+    fn brokers(racks: &[Option<&'static str>]) -> SortedMap<BrokerId, Option<&'static str>> {
         (1..).map(BrokerId).zip(racks.iter().copied()).collect()
     }
 
-    fn count(placed: &[Vec<BrokerId>], at: impl Fn(&Vec<BrokerId>) -> Vec<BrokerId>) -> BTreeMap<BrokerId, usize> {
-        let mut counts = BTreeMap::new();
+    fn count(placed: &[Vec<BrokerId>], at: impl Fn(&Vec<BrokerId>) -> Vec<BrokerId>) -> SortedMap<BrokerId, usize> {
+        let mut counts = SortedMap::new();
         placed.iter().flat_map(at).for_each(|broker| *counts.entry(broker).or_default() += 1);
         counts
     }

@@ -243,7 +243,7 @@ proptest! {
     ) {
         let mut world = World::new();
         let mut writer = world.producer();
-        let mut decided: BTreeMap<(ProducerId, i16), bool> = BTreeMap::new();
+        let mut decided: SortedMap<(ProducerId, i16), bool> = SortedMap::new();
         for (act, flag) in acts {
             match act {
                 0 | 1 => drop(world.add(&writer)),
