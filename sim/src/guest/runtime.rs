@@ -86,8 +86,8 @@ impl Driver {
         }
     }
 
-    /// Whether the tasks have caught all their panics. One that tokio catches shuts the runtime down, which then cancels
-    /// each new task. Without `tokio_unstable` there is no telling.
+    /// Whether the tasks have caught all their panics. One that tokio catches shuts the runtime down, which then
+    /// cancels each new task. Without `tokio_unstable` there is no telling.
     fn has_survived(&self) -> bool {
         cfg!(tokio_unstable) && !self.environment.tokio.spawn(async {}).is_finished()
     }

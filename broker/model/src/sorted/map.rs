@@ -213,14 +213,13 @@ impl<K: Ord, V> SortedMap<K, V> {
         RangeMut { entries: Exclusive::new(&mut self.entries), slots: self.order.slots(front, back), left }
     }
 
-    /// Removes all matching entries at once, even if the caller does not use the whole iterator.
-    pub fn extract_if(
+    pub fn extract_if<R: RangeBounds<K>, F: FnMut(&K, &mut V) -> bool>(
         &mut self,
-        range: impl RangeBounds<K>,
-        mut is_taken: impl FnMut(&K, &mut V) -> bool,
-    ) -> std::vec::IntoIter<(K, V)> {
-        let (front, back) = self.span(range.start_bound(), range.end_bound());
-        self.extract(front, back, &mut is_taken).into_iter()
+        range: R,
+        mut is_taken: F,
+    ) -> impl Iterator<Item = (K, V)> {
+        let (mut slot, _) = self.span(range.start_bound(), Bound::Unbounded);
+        std::iter::from_fn(move || self.extract_next(&mut slot, range.end_bound(), &mut is_taken))
     }
 
     /// Takes time for each entry of the smaller part.
@@ -229,10 +228,14 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         let (Ok(middle) | Err(middle)) = self.find(key);
-        let (first, end) = (self.order.first(self.len()), self.len());
-        let is_front_smaller = self.order.slots(first, middle).is_shorter_than(self.order.slots(middle, end));
-        let (front, back) = if is_front_smaller { (first, middle) } else { (middle, end) };
-        let smaller = SortedMap { entries: self.extract(front, back, &mut |_, _| true), order: Order::SORTED };
+        let (front, back) =
+            (self.order.slots(self.order.first(self.len()), middle), self.order.slots(middle, self.len()));
+        let (is_front_smaller, mut smaller) = (front.clone().is_shorter_than(back.clone()), SortedMap::new());
+        for _ in 0..if is_front_smaller { front.count() } else { back.count() } {
+            if let Some((key, value)) = if is_front_smaller { self.pop_first() } else { self.pop_last() } {
+                smaller.insert(key, value);
+            }
+        }
         if is_front_smaller { std::mem::replace(self, smaller) } else { smaller }
     }
 
@@ -240,21 +243,25 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.extend(std::mem::take(other));
     }
 
-    fn extract(&mut self, front: usize, back: usize, is_taken: &mut dyn FnMut(&K, &mut V) -> bool) -> Vec<(K, V)> {
-        let (mut slot, mut taken) = (front, Vec::new());
-        for _ in 0..self.order.slots(front, back).count() {
-            let (key, value) = &mut self.entries[slot];
+    fn extract_next(
+        &mut self,
+        slot: &mut usize,
+        end: Bound<&K>,
+        is_taken: &mut dyn FnMut(&K, &mut V) -> bool,
+    ) -> Option<(K, V)> {
+        while let Some((key, value)) = self.entries.get_mut(*slot)
+            && (Bound::Unbounded, end).contains(key)
+        {
             if is_taken(key, value) {
-                let entry = self.remove_at(slot);
+                let entry = self.remove_at(*slot);
                 // The removal may have moved the next entry.
                 let (Ok(next) | Err(next)) = self.find(&entry.0);
-                slot = next;
-                taken.push(entry);
-            } else {
-                slot = self.order.after(slot);
+                *slot = next;
+                return Some(entry);
             }
+            *slot = self.order.after(*slot);
         }
-        taken
+        None
     }
 
     /// The first slot in the range, and the first one after it.

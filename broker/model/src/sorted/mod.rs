@@ -5,7 +5,7 @@
 //! cheap, which for most maps is always. When an insertion or a removal would move too many entries, a balanced tree of
 //! their indexes takes over, and that tree is compiled once.
 //!
-//! The methods have the names, the results and the complexity of the standard library's, except where they say otherwise.
+//! The methods have the names, results and complexity of the standard library's, except where they say otherwise.
 
 mod entry;
 mod iter;

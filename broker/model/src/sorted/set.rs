@@ -96,11 +96,6 @@ impl<T: Ord> SortedSet<T> {
         KeyRange { entries, slots, left }
     }
 
-    /// As [`SortedMap::extract_if`].
-    pub fn extract_if(&mut self, range: impl RangeBounds<T>, mut is_taken: impl FnMut(&T) -> bool) -> IntoIter<T> {
-        IntoIter(self.0.extract_if(range, |item, ()| is_taken(item)))
-    }
-
     pub fn split_off<Q: Ord + ?Sized>(&mut self, item: &Q) -> Self
     where
         T: Borrow<Q>,

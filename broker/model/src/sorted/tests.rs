@@ -23,16 +23,19 @@ proptest! {
     fn a_map_behaves_like_a_btree_map(steps in prop::collection::vec((0..60_u8, any::<[u8; 3]>()), 0..400)) {
         let (mut ours, mut theirs) = (SortedMap::<u8, Value>::new(), BTreeMap::<u8, Value>::new());
         for (number, (step, [key, other, kind])) in (0..).zip(steps) {
-            let (key, other) = (key % 100, other % 100);
+            let (key, other, value) = (key % 100, other % 100, [number; 128]);
             let range = (bound(key.min(other), kind), bound(key.max(other) + 1, kind / 3));
             let is_chosen = |key: &u8, _: &mut Value| key % 7 == kind % 7;
             match step {
-                0..25 => prop_assert_eq!(ours.insert(key, [number; 128]), theirs.insert(key, [number; 128])),
-                25..35 => prop_assert_eq!(ours.entry(key).or_insert([number; 128]), theirs.entry(key).or_insert([number; 128])),
+                0..25 => prop_assert_eq!(ours.insert(key, value), theirs.insert(key, value)),
+                25..35 => prop_assert_eq!(ours.entry(key).or_insert(value), theirs.entry(key).or_insert(value)),
                 35..50 => prop_assert_eq!(ours.remove(&key), theirs.remove(&key)),
                 50..52 => prop_assert_eq!(ours.pop_first(), theirs.pop_first()),
                 52..54 => prop_assert_eq!(ours.pop_last(), theirs.pop_last()),
-                54 => prop_assert!(ours.extract_if(range, is_chosen).eq(theirs.extract_if(range, is_chosen))),
+                54 => {
+                    let taken = ours.extract_if(range, is_chosen).take(usize::from(kind % 4));
+                    prop_assert!(taken.eq(theirs.extract_if(range, is_chosen).take(usize::from(kind % 4))));
+                }
                 55 => {
                     ours.retain(|key, value| !is_chosen(key, value));
                     theirs.retain(|key, value| !is_chosen(key, value));
