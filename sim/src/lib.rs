@@ -44,13 +44,14 @@ pub use disk::{
     DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, FileView, Operation, Scope, SimDisk, SimFile,
     Survivors, SyncDelay,
 };
+pub use guest::clients::ClientObserver;
 pub use guest::{Guest, UNSUPPORTED};
 pub use heap::{Heaps, count_freed};
 pub use hooks::{DurabilityEvent, Step, StepResult};
 pub use life::Life;
 pub use network::{
-    Fault, GIVEN_UP_AFTER, Knock, LinkSettings, Links, Network, Segment, SimConnection, SimListener, SimReader,
-    SimWriter, Transfer, WINDOW, Wiretap,
+    Fault, GIVEN_UP_AFTER, Interceptor, Knock, LinkSettings, Links, Network, Segment, SimConnection, SimListener,
+    SimReader, SimWriter, Transfer, WINDOW, Wiretap,
 };
 pub use node::Node;
 pub use panics::{PANICKED, message as panic_message};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::confined::Confined;
 use evidence::audit::Audit;
 use evidence::{Annotation, NodeName, What};
-use host::ObjectStore;
+use host::{ObjectStore, OnSendError, SentRecord};
 use model::remote::{RemoteEvent, StoreSettings};
 use model::{Endpoint, Event, PartitionId, Planted, ProducerId, StateFields, Time, Timestamp};
 
@@ -100,6 +100,7 @@ impl host::Host for SimHost {
     async fn connect(&self, endpoint: &Endpoint) -> io::Result<SimConnection> {
         let mut connection = self.0.core.fabric.connect(self.0.node, endpoint).await?;
         connection.set_tap(self.0.guest.get().and_then(|guest| guest.tap(endpoint)));
+        connection.set_interceptor(self.0.guest.get().and_then(|guest| guest.clients()?.intercept(endpoint)));
         Ok(connection)
     }
 
@@ -182,6 +183,10 @@ impl host::Host for SimHost {
 
     fn witness_end_txn(&self, producer: ProducerId, is_commit: bool, is_done: bool) {
         self.note(Audit::EndTxn { producer, is_commit, is_done }.into());
+    }
+
+    fn witness_send(&self, record: SentRecord<'_>) -> Option<OnSendError> {
+        Some(self.0.guest.get()?.clients()?.witness_send(record))
     }
 
     fn audit_requested(&self) -> impl Future<Output = ()> + Send {

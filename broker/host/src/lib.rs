@@ -61,6 +61,20 @@ macro_rules! buggify {
     }};
 }
 
+/// What identifies a record for [`Host::witness_send`].
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct SentRecord<'a> {
+    pub topic: &'a Arc<str>,
+    pub timestamp: Timestamp,
+    pub key: Option<&'a bytes::Bytes>,
+    pub value: Option<&'a bytes::Bytes>,
+}
+
+/// See [`Host::witness_send`].
+#[doc(hidden)]
+pub type OnSendError = Box<dyn FnOnce() + Send + Sync>;
+
 /// One machine, or one node of a simulated world. Cheap to clone.
 pub trait Host: Clone + Send + Sync + 'static {
     /// Its file system.
@@ -148,6 +162,13 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Tells a trial that a producer of transaction version 1 begins to end a transaction, or has ended it. It
     /// reports the latter only if an EndTxn got no response, and so may still arrive.
     fn witness_end_txn(&self, _producer: ProducerId, _is_commit: bool, _is_done: bool) {}
+
+    /// Tells a trial that a producer has been given a record. The producer calls the result if the sender of the record
+    /// receives an error for it.
+    #[doc(hidden)]
+    fn witness_send(&self, _record: SentRecord<'_>) -> Option<OnSendError> {
+        None
+    }
 
     /// Completes when a trial next wants the coordinators to compare their state with their logs. Never on a real host.
     fn audit_requested(&self) -> impl Future<Output = ()> + Send {

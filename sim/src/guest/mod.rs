@@ -4,6 +4,7 @@
 //! set, and the process's own tokio runtime entered. One more task runs that runtime's tasks and timers, so they pause
 //! and die with the process.
 
+pub(crate) mod clients;
 mod runtime;
 pub(crate) mod system_clocks;
 mod unsupported;
@@ -43,6 +44,8 @@ pub struct Guest {
     pub subscriber: Option<Dispatch>,
     /// Is called for each connection that it opens.
     pub tap: Option<Tapper>,
+    /// Observes its Kafka clients.
+    pub clients: Option<Box<dyn clients::ClientObserver>>,
 }
 
 /// What the tasks of one guest share.
@@ -112,6 +115,10 @@ impl Environment {
 
     pub(crate) fn tap(&self, endpoint: &Endpoint) -> Option<Wiretap> {
         self.guest.tap.as_ref()?(endpoint)
+    }
+
+    pub(crate) fn clients(&self) -> Option<&dyn clients::ClientObserver> {
+        self.guest.clients.as_deref()
     }
 
     /// Counts a poll. Returns the time of the next tick, as an error if the poll must wait for it.

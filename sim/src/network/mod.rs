@@ -15,6 +15,7 @@
 mod capture;
 mod connection;
 mod fabric;
+mod interceptor;
 mod link;
 mod stream;
 
@@ -29,6 +30,7 @@ pub use connection::{GIVEN_UP_AFTER, WINDOW};
 pub(crate) use fabric::Fabric;
 pub use fabric::Knock;
 use fabric::Severance;
+pub use interceptor::Interceptor;
 pub use link::{LinkSettings, Links};
 pub use stream::{SimConnection, SimListener, SimReader, SimWriter, Transfer, Wiretap};
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use model::Endpoint;
 
+use super::Interceptor;
 use super::connection::{EndState, Side};
 use super::fabric::{ConnectionId, Fabric, Half, Knock};
 use crate::digest::{Kind, NodeIndex};
@@ -35,6 +36,7 @@ struct Socket {
     side: Side,
     half: Half,
     tap: Option<Wiretap>,
+    interceptor: Option<Arc<dyn Interceptor>>,
 }
 
 /// Sees what a process writes to a connection and reads from it. It is dropped with the connection.
@@ -125,7 +127,7 @@ impl Fabric {
     }
 
     fn connection(&self, id: ConnectionId, side: Side, peer: &str) -> SimConnection {
-        let socket = |half| Socket { fabric: self.clone(), id, side, half, tap: None };
+        let socket = |half| Socket { fabric: self.clone(), id, side, half, tap: None, interceptor: None };
         SimConnection {
             reader: SimReader(socket(Half::Reader)),
             writer: SimWriter { socket: socket(Half::Writer), is_shut: false },
@@ -174,6 +176,10 @@ impl SimConnection {
     pub(crate) fn set_tap(&mut self, tap: Option<Wiretap>) {
         (self.reader.0.tap, self.writer.socket.tap) = (tap.clone(), tap);
     }
+
+    pub(crate) fn set_interceptor(&mut self, interceptor: Option<Arc<dyn Interceptor>>) {
+        (self.reader.0.interceptor, self.writer.socket.interceptor) = (interceptor.clone(), interceptor);
+    }
 }
 
 impl host::Connection for SimConnection {
@@ -191,8 +197,19 @@ impl host::Connection for SimConnection {
 
 impl host::Reader for SimReader {
     async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        match &self.0.interceptor {
+            Some(interceptor) => interceptor.read(self, buffer).await,
+            None => self.receive(buffer).await,
+        }
+    }
+}
+
+impl SimReader {
+    /// Reads past the [`Interceptor`].
+    #[doc(hidden)]
+    pub fn receive(&self, buffer: &mut BytesMut) -> impl Future<Output = io::Result<usize>> + Send {
         let Socket { fabric, id, side, .. } = &self.0;
-        poll_fn(|context| {
+        poll_fn(move |context| {
             let now = fabric.clock.now();
             let state = &mut *fabric.state();
             let Some(connection) = state.find(*id) else {
@@ -220,7 +237,6 @@ impl host::Reader for SimReader {
             end.reader.done();
             Poll::Ready(if pipe.has_ended(now) { Ok(0) } else { Err(end.reset_error(false)) })
         })
-        .await
     }
 }
 
@@ -266,6 +282,13 @@ impl SimWriter {
         }
     }
 
+    /// Writes past the [`Interceptor`].
+    #[doc(hidden)]
+    pub fn send(&self, parts: &[Bytes]) -> impl Future<Output = io::Result<()>> + Send {
+        let mut rest = Rest { parts, taken: 0 };
+        poll_fn(move |context| self.poll_send(context, &mut rest))
+    }
+
     fn poll_send(&self, context: &mut Context<'_>, rest: &mut Rest<'_>) -> Poll<io::Result<()>> {
         let Socket { fabric, id, side, .. } = &self.socket;
         let now = fabric.clock.now();
@@ -303,8 +326,10 @@ impl host::Writer for SimWriter {
         if let Some(tap) = &self.socket.tap {
             parts.iter().for_each(|part| tap(Transfer::Sent, part));
         }
-        let mut rest = Rest { parts, taken: 0 };
-        poll_fn(|context| self.poll_send(context, &mut rest)).await
+        match &self.socket.interceptor {
+            Some(interceptor) => interceptor.write(self, parts).await,
+            None => self.send(parts).await,
+        }
     }
 
     async fn shutdown(&mut self) -> io::Result<()> {

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use host::{Host, Task};
+use host::{Host, OnSendError, SentRecord, Task};
 use model::{Offset, Time, Timestamp};
 use protocol::ErrorCode;
 use protocol::records::{Compression, Record, RecordHeader, record_size};
@@ -267,8 +267,10 @@ impl<H: Host> Producer<H> {
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
         let Message { key, value, headers, timestamp } = message;
         let record = Record { timestamp: timestamp.unwrap_or_else(|| self.host.wall_clock()), key, value, headers };
+        let (timestamp, key, value) = (record.timestamp, record.key.as_ref(), record.value.as_ref());
+        let on_error = self.host.witness_send(SentRecord { topic, timestamp, key, value });
         let (topic, size) = (Arc::clone(topic), record_size(&record));
-        self.submit(size, move |deadline, reply| {
+        self.submit(size, on_error, move |deadline, reply| {
             Command::Submit(Submitted { topic, partition, record, size, deadline, reply: Reply { on_retry, ..reply } })
         })
     }
@@ -280,7 +282,7 @@ impl<H: Host> Producer<H> {
         partition: TopicPartition,
         batch: EncodedBatch,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
-        self.submit(batch.size(), move |deadline, reply| {
+        self.submit(batch.size(), None, move |deadline, reply| {
             Command::SubmitBatch(Box::new(Batch::new(partition, batch, vec![reply], deadline)))
         })
     }
@@ -306,6 +308,7 @@ impl<H: Host> Producer<H> {
     fn submit<C: FnOnce(Time, Reply) -> Command>(
         &self,
         size: usize,
+        on_error: Option<OnSendError>,
         command: C,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H, C> {
         let (reply, answer) = oneshot::channel();
@@ -315,10 +318,14 @@ impl<H: Host> Producer<H> {
         });
         let refused = queued.inspect_err(|_| self.buffer.note_failure()).err();
         async move {
-            match refused {
+            let result = match refused {
                 Some(reason) => Err(SendError::NotWritten(reason)),
                 None => answer.await.unwrap_or(Err(SendError::InDoubt(Reason::Closed))),
+            };
+            if let (Err(_), Some(on_error)) = (&result, on_error) {
+                on_error();
             }
+            result
         }
     }
 
