@@ -64,6 +64,8 @@ pub(crate) struct Reader {
     pub(crate) committed: Option<i64>,
     /// When `committed` last changed, before the application was told to stop.
     pub(crate) advanced: Option<Time>,
+    /// The highest offset that it has committed, and since when.
+    pub(crate) highest: Option<(i64, Time)>,
 }
 
 impl Traffic {
@@ -99,7 +101,7 @@ impl Traffic {
         partition: &Partition,
         now: Time,
     ) -> &mut Reader {
-        let new = Reader { since: now, processes: BTreeSet::new(), committed: None, advanced: None };
+        let new = Reader { since: now, processes: BTreeSet::new(), committed: None, advanced: None, highest: None };
         let reader = self.positions.readers.entry(partition.clone()).or_default().entry(group.clone()).or_insert(new);
         reader.processes.insert(self.clients[client].process);
         reader
@@ -111,6 +113,7 @@ impl Traffic {
         let (client, group) = (commit.client, commit.group.clone());
         for (partition, offset) in commit.offsets.clone() {
             let reader = self.note_reader(client, &group, &partition, now);
+            reader.highest = reader.highest.filter(|(highest, _)| offset <= *highest).or(Some((offset, now)));
             if reader.committed.replace(offset) != Some(offset) && is_running {
                 reader.advanced = Some(now);
                 self.note_result(client, now);
@@ -130,6 +133,11 @@ impl Traffic {
         let is_judged =
             |group: &str| !self.deleted_groups.contains(group) && !self.deleted_topics.contains(&partition.topic);
         all.iter().filter(|(group, reader)| is_judged(group) && !is_replaced(reader)).collect()
+    }
+
+    /// Whether a process of the group has exited because its work was done. It may have read only what it needed.
+    pub(crate) fn has_finished(&self, reader: &Reader) -> bool {
+        !reader.processes.is_disjoint(&self.finished)
     }
 
     /// The offset below which a group has processed a partition, if it has `committed` that offset. A group that

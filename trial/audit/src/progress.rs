@@ -11,7 +11,8 @@ use crate::checks::Checks;
 use crate::expectation::Expectation;
 use crate::findings::pipelines::Matched;
 use crate::findings::sends::unresolved;
-use crate::positions::Positions;
+use crate::findings::stalls::long_wait;
+use crate::positions::{Positions, Reader};
 use crate::shares::SharedRecord;
 use crate::traffic::{Exchange, Outcome, Partition, Traffic, TransactionState};
 
@@ -66,6 +67,37 @@ impl Mark {
             let mut readers = traffic.readers(partition).into_iter();
             readers.all(|(group, reader)| *end <= traffic.processed(group, partition, reader.committed, now))
         })
+    }
+
+    /// Moves on to the known ends of the partitions that the application does not write. It could put off the others
+    /// for ever.
+    pub fn follow_input(&mut self, traffic: &Traffic) {
+        let inputs = traffic.positions.ends.iter().filter(|(one, _)| !traffic.positions.written.contains_key(*one));
+        self.ends.extend(inputs.map(|(partition, end)| (partition.clone(), *end)));
+    }
+
+    /// True if the application has done its work up to here, and nothing is overdue. It may still be sending other
+    /// records. Reads all traffic.
+    pub fn is_settled(&self, traffic: &Traffic, checks: &Checks, now: Time) -> bool {
+        let is_overdue = |one: &Exchange| one.outcome == Outcome::Waiting && one.sent + long_wait(one) <= now;
+        self.is_fetched(traffic)
+            && self.is_committed(traffic, now)
+            && is_quiet(traffic, checks, now)
+            && !traffic.exchanges.iter().any(is_overdue)
+            && unresolved(traffic).iter().all(|send| send.outcome == Outcome::Waiting && now < send.sent + IDLE)
+            && has_all_outputs(traffic, checks)
+    }
+
+    /// When a group last committed more of an input that ends: one that the application does not write, or its own
+    /// records up to here.
+    pub fn last_advance(&self, traffic: &Traffic) -> Time {
+        let readers = traffic.positions.readers.iter().flat_map(|(one, all)| all.values().map(move |own| (one, own)));
+        let advance = |(partition, reader): (&Partition, &Reader)| {
+            let (highest, since) = reader.highest?;
+            let is_own = traffic.positions.written.contains_key(partition);
+            (!is_own || Some(&highest) < self.ends.get(partition)).then_some(since)
+        };
+        readers.filter_map(advance).max().unwrap_or(Time::ZERO)
     }
 }
 
@@ -168,12 +200,12 @@ pub fn is_quiet(traffic: &Traffic, checks: &Checks, now: Time) -> bool {
 
 /// True if no send awaits its retry, and every output that `checks` demand has been acknowledged. Reads all traffic.
 pub fn is_complete(traffic: &Traffic, checks: &Checks) -> bool {
+    unresolved(traffic).is_empty() && has_all_outputs(traffic, checks)
+}
+
+fn has_all_outputs(traffic: &Traffic, checks: &Checks) -> bool {
     let records = |topic: &str| traffic.confirmed_records(topic);
-    unresolved(traffic).is_empty()
-        && checks
-            .pipelines
-            .iter()
-            .all(|one| Matched::new(one, &records).ok().is_none_or(|all| all.missing().next().is_none()))
+    checks.pipelines.iter().all(|one| Matched::new(one, &records).ok().is_none_or(|all| all.missing().next().is_none()))
         && checks.baselines.iter().all(|baseline| baseline.differences(&records(&baseline.topic)).is_empty())
 }
 

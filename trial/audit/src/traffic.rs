@@ -49,6 +49,10 @@ pub struct Traffic {
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
     pub(crate) deleted_groups: BTreeSet<Arc<str>>,
+    /// The records whose senders have received an error, by process, topic and [`reported_identity`].
+    pub(crate) reported_errors: BTreeSet<(u32, Arc<str>, (i64, u64))>,
+    /// The processes that have exited because their work was done.
+    pub(crate) finished: BTreeSet<u32>,
     /// The session's faults. Findings refer to them by index.
     pub faults: Vec<InjectedFault>,
     /// By the index of a fault; none while it lasts. A fault without an entry took no time.
@@ -319,6 +323,33 @@ impl Traffic {
         }
     }
 
+    /// Records that a process has received an error for a record that it sent. The wire does not show that.
+    pub fn note_reported_error(&mut self, process: u32, topic: Arc<str>, record: &Record) {
+        self.reported_errors.insert((process, topic, reported_identity(record)));
+    }
+
+    /// Records that a process has exited because its work was done, so that it need not commit what it has read.
+    pub fn note_finished(&mut self, process: u32) {
+        self.finished.insert(process);
+    }
+
+    /// Leaves a group unjudged, because it has members whose requests the tap does not see.
+    pub fn ignore_group(&mut self, group: &str) {
+        self.deleted_groups.insert(group.into());
+    }
+
+    /// Whether the application is known to have received an error for this record of the send.
+    pub(crate) fn was_reported(&self, send: &Send, record: &Record) -> bool {
+        let (process, topic) = (self.clients[send.client].process, send.partition.topic.clone());
+        self.reported_errors.contains(&(process, topic, reported_identity(record)))
+    }
+
+    /// Whether the tap is inside the processes of `trial::Simulation`, and not in the gateway. It then sees no feed,
+    /// and sees a response only when the application reads it.
+    pub(crate) fn is_in_process(&self) -> bool {
+        self.fetched_records.is_some()
+    }
+
     /// The sends of the application, without those of the feed.
     pub(crate) fn own_sends(&self) -> impl Iterator<Item = &Send> {
         self.sends.iter().filter(|send| !self.clients[send.client].is_feed)
@@ -362,6 +393,11 @@ impl Traffic {
     pub fn clock(&self, time: Time) -> String {
         format!("{:.1} s", time.since(self.began).as_secs_f64())
     }
+}
+
+/// The timestamp, and a hash of the key and the value.
+fn reported_identity(record: &Record) -> (i64, u64) {
+    (record.timestamp.0, Hashed::new(Record { headers: Vec::new(), ..record.clone() }).hash)
 }
 
 /// The other errors can come after the leader has appended the batch.

@@ -64,6 +64,28 @@ fn a_consumer_may_finish_its_fetches_of_a_revoked_partition_but_not_go_on() {
 }
 
 #[test]
+fn only_a_member_that_keeps_moving_back_the_offset_of_another_owner_makes_stale_commits() {
+    // Process 2 has taken the partition from process 1. Then the owner and `second` commit in turn.
+    let findings = |rounds, seconds, (second, generation, offset)| {
+        let mut session = Session::new();
+        session.feed(&["a", "b"]).assign(&[0]).fetch(0).assign(&[1]).switch_to(2).assign(&[0]).fetch(0);
+        for _ in 0..rounds {
+            session.generation = 2;
+            session.switch_to(2).commit(2).generation = generation;
+            session.switch_to(second).commit(offset).wait(seconds);
+        }
+        session.findings(&[])
+    };
+    assert_eq!(findings(2, 5, (1, 2, 1)), ["stale-commit"]);
+    assert_eq!(findings(1, 5, (1, 2, 1)), NONE, "a commit may be delayed past a rebalance");
+    assert_eq!(findings(9, 0, (1, 2, 1)), NONE, "so may a queue of asynchronous commits");
+    assert_eq!(findings(3, 5, (2, 2, 1)), NONE, "the owner may seek back");
+    assert_eq!(findings(3, 5, (1, -1, 1)), NONE, "an administrator may reset the offset");
+    assert_eq!(findings(3, 5, (3, 2, 1)), NONE, "the wire shows no assignment of this client");
+    assert_eq!(findings(3, 5, (1, 2, 2)), NONE, "the offset stays where it is");
+}
+
+#[test]
 fn a_stall_names_the_request_and_its_timeout() {
     let mut session = billing(&["a"]);
     session.exchange(5, &JoinGroupRequest::default().with_session_timeout_ms(45_000), None);

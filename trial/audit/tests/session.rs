@@ -41,6 +41,8 @@ pub(crate) struct Session {
     pub(crate) producer: ProducerFields,
     pub(crate) is_transactional: bool,
     pub(crate) timestamp: i64,
+    /// Of its commits; -1 for those of a client that is no member.
+    pub(crate) generation: i32,
     /// Between its last request and its end.
     pub(crate) idle_seconds: u64,
     logs: BTreeMap<&'static str, Vec<Record>>,
@@ -64,6 +66,7 @@ impl Session {
             producer,
             is_transactional: false,
             timestamp: 0,
+            generation: -1,
             logs,
             committed: None,
             input: "orders",
@@ -92,6 +95,12 @@ impl Session {
         self.tap.closed(self.process, self.now);
         self.process += 1;
         self.wait(1)
+    }
+
+    /// The next requests come from this process, and the others keep running.
+    pub(crate) fn switch_to(&mut self, process: u32) -> &mut Session {
+        self.process = process;
+        self
     }
 
     pub(crate) fn fault(&mut self, words: &str) -> &mut Session {
@@ -216,6 +225,7 @@ impl Session {
         let topic =
             OffsetCommitRequestTopic::default().with_name(topic_name(self.input)).with_partitions(vec![partition]);
         let request = OffsetCommitRequest::default().with_group_id(group_id("billing")).with_topics(vec![topic]);
+        let request = request.with_generation_id_or_member_epoch(self.generation);
         self.exchange(8, &request, Some(Response::OffsetCommit(OffsetCommitResponse::default())));
         self.committed = Some(offset);
         self

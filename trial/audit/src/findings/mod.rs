@@ -1,12 +1,14 @@
 //! What the application did wrong. Each check reports only what no correct application would show.
 
+mod commits;
 pub(crate) mod explanation;
 pub(crate) mod pipelines;
 mod reads;
+mod rust_client;
 pub(crate) mod sends;
 pub(crate) mod sequences;
 mod shares;
-mod stalls;
+pub(crate) mod stalls;
 mod standstill;
 mod transactions;
 
@@ -66,6 +68,8 @@ pub enum Kind {
     ReusedSequence,
     /// Inputs with the same key have their outputs in another order.
     ReorderedOutput,
+    /// A member kept moving back the offset of a partition that another member owned.
+    StaleCommit,
 }
 
 /// A problem in the application, with examples and a suggested fix.
@@ -133,6 +137,7 @@ impl Audit {
         let stored = |send: &Send, offset| Some(logs?.partitions.get(&send.partition)?.records.get(&offset)?.hash);
         findings.splice(..0, sequences::reused(traffic, stored));
         findings.extend(reads::after_revocation(traffic));
+        findings.extend(commits::moved_back(traffic));
         findings.extend(shares::expired_locks(traffic));
         findings.extend(transactions::left_open(traffic, notes));
         if traffic.is_cut_short {
@@ -225,6 +230,28 @@ impl Audit {
 }
 
 impl Kind {
+    /// Every kind.
+    pub const ALL: &[Kind] = &[
+        Kind::LostSend,
+        Kind::LostAfterAck,
+        Kind::RetryDuplicate,
+        Kind::RetryReordering,
+        Kind::MissingOutput,
+        Kind::DuplicateOutput,
+        Kind::SkippedRecords,
+        Kind::ReadAfterRevocation,
+        Kind::OpenTransaction,
+        Kind::Stall,
+        Kind::UnprocessedJob,
+        Kind::ExpiredLock,
+        Kind::UnexpectedOutput,
+        Kind::DifferentOutput,
+        Kind::FailedCheck,
+        Kind::ReusedSequence,
+        Kind::ReorderedOutput,
+        Kind::StaleCommit,
+    ];
+
     /// How reports name it.
     pub fn name(self) -> &'static str {
         match self {
@@ -245,6 +272,7 @@ impl Kind {
             Kind::FailedCheck => "failed-check",
             Kind::ReusedSequence => "reused-sequence",
             Kind::ReorderedOutput => "reordered-output",
+            Kind::StaleCommit => "stale-commit",
         }
     }
 
@@ -307,6 +335,10 @@ impl Kind {
             Kind::ReorderedOutput => {
                 "process the records of a key one after another, keep that key, set enable.idempotence=true, and write \
                  nothing more after a send has failed"
+            }
+            Kind::StaleCommit => {
+                "commit only the partitions that the member owns: forget the offset of a partition when it is revoked \
+                 or lost"
             }
             Kind::Stall => {
                 "check that the application survives errors and keeps polling, and lower the timeout that it waits for"

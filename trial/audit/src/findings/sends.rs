@@ -106,7 +106,8 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks, notes: &mut
             // A process that was killed had no time to retry, unless it had gone on to later records.
             let has_gone_on =
                 last_acknowledged.get(&(last.send.client, &last.send.partition)).is_some_and(|at| last.send.sent < *at);
-            if !last.send.outcome.is_success() && log.is_complete() && (has_gone_on || had_time(traffic, last.send)) {
+            let is_unnoticed = !last.send.outcome.is_success() && !traffic.was_reported(last.send, &last.record.record);
+            if is_unnoticed && log.is_complete() && (has_gone_on || had_time(traffic, last.send)) {
                 lost.push(describe(traffic, last, &failure(last.send)));
             }
         }

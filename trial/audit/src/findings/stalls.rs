@@ -48,7 +48,7 @@ impl Backlog {
             // A pipeline judges its input by the outputs, which also holds for a group that seldom commits.
             let is_judged = readers.len() == 1
                 && checks.pipelines.iter().any(|one| *one.input == *partition.topic && 0 < *one.times.start());
-            for (group, reader) in readers {
+            for (group, reader) in readers.into_iter().filter(|(_, reader)| !traffic.has_finished(reader)) {
                 let committed = logs.committed.get(group).and_then(|offsets| offsets.get(partition)).copied();
                 let from = traffic.processed(group, partition, committed, ended);
                 let old_end = drain.ends.get(partition).copied().unwrap_or(0);
@@ -80,8 +80,9 @@ impl Backlog {
         let is_stuck = self.next.iter().take(PARTITIONS_MAX).any(|record| record.is_poison(traffic));
         (!self.unprocessed.is_empty() && !is_stuck && ended <= self.advanced? + recently).then(|| {
             let left = self.unprocessed.join(", and ");
+            let drain = if traffic.is_in_process() { "`drain` under [[applications]]" } else { "--drain" };
             format!(
-                "the application was still working when the drain ended: {left}; raise --drain, or feed it more slowly"
+                "the application was still working when the drain ended: {left}; raise {drain}, or feed it more slowly"
             )
         })
     }
@@ -104,6 +105,8 @@ pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, mut next, .. }
     by_client.retain(|client, _| traffic.gone_early(*client).is_none());
     let mut instances: Vec<_> = by_client.values().filter_map(|exchanges| waiting(traffic, exchanges, end)).collect();
     if unprocessed.is_empty() {
+        // The response may have arrived, and not have been read.
+        instances.retain(|_| !traffic.is_in_process());
         return finding(traffic, Kind::Stall, instances, |_| {
             "a client was still waiting for a response at the end".into()
         });
@@ -169,7 +172,7 @@ fn waiting(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<Inst
 }
 
 /// kafka-go lets a fetch wait for ten seconds by default.
-fn long_wait(exchange: &Exchange) -> Duration {
+pub(crate) fn long_wait(exchange: &Exchange) -> Duration {
     if matches!(exchange.api, Key::Fetch | Key::ShareFetch) { 2 * LONG_WAIT } else { LONG_WAIT }
 }
 

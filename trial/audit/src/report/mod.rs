@@ -40,17 +40,24 @@ pub fn findings(audit: &Audit) -> String {
     let mut text = String::new();
     for finding in &audit.findings {
         let _ = writeln!(text, "{}: {}", finding.kind.name(), finding.what);
-        for example in &finding.examples {
-            let _ = writeln!(text, "    {example}");
-        }
-        if finding.examples.len() < finding.count {
-            let _ = writeln!(text, "    and {} more", finding.count - finding.examples.len());
-        }
-        for fact in &finding.wire {
-            let _ = writeln!(text, "  wire   {fact}");
-        }
-        let _ = writeln!(text, "  fault  {}\n  fix    {}", fault(audit, finding), finding.fix);
+        text += &details(audit, finding);
     }
+    text
+}
+
+/// The indented lines below the first one of a finding: its examples, the wire, its fault and its fix.
+pub fn details(audit: &Audit, finding: &Finding) -> String {
+    let mut text = String::new();
+    for example in &finding.examples {
+        let _ = writeln!(text, "    {example}");
+    }
+    if finding.examples.len() < finding.count {
+        let _ = writeln!(text, "    and {} more", finding.count - finding.examples.len());
+    }
+    for fact in &finding.wire {
+        let _ = writeln!(text, "  wire   {fact}");
+    }
+    let _ = writeln!(text, "  fault  {}\n  fix    {}", fault(audit, finding), finding.fix);
     text
 }
 

@@ -70,6 +70,9 @@ impl Tap {
                     let known = traffic.fetched_by(&read.partition, |_| true);
                     read.hidden.retain(|(offset, ..)| known <= *offset);
                     traffic.note_fetch(read.client, &read.partition, read.offsets.clone(), read.received);
+                    if let Some((last, _)) = read.records.last().filter(|_| traffic.is_in_process()) {
+                        traffic.note_end(&read.partition, last + 1);
+                    }
                     if let Some(fetched) = &mut traffic.fetched_records {
                         fetched.entry(read.partition.clone()).or_default().extend(records);
                     }

@@ -87,13 +87,14 @@ impl<'a> Matched<'a> {
     ///
     /// # Errors
     /// If a duplicate, which the guarantee allows, could then hide most losses.
-    fn ambiguity(&self) -> Result<Option<String>, String> {
+    fn ambiguity(&self, traffic: &Traffic) -> Result<Option<String>, String> {
         let contents = |places: &Vec<Place<'_>>| places.iter().map(|place| place.hash).collect::<BTreeSet<_>>().len();
         let (records, ids) = (self.inputs.values().map(contents).sum::<usize>(), self.inputs.len());
         let Pipeline { input, input_id, guarantee, .. } = self.pipeline;
+        let otherwise = if traffic.is_in_process() { "" } else { ", or use --compare" };
         let text = format!(
             "the {input_id} cannot tell the records of {input} apart: {records} records have only {ids} different \
-             ones, so a duplicate can hide a loss; match them {HOW_TO_MATCH}, or use --compare"
+             ones, so a duplicate can hide a loss; match them {HOW_TO_MATCH}{otherwise}"
         );
         match guarantee {
             Guarantee::AtLeastOnce if ids * 2 <= records => Err(text),
@@ -144,9 +145,11 @@ pub(super) fn judge(
     let matched = Matched::new(pipeline, &|topic| logs.committed_records(traffic, topic))?;
     let (inputs, outputs, output) = (&matched.inputs, &matched.outputs, pipeline.outputs.join(" or "));
     if inputs.is_empty() {
-        return Err(format!(
-            "{input} has no records; the test must write some, as `trial test --feed '{input}: 20/s'` does"
-        ));
+        let feed = match traffic.is_in_process() {
+            true => format!("`producers = [{{ topic = '{input}' }}]` in the scenario"),
+            false => format!("`trial test --feed '{input}: 20/s'`"),
+        };
+        return Err(format!("{input} has no records; the test must write some, as {feed} does"));
     }
     if !outputs.is_empty() && !outputs.keys().any(|id| inputs.contains_key(id)) {
         return Err(format!(
@@ -156,7 +159,7 @@ pub(super) fn judge(
     if outputs.is_empty() && *pipeline.times.start() == 0 {
         return Err(format!("{output} has no records; feed input that passes the filter"));
     }
-    let mut judged = Judged { note: matched.ambiguity()?, ..Judged::default() };
+    let mut judged = Judged { note: matched.ambiguity(traffic)?, ..Judged::default() };
     let sends = Sends::new(traffic, pipeline);
     let Lacking { missing, dropped, unprocessed } = lacking(&sends, logs, &matched, is_under_way);
     let all: usize = inputs.values().map(Vec::len).sum();
