@@ -56,8 +56,8 @@ pub use error::ScenarioError;
 pub use evidence::{Excuse, ExcuseKind};
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
 pub use fault::{
-    Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk,
-    Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, FrozenDisk,
+    Aimed, Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile,
+    DeadDisk, Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, FrozenDisk,
     LateRequests, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation,
     OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors, Slow, SlowDisk, StopKind, StoreFault, Swizzle, Taken,
     Trigger, Unmounted, When, Wiped,

@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut};
 use serde::{Deserialize, Serialize};
 use toml::Table;
 
-use crate::fault::{FaultSpec, Trigger};
+use crate::fault::{FaultAction, FaultSpec, Trigger};
 use crate::log_dir_moves::LogDirMove;
 use crate::nested::Nested;
 use crate::scenario::Scenario;
@@ -131,6 +131,11 @@ impl Spec {
     pub fn make_triggers_optional(&mut self) {
         let mut faults = self.all_faults();
         faults.iter_mut().flat_map(|fault| &mut fault.trigger).for_each(|trigger| trigger.optional = true);
+        for fault in &mut faults {
+            if let FaultAction::Aimed(aimed) = &mut fault.kind {
+                aimed.optional = true;
+            }
+        }
         self.set_faults(faults);
     }
 

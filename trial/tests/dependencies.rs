@@ -232,8 +232,10 @@ fn the_trial_binary_needs_no_openssl() {
 }
 
 /// The modules of the runner, lowest layer first.
-const RUNNER_LAYERS: &[&str] =
-    &["files", "cluster", "view", "fork", "real", "nodes", "workload", "old", "faults", "results", "driver", "subject"];
+const RUNNER_LAYERS: &[&str] = &[
+    "files", "cluster", "view", "fork", "real", "nodes", "aimed", "workload", "old", "faults", "results", "driver",
+    "subject",
+];
 
 #[test]
 fn a_module_of_the_runner_imports_only_from_lower_layers() {

@@ -48,6 +48,7 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
         | FaultAction::DamagedFile(_)
         | FaultAction::FrozenDisk(_) => true,
         FaultAction::Base(FaultKind::Network(_) | FaultKind::Clock(_))
+        | FaultAction::Aimed(_)
         | FaultAction::LateRequests(_)
         | FaultAction::ObjectStore(_)
         | FaultAction::Scale(_)
@@ -86,7 +87,16 @@ pub(super) fn fault(scenario: &Spec, place: usize, fault: &FaultSpec) -> Checked
             let help = "add \"remote.log.storage.system.enable\" = true to [cluster.config]";
             wrong(here(key), "the cluster has no object store", help)
         }
-        FaultAction::DamagedFile(_) | FaultAction::LateRequests(_) | FaultAction::ObjectStore(_) => Ok(()),
+        FaultAction::Aimed(_) if scenario.applications.is_empty() => {
+            wrong(here(key), "`aimed` needs an application", "add an [[applications]] table for your own code")
+        }
+        FaultAction::Aimed(_) if fault.lasts.is_some() => {
+            wrong(here("for"), "`aimed` has its length in its words", "write aimed = \"pause application for 5s\"")
+        }
+        FaultAction::Aimed(_)
+        | FaultAction::DamagedFile(_)
+        | FaultAction::LateRequests(_)
+        | FaultAction::ObjectStore(_) => Ok(()),
         FaultAction::Send(of) if of.to_string().split(" and ").all(|part| part.contains("producer")) => Ok(()),
         FaultAction::Send(_) => wrong(here(key), "only a producer can send a record", "write send = \"producer 1\""),
         FaultAction::Scale(scale) => match scale.of {

@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
-    Fault, FaultAction, FaultKind, FaultSpec, Flap, FrozenDisk, LateRequests, Lies, Lossy, LostVoters, Misconfigure,
-    Moment, NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors, Slow,
-    SlowDisk, StoreFault, Swizzle, Trigger, Unmounted, When, Wiped,
+    Aimed, Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError,
+    DiskFault, Fault, FaultAction, FaultKind, FaultSpec, Flap, FrozenDisk, LateRequests, Lies, Lossy, LostVoters,
+    Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Scale, Sectors,
+    Slow, SlowDisk, StoreFault, Swizzle, Trigger, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -45,7 +45,7 @@ macro_rules! kinds {
             /// With `after`: the fault hits only the first of the selected nodes that meets the condition.
             #[serde(skip_serializing_if = "std::ops::Not::not")]
             same_node: bool,
-            /// With `after`: the run may pass although the condition is never met.
+            /// With `after` or `aimed`: the run may pass although the condition or the request is never met.
             #[serde(skip_serializing_if = "std::ops::Not::not")]
             optional: bool,
             /// A condition to wait for before the fault starts.
@@ -211,6 +211,8 @@ kinds! {
     send: Selector => Send,
     /// Reads, writes and syncs wait.
     frozen_disk: FrozenDisk => FrozenDisk,
+    /// A fault of `trial test`, for the user's applications.
+    aimed: Aimed => Aimed,
 }
 
 impl TryFrom<FaultFile> for Fault {
@@ -230,7 +232,7 @@ impl TryFrom<FaultFile> for Fault {
 impl TryFrom<FaultFile> for FaultSpec {
     type Error = String;
 
-    fn try_from(file: FaultFile) -> Result<FaultSpec, String> {
+    fn try_from(mut file: FaultFile) -> Result<FaultSpec, String> {
         let wrong = |message: String, help: &str| Err(WordError::new(message, help).pack());
         let how = "write at = \"4s\" for one fault, or every = \"3s..8s\" (optionally with \
                    between = \"5s..18s\") to repeat it";
@@ -245,7 +247,8 @@ impl TryFrom<FaultFile> for FaultSpec {
         let (lasts, moment, during) = (file.lasts, file.when, file.during.clone());
         let FaultFile { delay, same_node, optional, spare_quorum, .. } = file;
         let trigger = file.after.clone().map(|after| Trigger { after, delay, same_node, optional });
-        if trigger.is_none() && (delay.is_some() || same_node || optional) {
+        file.aimed.iter_mut().for_each(|aimed| aimed.optional = optional);
+        if trigger.is_none() && (delay.is_some() || same_node || optional && file.aimed.is_none()) {
             let help = "add what the fault waits for, such as after = \"leader changed\"";
             return wrong("`delay`, `same_node` and `optional` go with `after`".into(), help);
         }
@@ -279,6 +282,7 @@ impl From<FaultSpec> for FaultFile {
             file = FaultFile { after: Some(after), delay, same_node, optional, ..file };
         }
         fault.kind.write(&mut file);
+        file.optional |= file.aimed.as_ref().is_some_and(|aimed| aimed.optional);
         file
     }
 }

@@ -15,6 +15,7 @@
 //! ```
 //! A new kind is a variant of [`FaultAction`] and a line at the end of the list in `file.rs`.
 
+mod aimed;
 mod clock;
 mod damaged_file;
 mod disk;
@@ -33,6 +34,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use aimed::Aimed;
 pub use clock::{Clock, ClockFault};
 pub use damaged_file::{DamagedFile, FileDamage, StopKind};
 pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, FrozenDisk, Lies, Operation, Sectors, SlowDisk, Wiped};

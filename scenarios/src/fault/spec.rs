@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DamagedFile, Fault, FaultFile, FaultKind, FrozenDisk, LateRequests, Moment, Scale, StoreFault, Trigger, When,
+    Aimed, DamagedFile, Fault, FaultFile, FaultKind, FrozenDisk, LateRequests, Moment, Scale, StoreFault, Trigger, When,
 };
 use crate::words::{Range, Selector};
 
@@ -48,6 +48,8 @@ pub enum FaultAction {
     Send(Selector),
     /// `frozen_disk`: reads, writes and syncs wait.
     FrozenDisk(FrozenDisk),
+    /// `aimed`: a fault of `trial test`, for the user's applications.
+    Aimed(Aimed),
 }
 
 impl FaultSpec {
@@ -79,6 +81,7 @@ impl FaultAction {
             | FaultAction::ObjectStore(_)
             | FaultAction::Scale(_)
             | FaultAction::FrozenDisk(_)
+            | FaultAction::Aimed(_)
             | FaultAction::Send(_) => None,
         }
     }
@@ -89,7 +92,7 @@ impl FaultAction {
             FaultAction::Base(kind) => kind.selectors(),
             FaultAction::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
             FaultAction::LateRequests(fault) => fault.from.iter().map(|from| (Some("from"), from)).collect(),
-            FaultAction::ObjectStore(_) => Vec::new(),
+            FaultAction::ObjectStore(_) | FaultAction::Aimed(_) => Vec::new(),
             FaultAction::Scale(scale) => vec![(Some("of"), &scale.of)],
             FaultAction::FrozenDisk(fault) => vec![(Some("of"), &fault.of)],
             FaultAction::Send(producers) => vec![(None, producers)],
@@ -110,6 +113,7 @@ impl fmt::Display for FaultAction {
             FaultAction::LateRequests(fault) => fault.fmt(f),
             FaultAction::ObjectStore(fault) => fault.fmt(f),
             FaultAction::Scale(scale) => scale.fmt(f),
+            FaultAction::Aimed(fault) => fault.fmt(f),
             FaultAction::FrozenDisk(FrozenDisk { of, log_dir: None }) => write!(f, "frozen disk of {of}"),
             FaultAction::FrozenDisk(FrozenDisk { of, log_dir: Some(one) }) => {
                 write!(f, "frozen log directory {one} of {of}")

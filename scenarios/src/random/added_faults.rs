@@ -56,6 +56,7 @@ impl Spec {
 
     fn with_faults_of_applications(&self, seed: u64, others: &[Kind]) -> Spec {
         let (mut scenario, mut dice) = (self.clone(), Dice::new(seed, b"machines"));
+        let mut signals = Dice::new(seed, b"signals ");
         let length_ms = |scenario: &Spec| scenario.length().as_millis().max(1) as u64;
         for _ in 0..dice.draw(1..=FAULTS_MAX) {
             // An application may do all its work in the planned time.
@@ -66,7 +67,13 @@ impl Spec {
                 continue;
             }
             let longest = LONG_MS_MAX.max(length_ms(self));
-            let kind = self.fault_of_an_application(&mut dice);
+            let kind = match self.fault_of_an_application(&mut dice) {
+                // The two are the same for an application that does not watch for the request to stop.
+                (FaultKind::Node(NodeFault::Crash(of)), moment) if signals.one_in(2) => {
+                    (FaultKind::Node(NodeFault::Restart(of)), moment)
+                }
+                kind => kind,
+            };
             // A pause does its harm by outlasting a lease or a session.
             let short = if matches!(kind.0, FaultKind::Node(NodeFault::Pause(_))) { 3 } else { 14 };
             let lasts = dice.draw(prop_oneof![short => usual, 2 => LASTS_MS_MAX..longest / 2, 2 => Just(longest)]);

@@ -153,14 +153,19 @@ fn save(finished: &Finished, judged: &Result<(), String>) -> String {
         run.missed.extend(judged.clone().err());
         run.replay = test_command(run.seed);
     }
-    let name = Path::new(&run.source).file_stem().unwrap_or_default().display();
-    // Tests run in parallel, and their scenarios may have the same name.
-    let test = std::thread::current().name().unwrap_or_default().replace("::", "-");
-    let folder = runs_folder().join(test).join(format!("{name}-{}", run.seed));
+    let folder = folder_of(&run);
     match write_run(&folder, &finished.scenario, &run, &finished.history) {
         Ok(_) => format!("saved: {}", folder.display()),
         Err(error) => format!("not saved: {error}; set TRIAL_RUNS to another folder"),
     }
+}
+
+/// Where the current test saves this run.
+pub(crate) fn folder_of(run: &reports::Run) -> PathBuf {
+    let name = Path::new(&run.source).file_stem().unwrap_or_default().display();
+    // Tests run in parallel, and their scenarios may have the same name.
+    let test = std::thread::current().name().unwrap_or_default().replace("::", "-");
+    runs_folder().join(test).join(format!("{name}-{}", run.seed))
 }
 
 fn runs_folder() -> PathBuf {

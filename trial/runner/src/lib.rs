@@ -7,6 +7,7 @@
 //! faults     node, network, disk and clock faults, and the operator
 //! old        the past of a cluster that starts old
 //! workload   clients and administrators
+//! aimed      faults that are aimed at an application and its requests
 //! nodes      the simulated machines, and what can be done to them
 //! real       servers that are real processes
 //! fork       changes in the middle of a run
@@ -18,6 +19,7 @@
 //!
 //! This crate is internal. `trial` re-exports the part of it that is offered to users.
 
+pub mod aimed;
 pub mod cluster;
 pub mod driver;
 pub mod faults;

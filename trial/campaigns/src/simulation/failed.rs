@@ -2,14 +2,17 @@
 
 use std::convert::Infallible;
 use std::fmt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use evidence::What;
+use runner::files::write_file;
 use runner::{Branch, Finished, Fork};
 use scenarios::Spec;
 
 use super::{determinism, log, threads};
-use crate::assert::{SHRINK_DEFAULT, explain, seen, test_command};
+use crate::assert::{SHRINK_DEFAULT, explain, folder_of, seen, test_command};
+use crate::files::write_run;
 use crate::replay::Replay;
 use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_spec};
 use crate::why::Inquiry;
@@ -38,13 +41,40 @@ pub struct FailedRun {
     origin: Box<(u64, String)>,
     /// Not taken lazily: `println!` holds a lock while it formats, and the application may print too.
     log: Vec<String>,
+    /// Where its report is, or why it could not be written. None before it is given to the user.
+    saved: Option<Box<Result<PathBuf, String>>>,
 }
 
 impl FailedRun {
     fn new(replay: Replay, finished: Finished, obstacle: Option<String>) -> FailedRun {
         let (origin, log) =
             (Box::new((replay.seed, test_command(replay.seed))), log::capture(&replay, &finished.run.digest));
-        FailedRun { replay: replay.into(), finished: finished.into(), obstacle, is_shrunk: false, origin, log }
+        FailedRun {
+            replay: replay.into(),
+            finished: finished.into(),
+            obstacle,
+            is_shrunk: false,
+            origin,
+            log,
+            saved: None,
+        }
+    }
+
+    /// Writes its report and its other files.
+    pub(super) fn save(self) -> FailedRun {
+        let Finished { scenario, run, history, .. } = &*self.finished;
+        // One test may have several simulations, and the threads of tests need not have names.
+        let mut folder = folder_of(run);
+        folder.as_mut_os_string().push(format!("-{}", run.digest));
+        let mut run = run.clone();
+        run.missed.extend(self.obstacle.clone());
+        let saved = write_run(&folder, scenario, &run, history).and_then(|page| {
+            if !self.log.is_empty() {
+                write_file(&page, reports::run_page_with_log(scenario, &run, history, &self.log).as_bytes())?;
+            }
+            Ok(page)
+        });
+        FailedRun { saved: Some(Box::new(saved.map_err(|error| format!("{error:#}")))), ..self }
     }
 
     /// Runs it twice. `call` tells the user how to repeat it.
@@ -93,6 +123,11 @@ impl FailedRun {
         reports::run_page_with_log(&self.finished.scenario, &self.finished.run, &self.finished.history, self.log())
     }
 
+    /// Where that page was written: below `TRIAL_RUNS`, by default `target/trial`. None if that has failed.
+    pub fn report_path(&self) -> Option<&Path> {
+        self.saved.as_deref()?.as_deref().ok()
+    }
+
     /// The same failure in the smallest scenario that is found within `TRIAL_SHRINK`, by default ten seconds. A run
     /// with forks stays as it is, since their steps would move.
     ///
@@ -122,7 +157,10 @@ impl FailedRun {
         });
         let seed = shrunk.scenario.seed.unwrap_or(self.replay.seed);
         match FailedRun::check(with(shrunk.scenario, seed), self.finished.run.replay.clone()) {
-            Err(smaller) => FailedRun { is_shrunk: true, origin: self.origin, ..smaller },
+            Err(smaller) => {
+                let smaller = FailedRun { is_shrunk: true, origin: self.origin, ..smaller };
+                if self.saved.is_some() { smaller.save() } else { smaller }
+            }
             Ok(_) => self,
         }
     }
@@ -175,6 +213,11 @@ impl fmt::Display for FailedRun {
         writeln!(f, "  replay  {}", run.replay)?;
         if *command != run.replay {
             writeln!(f, "  test    {command}")?;
+        }
+        match self.saved.as_deref() {
+            Some(Ok(page)) => writeln!(f, "  report  {}", page.display())?,
+            Some(Err(error)) => writeln!(f, "  report  not saved: {error}; set TRIAL_RUNS to another folder")?,
+            None => {}
         }
         if self.is_shrunk {
             write!(f, "\nThe shrunk scenario, for .run({}):\n\n{}", run.seed, scenario.to_toml())?;

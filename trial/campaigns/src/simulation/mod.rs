@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use model::Bug;
 use runner::workload::application::{ApplicationOptions, ApplicationResult, Context, Observed, UserCode};
-use runner::{Finished, Fork, Options, StepFault};
+use runner::{Branch, BranchResults, Finished, Fork, Options, StepFault};
 use scenarios::{Application, INVARIANTS, Spec};
 
 pub use self::failed::FailedRun;
@@ -20,6 +20,8 @@ use crate::assert::{Seeds, fail, read, report_if_slow, test_command};
 use crate::explore::{Coverage, explore};
 use crate::replay::{Replay, without_expectations};
 use crate::shard::Shard;
+
+const SAMPLE_SEED: u64 = 1;
 
 /// A scenario with your own applications and invariants. `docs/own-code.md` is the manual.
 ///
@@ -216,7 +218,7 @@ impl Simulation {
     /// # Errors
     /// If the run fails, or is not deterministic.
     pub fn run(&self, seed: u64) -> Result<Finished, FailedRun> {
-        FailedRun::check(self.replay_of(self.scenario.clone(), seed), format!(".run({seed})"))
+        FailedRun::check(self.replay_of(self.scenario.clone(), seed), format!(".run({seed})")).map_err(FailedRun::save)
     }
 
     /// Repeats a run that [`explore`](Self::explore) has found, with forks such as `"step 77: power loss"`.
@@ -232,11 +234,12 @@ impl Simulation {
         let mut replay = Replay { forks: texts.iter().map(parse).collect(), ..self.searched(seed) };
         replay.applications.may_lack_input = !texts.is_empty();
         let call = if texts.is_empty() { format!(".run({seed})") } else { format!(".replay({seed}, &{texts:?})") };
-        FailedRun::check(replay, call)
+        FailedRun::check(replay, call).map_err(FailedRun::save)
     }
 
-    /// Runs each seed with random faults of the applications, the clients, the brokers and the network, and shrinks the
-    /// first failure. `TRIAL_SEED`, `TRIAL_SEEDS`, `TRIAL_BUDGET` and `TRIAL_SHRINK` apply.
+    /// Runs each seed with random faults of the applications, the clients, the brokers and the network, and with
+    /// the faults that `trial test` aims at requests. Shrinks the first failure.
+    /// `TRIAL_SEED`, `TRIAL_SEEDS`, `TRIAL_BUDGET` and `TRIAL_SHRINK` apply.
     ///
     /// ```
     /// # use campaigns as trial;
@@ -247,16 +250,18 @@ impl Simulation {
     /// As [`run`](Self::run).
     pub fn fuzz(&self, seeds: RangeInclusive<u64>) -> Result<(), FailedRun> {
         let scenario = without_expectations(self.scenario.clone());
-        for (index, seed) in Seeds::new(seeds, None).enumerate() {
+        let seeds = Seeds::new(seeds, None);
+        let sample = self.sample();
+        for (index, seed) in seeds.enumerate() {
             if index == 0 && !self.applications.checks.is_empty() {
                 // Without added faults each pipeline must have input, or every seed would pass unchecked.
-                FailedRun::check(self.searched(seed), format!(".run({seed})"))?;
+                FailedRun::check(self.searched(seed), format!(".run({seed})")).map_err(FailedRun::save)?;
             }
-            let mut replay = self.replay_of(scenario.with_random_faults(seed), seed);
+            let mut replay = self.replay_of(sample.with_random_faults(&scenario, seed), seed);
             replay.applications.may_lack_input = true;
             let first = report_if_slow(seed, || determinism::record(&replay));
             if index == 0 || !first.is_as_expected() {
-                FailedRun::confirm(replay, first, test_command(seed)).map_err(FailedRun::shrink)?;
+                FailedRun::confirm(replay, first, test_command(seed)).map_err(|failed| failed.shrink().save())?;
             }
         }
         Ok(())
@@ -283,7 +288,7 @@ impl Simulation {
     /// As [`explore`](Self::explore).
     pub fn explore_with(&self, seed: u64, options: Explore) -> Result<usize, FailedRun> {
         let mut replay = self.searched(seed);
-        FailedRun::check(replay.clone(), format!(".run({seed})"))?;
+        FailedRun::check(replay.clone(), format!(".run({seed})")).map_err(FailedRun::save)?;
         replay.applications.may_lack_input = true;
         let only_applications = !options.has_all_nodes && !self.scenario.applications.is_empty();
         let mut runs =
@@ -292,10 +297,19 @@ impl Simulation {
         explore(&mut runs, options.depth, &mut coverage).unwrap_or_else(fail);
         if let Some(forks) = runs.failure {
             let passed = self.replay(seed, &forks.iter().map(Fork::to_string).collect::<Vec<_>>())?;
-            return Err(FailedRun::unrepeatable(Replay { forks, ..replay }, passed));
+            return Err(FailedRun::unrepeatable(Replay { forks, ..replay }, passed).save());
         }
         assert!(0 < coverage.singles_run, "no fault was placed: the workload has no write, sync or message for one");
         Ok(coverage.singles_run + coverage.pairs_run)
+    }
+
+    /// Shows which requests the applications send, and with which timeouts. Its seed is fixed, so that the faults of a
+    /// fuzzed seed do not depend on which other seeds are run.
+    fn sample(&self) -> BranchResults {
+        if self.scenario.applications.is_empty() {
+            return BranchResults::default();
+        }
+        report_if_slow(SAMPLE_SEED, || self.searched(SAMPLE_SEED).run(&Branch::default()).branch)
     }
 
     fn searched(&self, seed: u64) -> Replay {

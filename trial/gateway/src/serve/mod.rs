@@ -8,7 +8,7 @@
 //! ```
 //! The simulation takes external input only at ticks, which the `frontend` paces by real time, or the caller by the
 //! application's simulated clock. So the same inputs at the same ticks reproduce the run exactly. `session` runs the
-//! scenario and executes commands: `words` and `control` parse a fault, and the `injector` begins it, or arms it on the
+//! scenario and executes commands: `runner::aimed` parses a fault, and the `injector` begins it, or arms it on the
 //! `wire`. Each `proxy` of the gateway shows its frames to the tap of the crate `audit`, which judges the application
 //! by them and by the `final_read`.
 //!
@@ -24,7 +24,7 @@
 //! |---|---|
 //! | `network` | `sockets`, `port`, `connections`, `frontend`, `live`, `terminator`, `secure` |
 //! | `traffic` | `gateway`, `proxy`, `wire`, `access` |
-//! | `faults` | `words`, `injector`, `suspend` |
+//! | `faults` | `injector`, `suspend` |
 //! | `recording` | `replay`, `frame` |
 //! | `stored` | `persistent`, `folder`, `disks`, `resume`, `migration` |
 

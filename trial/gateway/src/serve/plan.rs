@@ -6,11 +6,11 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use audit::{Checks, Expectation};
+use runner::aimed::words::{self, ProcessFault};
 use scenarios::{ConfigValue, Rate, Scenario, Span, Topic};
 use serde::{Deserialize, Serialize};
 
 use super::FeedContents;
-use super::faults::words;
 
 /// More than a simulated cluster takes in real time.
 const FEED_PER_SECOND_MAX: u32 = 10_000;
@@ -137,6 +137,15 @@ pub enum Signal {
 }
 
 impl Signal {
+    pub(super) fn of(fault: ProcessFault) -> Signal {
+        match fault {
+            ProcessFault::Kill { copy, down } => Signal::Kill { copy, down },
+            ProcessFault::Restart { copy, down } => Signal::Restart { copy, down },
+            ProcessFault::Pause { copy, lasts } => Signal::Pause { copy, lasts },
+            ProcessFault::PauseProcess { process, lasts } => Signal::PauseProcess { process, lasts },
+        }
+    }
+
     /// The same for one copy.
     pub(super) fn to(mut self, number: u32) -> Signal {
         if let Signal::Kill { copy, .. } | Signal::Restart { copy, .. } | Signal::Pause { copy, .. } = &mut self {

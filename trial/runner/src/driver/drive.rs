@@ -72,6 +72,9 @@ impl Workload {
             triggers.clone(),
             surges.clone(),
         );
+        if !scenario.applications.is_empty() {
+            faults.aim_at(applications.wire.clone(), scenario);
+        }
 
         let groups = scenario.cluster.node_config().groups;
         let context = WorkloadContext {

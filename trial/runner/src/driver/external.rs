@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use audit::internal::{Alias, history_with_aliases};
-use audit::{Logs, Traffic};
+use audit::{Logs, Traffic, Usage};
 use evidence::{Action, History, MicroOperation};
 
 use super::Simulation;
+use crate::aimed::random::Aim;
 use crate::workload::application::findings;
 use crate::workload::{WorkloadContext, final_logs, value_of};
 
@@ -56,18 +57,22 @@ impl Simulation {
         }
     }
 
-    /// Call it at the end of each run, also of one that ends early.
-    pub(super) fn judge_applications(&mut self) {
-        let Some(traffic) = self.applications.wire.take(self.world.now()) else { return };
+    /// Call it at the end of each run, also of one that ends early. Returns what further faults can be aimed at.
+    pub(super) fn judge_applications(&mut self) -> Option<Arc<Aim>> {
+        let traffic = self.applications.wire.take(self.world.now())?;
+        let (usage, mut checks) = (Usage::of(&traffic, self.world.now()), self.applications.options.checks.clone());
+        // Like the command of `trial test --check`, they judge results that the wire does not show.
+        checks.has_command = !self.code.invariants.is_empty();
         let (logs, topics) = (self.progress.logs.take(), self.topics_of_applications(&traffic));
         let has_writers = !self.scenario.old.is_new()
             || self.scenario.workloads().any(|workload| !matches!(workload.kind, "application" | "consumer"));
         self.add_traffic(&traffic, logs.as_ref(), &|_| has_writers, &topics);
         let mut groups = self.scenario.consumers.iter().filter_map(|consumer| consumer.group.as_deref());
         self.progress.shared_group = groups.find(|group| traffic.has_member(group)).map(String::from);
-        let (verdicts, missed) = findings::judge(traffic, logs, &self.applications.options, &self.scenario);
+        let (verdicts, missed) = findings::judge(traffic, logs, &self.applications.options);
         self.progress.findings = verdicts;
         self.progress.missed.extend(missed);
+        Some(Arc::new(Aim { usage, checks }))
     }
 
     fn topics_of_applications(&self, traffic: &Traffic) -> BTreeSet<Arc<str>> {

@@ -133,6 +133,7 @@ async fn all_steps(simulation: &mut Simulation) -> Result<(), String> {
     let mut workload = Workload::start(simulation, cluster);
     workload.run(simulation).await;
     simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
+    simulation.progress.missed.extend(workload.faults.missed_aims());
     let without_node = simulation.real.as_ref().map(|_| incomplete::faults_without_node(&workload.faults));
     recover::recover(simulation, workload).await;
     for fault in without_node.into_iter().flatten().chain(incomplete::faults_without_file(simulation)) {
@@ -215,9 +216,11 @@ pub fn simulate_on(
     };
     let (triggers, mut events) = (Triggers::new(scenario), Reached::default());
     events.begin();
-    let observers = (forks.clone(), monitor.clone(), triggers.clone(), real.clone());
+    let applications = application::Shared::default();
+    let observers = (forks.clone(), monitor.clone(), triggers.clone(), real.clone(), applications.wire.clone());
     let observer = Box::new(move |entry: &Entry| {
         observers.3.iter().for_each(|real| real.relay.observe(entry));
+        observers.4.observe(entry);
         observers.0.observe(entry)?;
         observers.2.observe(entry, |transitions| {
             events.observe(entry, transitions);
@@ -236,7 +239,7 @@ pub fn simulate_on(
             world.note(Annotation::RealCluster { broker: real.profile.name.clone(), left_out }.into());
         }
         forks.watch_states(&world);
-        let (applications, progress) = Default::default();
+        let progress = Progress::default();
         Simulation { world, scenario, recorder, monitor, forks, triggers, code, applications, real, progress }
             .execute(steps)
     });
@@ -288,12 +291,12 @@ impl Simulation {
             }
         };
         self.progress.missed.extend(result.err());
-        self.judge_applications();
+        let aim = self.judge_applications();
         let unmet_conditions = std::mem::take(&mut self.progress.branch.unmet_conditions);
         let unmet = unmet_conditions.iter().map(|condition| format!("a fault never began; it waited for: {condition}"));
         self.progress.missed.extend(unmet);
         self.progress.branch =
-            BranchResults { unmet_conditions, capture: Capture::take(&world), ..self.forks.finish() };
+            BranchResults { unmet_conditions, capture: Capture::take(&world), aim, ..self.forks.finish() };
         self.progress.heaps = world.heaps();
         (self.progress, self.monitor.finish())
     }

@@ -6,6 +6,7 @@
 //!
 //! What a fault does, and how it is undone, is in the module of its family.
 
+mod aimed;
 mod clock;
 mod damage_limits;
 mod damaged_file;
@@ -68,6 +69,8 @@ pub struct Faults {
     operator: Operator,
     triggers: Triggers,
     surges: Surges,
+    /// None without applications.
+    aiming: Option<aimed::Aiming>,
 }
 
 /// A consumer that sleeps.
@@ -210,6 +213,7 @@ impl Faults {
             operator,
             triggers,
             surges,
+            aiming: None,
         };
         for (name, window) in windows.phases() {
             driver.plan(window.begin, Action::Note(format!("the phase \"{name}\" begins")));
@@ -260,6 +264,7 @@ impl Faults {
     /// Does what is due.
     pub(crate) fn step(&mut self, nodes: &mut Nodes, view: &ClusterView) {
         let now = nodes.world.now();
+        self.begin_hits(nodes, view);
         while let Some((fault, process)) = self.triggers.take_met() {
             self.fire(fault, process, nodes, view);
         }
@@ -313,6 +318,7 @@ impl Faults {
         nodes.repair_disks();
         self.waiting.clear();
         self.triggers.disarm(|_| true);
+        self.disarm_aimed();
         let schedule = std::mem::take(&mut self.schedule);
         for action in schedule.into_values() {
             match action {
@@ -428,6 +434,7 @@ impl Faults {
         self.faults.iter_mut().for_each(|planned| planned.must_trigger = false);
         self.waiting.clear();
         self.triggers.disarm(|_| true);
+        self.disarm_aimed();
         self.schedule.retain(|_, action| match action {
             Action::Begin(_)
             | Action::Triggered(..)
@@ -517,6 +524,9 @@ impl Faults {
     }
 
     fn inject(&mut self, index: usize, chosen: Option<Vec<usize>>, nodes: &mut Nodes, view: &ClusterView) {
+        if let FaultAction::Aimed(aimed) = &self.faults[index].fault.kind {
+            return self.arm(index, &aimed.words.clone(), nodes, view);
+        }
         let now = nodes.world.now();
         let PlannedFault { fault, stream, ends, has_hit, .. } = &mut self.faults[index];
         let lasts = fault.lasts.map(|lasts| draw(lasts, stream));

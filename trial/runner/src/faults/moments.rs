@@ -4,6 +4,7 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use model::Time;
 use scenarios::Moment;
 use sim::{DiskState, World};
@@ -68,10 +69,12 @@ impl Faults {
             Some(met) => Poll::Ready(met),
             None => Poll::Pending,
         });
+        let hit = OptionFuture::from(self.aiming.as_ref().map(|aiming| aiming.wire.next_hit()));
         tokio::select! {
             biased;
             met = write => Some(met),
             () = self.triggers.next() => None,
+            Some(()) = hit => None,
             () = world.sleep_until(time) => None,
         }
     }

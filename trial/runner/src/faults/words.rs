@@ -6,10 +6,11 @@ use miette::Diagnostic;
 use scenarios::{Fault, Scenario, Span, Topic};
 use serde_json::json;
 
+pub use crate::aimed::words::{split, without_length};
 use crate::view::ClusterView;
 use crate::workload::pipeline::transactional_id;
 
-const TRANSACTION_COORDINATOR: &str = "transaction coordinator of ";
+pub(super) const TRANSACTION_COORDINATOR: &str = "transaction coordinator of ";
 
 /// Reads a fault such as `crash leader of orders/0`, or `slow { of = "broker 1", latency = "200ms" }`.
 /// `other_faults` ends the message about an unknown fault.
@@ -97,19 +98,4 @@ fn topics(view: &ClusterView) -> Vec<Topic> {
         known.partitions = known.partitions.max(partitions);
     }
     topics.into_values().collect()
-}
-
-pub fn without_length(words: &str) -> (String, Option<Span>) {
-    let found = split(words, " for ").and_then(|(before, rest)| {
-        let (length, after) = rest.split_once(' ').unwrap_or((rest, ""));
-        Some((format!("{before} {after}").trim().to_owned(), Some(length.parse().ok()?)))
-    });
-    found.unwrap_or_else(|| (words.to_owned(), None))
-}
-
-/// Splits at a phrase that is not inside an inline table.
-pub fn split<'a>(words: &'a str, phrase: &str) -> Option<(&'a str, &'a str)> {
-    let from = words.rfind('}').unwrap_or(0);
-    let at = from + words[from..].find(phrase)?;
-    Some((&words[..at], &words[at + phrase.len()..]))
 }

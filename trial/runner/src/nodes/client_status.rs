@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 /// What a client reports about itself.
 #[derive(Clone)]
-pub struct ClientStatus(pub(super) Arc<Mutex<Status>>, Arc<Semaphore>);
+pub struct ClientStatus(pub(super) Arc<Mutex<Status>>, Arc<Semaphore>, Arc<Notify>);
 
 impl Default for ClientStatus {
     fn default() -> ClientStatus {
-        ClientStatus(Arc::default(), Arc::new(Semaphore::new(0)))
+        ClientStatus(Arc::default(), Arc::new(Semaphore::new(0)), Arc::default())
     }
 }
 
@@ -45,6 +45,16 @@ impl ClientStatus {
     pub(crate) fn reach(&self, life: Life) {
         let mut status = self.0.lock();
         status.life = status.life.max(life);
+        if life == Life::Stopping {
+            self.2.notify_waiters();
+        }
+    }
+
+    /// Waits until the process is asked to stop.
+    pub(crate) async fn stopping(&self) {
+        while self.life() != Life::Stopping {
+            self.2.notified().await;
+        }
     }
 
     pub(super) fn request_record(&self) {
@@ -56,7 +66,7 @@ impl ClientStatus {
         self.1.acquire().await.into_iter().for_each(|permit| permit.forget());
     }
 
-    pub(super) fn restart(&self) {
+    pub(crate) fn restart(&self) {
         self.0.lock().life = Life::Killable;
     }
 

@@ -37,6 +37,9 @@ const SILENT_VOTER_MAX: Duration = Duration::from_secs(5);
 /// A voter that has caught up needs this long to store that it votes again.
 const VOTER_SYNC_MAX: Duration = Duration::from_secs(1);
 
+/// How long an application may take to stop before it is killed, as in `trial test`.
+pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(10);
+
 /// The capacity of a disk that no fault has filled.
 const DISK_CAPACITY: u64 = 1 << 40;
 
@@ -420,7 +423,21 @@ impl Nodes {
             self.crash(member, recorder);
         } else {
             self.members[member].status.reach(Life::Stopping);
+            if self.is_application(member) {
+                self.kill_after(GRACE_PERIOD, member);
+            }
         }
+    }
+
+    fn kill_after(&self, time: Duration, member: usize) {
+        let (node, waiting) = (self.node(member).clone(), self.world.sleep(time));
+        let process = node.process();
+        self.world.spawn(async move {
+            waiting.await;
+            if node.process() == process {
+                node.crash();
+            }
+        });
     }
 
     /// Starts a node that is down, unless the operator holds it.

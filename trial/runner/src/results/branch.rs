@@ -1,12 +1,15 @@
 //! What was observed in a run besides its trace and its history.
 
+use std::sync::Arc;
+
 use evidence::Excused;
 use invariants::{Clue, Clues, StateChange};
 use model::Bug;
 use reports::CoordinatorStates;
-use scenarios::Condition;
+use scenarios::{Condition, Spec};
 use serde::{Deserialize, Serialize};
 
+use crate::aimed::random::Aim;
 use crate::fork::Fork;
 
 /// The results of a [`Branch`](crate::Branch).
@@ -38,6 +41,17 @@ pub struct BranchResults {
     /// What faults have waited for in vain. Each is also a failed expectation.
     pub unmet_conditions: Vec<Condition>,
     pub(crate) capture: super::messages::Capture,
+    pub(crate) aim: Option<Arc<Aim>>,
+}
+
+impl BranchResults {
+    /// The scenario with random faults, some of which are aimed at the requests that this run's applications have sent.
+    #[doc(hidden)]
+    pub fn with_random_faults(&self, scenario: &Spec, seed: u64) -> Spec {
+        let mut fuzzed = scenario.with_random_faults(seed);
+        self.aim.iter().for_each(|aim| aim.add_faults(&mut fuzzed, scenario.length(), seed));
+        fuzzed
+    }
 }
 
 /// Where one more fault can be placed in a run.

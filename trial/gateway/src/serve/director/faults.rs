@@ -5,11 +5,11 @@ use std::time::Duration;
 use audit::{Traffic, has_duplicate};
 use futures_util::future::{join, join_all};
 use model::Time;
+use runner::aimed::generated::{Generator, Kind, Planned};
 use sim::Stream;
 use tokio::sync::oneshot;
 
 use super::Director;
-use super::generated::{Generator, Kind, Planned};
 use super::waiting::PATIENCE_MIN;
 use crate::serve::ScheduledFault;
 use crate::serve::feed::Allowance;
@@ -101,9 +101,10 @@ impl Director<'_> {
 
     /// Every kind of the profile that can affect the application, however long that takes; then more until `end`.
     async fn inject_generated(&self, end: Time) -> Result<(), Halt> {
-        let generator = Generator { scenario: self.scenario, plan: self.plan, test: self.test, checks: self.checks };
+        let (services, copies) = (self.plan.services.len(), self.test.copies);
+        let generator = Generator { scenario: self.scenario, services, copies, checks: self.checks };
         let mut stream = self.world.stream("test/faults");
-        let deck = [generator.deck(&mut stream), generator.long_deck()].concat();
+        let deck = [self.deck(&mut stream), self.long_deck()].concat();
         if deck.is_empty() {
             return Ok(());
         }
@@ -131,7 +132,7 @@ impl Director<'_> {
         while self.world.now() < end && self.plan.feed_contents.values().all(|contents| contents.count.is_none()) {
             self.world.sleep(stream.duration(BETWEEN_FAULTS)).await;
             let usage = self.usage();
-            let mut deck = generator.deck(&mut stream).into_iter();
+            let mut deck = self.deck(&mut stream).into_iter();
             let kind = deck.find(|kind| usage.as_ref().is_some_and(|usage| generator.applies(*kind, usage)));
             let Some(kind) = kind else { break };
             self.play(kind, &generator, &mut stream).await?;

@@ -6,9 +6,8 @@
 //! ```
 //! Each step waits for a state of the application, not for a time, so a slow machine only makes the run longer.
 
+mod deck;
 mod faults;
-mod generated;
-mod timeouts;
 mod waiting;
 
 use std::cell::Cell;
@@ -22,11 +21,11 @@ use scenarios::Scenario;
 use sim::World;
 
 use self::faults::Halt;
-use self::generated::Kind;
 use super::feed;
 use super::traffic::gateway::Link;
 use super::traffic::wire::Wire;
 use super::{FaultProfile, Plan, ScheduledFault, Signal, TestPlan};
+use runner::aimed::generated::Kind;
 use runner::workload::WorkloadContext;
 
 /// Allows for a command that compiles the application first, and for an application that warms up.

@@ -13,11 +13,12 @@ use sim::World;
 use tokio::sync::oneshot;
 
 use super::suspend;
-use super::words::{self, Action, Interception, Order};
-use crate::serve::traffic::access::AccessFault;
+use crate::serve::traffic::access;
 use crate::serve::traffic::gateway::Link;
-use crate::serve::traffic::wire::{Armed, Event, Wire};
+use crate::serve::traffic::wire::{Event, Wire};
 use crate::serve::{Plan, Signal};
+use runner::aimed::words::{self, Action, Interception, Order, ProcessFault};
+use runner::aimed::{AccessFault, Armed};
 use runner::driver::Simulation;
 use runner::driver::drive::Workload;
 use runner::view::ClusterView;
@@ -25,8 +26,6 @@ use runner::workload::tasks;
 
 /// Faults that wait for a request at the same time. Each request is compared with all of them.
 const ARMED_MAX: usize = 1_000;
-/// How long a message is held for a signal to reach the application.
-const SIGNAL_TIME: Duration = Duration::from_millis(200);
 /// The length of a fault that takes no time, for its effects to count as its own.
 const MOMENT: Duration = Duration::from_millis(100);
 /// Less than a command waits for its response.
@@ -108,18 +107,7 @@ impl Injector {
                 self.missed.push(format!("the fault '{words}' met its request and was not injected: {reason}"))
             }
         }
-        let (delay, interception) = match action {
-            Action::Intercept(interception) => (Duration::ZERO, Some(interception)),
-            // The process must not see the connection reset, and retry, before it is killed.
-            Action::Application(Signal::Kill { .. }, _) => (SIGNAL_TIME, Some(Interception::Drop)),
-            Action::HoldAndKill { holds, .. } => (holds + SIGNAL_TIME, Some(Interception::Drop)),
-            // As if the process had stopped just before it sent or read the message.
-            Action::Application(Signal::PauseProcess { lasts, .. }, _) => (lasts, None),
-            Action::Application(..) | Action::JumpClock { .. } | Action::Suspend(_) => (SIGNAL_TIME, None),
-            Action::Cluster { .. } | Action::MoveLeader { .. } | Action::Access { .. } | Action::End(_) => {
-                (Duration::ZERO, None)
-            }
-        };
+        let (delay, interception) = action.treatment();
         let waiting = self.world.sleep(delay);
         self.world.spawn(async move {
             waiting.await;
@@ -155,10 +143,7 @@ impl Injector {
             Action::Application(..) | Action::HoldAndKill { .. } if self.copies == 0 => {
                 Err("only `trial test` runs an application that it can stop".into())
             }
-            Action::Application(
-                Signal::Kill { copy, .. } | Signal::Restart { copy, .. } | Signal::Pause { copy, .. },
-                _,
-            ) if Some(self.copies) < *copy => {
+            Action::Application(fault, _) if Some(self.copies) < fault.copy() => {
                 Err(format!("the application has only {} copies; raise --copies", self.copies))
             }
             Action::Application(_, Some(name)) if self.copies_of(name).is_empty() => {
@@ -208,9 +193,9 @@ impl Injector {
                         suspend::begin(&self.world, &target.workload.context, &self.wire, &self.link, lasts)?;
                     }
                     Action::MoveLeader { partition, to } => self.move_leader(partition, *to, target).await?,
-                    Action::Application(signal, None) => self.link.signal(*signal),
-                    Action::Application(signal, Some(service)) => {
-                        self.copies_of(service).for_each(|copy| self.link.signal(signal.to(copy)));
+                    Action::Application(fault, None) => self.link.signal(Signal::of(*fault)),
+                    Action::Application(fault, Some(service)) => {
+                        self.copies_of(service).for_each(|copy| self.link.signal(Signal::of(*fault).to(copy)));
                     }
                     &Action::HoldAndKill { holds, down } => self.signal_later(holds, Signal::Kill { copy: None, down }),
                     _ => {}
@@ -224,7 +209,8 @@ impl Injector {
         self.link.signal(Signal::Faulted);
         let ends_process = matches!(
             action,
-            Action::Application(Signal::Kill { .. } | Signal::Restart { .. }, _) | Action::HoldAndKill { .. }
+            Action::Application(ProcessFault::Kill { .. } | ProcessFault::Restart { .. }, _)
+                | Action::HoldAndKill { .. }
         );
         if let Some(traffic) = self.wire.lock().tap.traffic_mut() {
             let ends = length(action).map(|length| self.world.now() + length);
@@ -264,7 +250,7 @@ impl Injector {
         if let Some((id, _)) = self.wire.lock().access.active.iter().find(|(_, (other, _))| other.overlaps(fault)) {
             return Err(format!("the fault {id} does this already; end it first"));
         }
-        fault.apply(true, &self.world, &target.workload.context).await?;
+        access::apply(fault, true, &self.world, &target.workload.context).await?;
         let (id, access) = (target.workload.faults.take_id(), &mut self.wire.lock().access);
         self.world.note(What::FaultBegan { id, text: words.into() });
         if let AccessFault::ExpireLogins(user) = fault {
@@ -295,7 +281,7 @@ impl Injector {
     /// False if no fault that concerns a user has this id.
     async fn end_access(&self, id: u32, target: &Target<'_>) -> Result<bool, String> {
         let Some((fault, _)) = self.wire.lock().access.active.get(&id).cloned() else { return Ok(false) };
-        fault.apply(false, &self.world, &target.workload.context).await?;
+        access::apply(&fault, false, &self.world, &target.workload.context).await?;
         self.wire.lock().access.active.remove(&id);
         self.world.note(What::FaultEnded { id });
         Ok(true)
@@ -357,16 +343,16 @@ fn length(action: &Action) -> Option<Duration> {
         Action::Intercept(Interception::FailAlways(_)) => None,
         Action::Intercept(Interception::Delay(time) | Interception::Late(time))
         | Action::Application(
-            Signal::Kill { down: time, .. }
-            | Signal::Restart { down: time, .. }
-            | Signal::Pause { lasts: time, .. }
-            | Signal::PauseProcess { lasts: time, .. },
+            ProcessFault::Kill { down: time, .. }
+            | ProcessFault::Restart { down: time, .. }
+            | ProcessFault::Pause { lasts: time, .. }
+            | ProcessFault::PauseProcess { lasts: time, .. },
             _,
         ) => Some(time),
         Action::HoldAndKill { holds, down } => Some(holds + down),
         Action::JumpClock { lasts, .. } => Some(lasts.map_or(MOMENT, |span| span.0)),
         Action::Suspend(lasts) => Some(lasts.min(suspend::SIMULATED_MAX)),
-        Action::Intercept(_) | Action::Application(..) | Action::MoveLeader { .. } | Action::End(_) => Some(MOMENT),
+        Action::Intercept(_) | Action::MoveLeader { .. } | Action::End(_) => Some(MOMENT),
     }
 }
 

@@ -1,5 +1,4 @@
-//! The faults that commands and tests request: their syntax, and their injection.
+//! The injection of the faults that commands and tests request. `runner::aimed` has their syntax.
 
 pub(super) mod injector;
 mod suspend;
-pub(super) mod words;

@@ -9,14 +9,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::{Admin, ClientError};
 use host::Host;
-use model::{Acl, AclFilter, AclOperation, PatternType, Permission, QuotaEntity, QuotaKey, ResourceType};
+use model::{Acl, AclFilter, AclOperation, PatternType, Permission, ResourceType};
 use protocol::Header;
 use protocol::messages::{AnyRequest, ApiKey, SaslAuthenticateRequest};
 use protocol::wire::Request;
-use scenarios::{Range, SecurityAction, SecurityChange};
 use server::{Config, Mechanism, Protocol};
 use sim::{SimHost, World};
 
+use runner::aimed::AccessFault;
 use runner::cluster::OUTSIDE;
 use runner::workload::{WorkloadContext, tasks};
 
@@ -26,74 +26,28 @@ const PLACEHOLDER: &str = "placeholder";
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum AccessFault {
-    Deny(Acl),
-    Throttle(String, QuotaEntity, QuotaKey, f64),
-    ChangePassword(String),
-    ExpireLogins(String),
-}
-
-impl AccessFault {
-    /// None if the words are another kind of fault.
-    pub(crate) fn parse(words: &[&str]) -> Option<Result<AccessFault, String>> {
-        let empty = SecurityChange::at(Range::exactly(Duration::ZERO));
-        let (user, change) = match *words {
-            ["change", "password", "of", user] => return Some(Ok(AccessFault::ChangePassword(user.into()))),
-            ["expire", "logins" | "login", "of", user] => return Some(Ok(AccessFault::ExpireLogins(user.into()))),
-            ["deny", user, ..] => (user, SecurityChange { deny: Some(words[1..].join(" ")), ..empty }),
-            ["throttle", user, _, _] if !user.starts_with('{') => {
-                (user, SecurityChange { quota: Some(words[1..].join(" ")), ..empty })
-            }
-            _ => return None,
-        };
-        match change.action() {
-            Ok(SecurityAction::Add(acl)) => Some(Ok(AccessFault::Deny(acl))),
-            Ok(SecurityAction::Quota(entity, key, rate)) => {
-                Some(Ok(AccessFault::Throttle(user.into(), entity, key, rate?)))
-            }
-            Ok(_) => None,
-            Err((_, why)) => Some(Err(why)),
-        }
-    }
-
-    pub(crate) fn user(&self) -> &str {
-        match self {
-            AccessFault::Deny(acl) => acl.principal.strip_prefix("User:").unwrap_or_default(),
-            AccessFault::Throttle(user, ..) | AccessFault::ChangePassword(user) | AccessFault::ExpireLogins(user) => {
-                user
-            }
-        }
-    }
-
-    /// True if ending one of the two would also end the other.
-    pub(crate) fn overlaps(&self, other: &AccessFault) -> bool {
-        match (self, other) {
-            (AccessFault::Throttle(user, _, key, _), AccessFault::Throttle(second, _, of, _)) => {
-                (user, key) == (second, of)
-            }
-            _ => self == other,
-        }
-    }
-
-    /// Makes or undoes its change of the cluster, if it has one.
-    pub(crate) async fn apply(&self, is_on: bool, world: &World, context: &WorkloadContext) -> Result<(), String> {
-        let fault = self.clone();
-        let change = move |admin: Admin<SimHost>| {
-            let fault = fault.clone();
-            async move {
-                match fault {
-                    AccessFault::Deny(acl) if is_on => admin.create_acls(&[acl]).await,
-                    AccessFault::Deny(acl) => admin.delete_acls(&[AclFilter::from(acl)]).await.map(drop),
-                    AccessFault::Throttle(_, entity, key, rate) => {
-                        admin.alter_quotas(&entity, &[(key, is_on.then_some(rate))]).await
-                    }
-                    AccessFault::ChangePassword(_) | AccessFault::ExpireLogins(_) => Ok(()),
+/// Makes or undoes a fault's change of the cluster, if it has one.
+pub(crate) async fn apply(
+    fault: &AccessFault,
+    is_on: bool,
+    world: &World,
+    context: &WorkloadContext,
+) -> Result<(), String> {
+    let fault = fault.clone();
+    let change = move |admin: Admin<SimHost>| {
+        let fault = fault.clone();
+        async move {
+            match fault {
+                AccessFault::Deny(acl) if is_on => admin.create_acls(&[acl]).await,
+                AccessFault::Deny(acl) => admin.delete_acls(&[AclFilter::from(acl)]).await.map(drop),
+                AccessFault::Throttle(_, entity, key, rate) => {
+                    admin.alter_quotas(&entity, &[(key, is_on.then_some(rate))]).await
                 }
+                AccessFault::ChangePassword(_) | AccessFault::ExpireLogins(_) => Ok(()),
             }
-        };
-        administer(world, context, change).await
-    }
+        }
+    };
+    administer(world, context, change).await
 }
 
 async fn administer<F>(

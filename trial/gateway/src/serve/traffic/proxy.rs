@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::{Origin, batch_identities, refuse};
+use audit::{Origin, refuse};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::try_join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -13,6 +13,7 @@ use host::{Connection as _, Host, Reader, Writer};
 use model::Endpoint;
 use parking_lot::Mutex;
 use protocol::frame_size;
+use runner::aimed::words::{Interception, Moment};
 use sim::SimHost;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
@@ -20,7 +21,6 @@ use super::access::LENGTH_BYTES;
 use super::gateway::Link;
 use super::wire::Wire;
 use crate::serve::Output;
-use crate::serve::faults::words::{Action, Interception, Moment};
 
 /// How long the bootstrap port waits for one broker before it also tries the next.
 const NEXT_BROKER_AFTER: Duration = Duration::from_millis(500);
@@ -105,22 +105,16 @@ impl Proxy {
     async fn request(&self, frame: Bytes, writer: &mut impl Writer, owed: &Owed) -> io::Result<()> {
         let body = frame.slice(LENGTH_BYTES..);
         let observed = self.wire.lock().tap.request(self.origin, body.clone(), self.host.world_time());
-        let is_possible = |action: &Action| match action {
-            Action::Intercept(Interception::Fail(code) | Interception::FailAlways(code)) => {
-                refuse(body.clone(), *code).is_some()
-            }
-            _ => true,
-        };
-        let interception = match (self.lasting_error(&body), &observed) {
+        let lasting_error = self.wire.lock().failing.error(self.origin.process, &body);
+        let interception = match (lasting_error, &observed) {
             (Some(code), _) => Some(Interception::Fail(code)),
-            (None, Some(observed)) => self.wire.trigger(Moment::Request, (self.origin, observed), is_possible).await,
+            (None, Some(observed)) => self.wire.trigger(self.origin, observed, Some(&body)).await,
             (None, None) => None,
         };
         match interception {
             Some(Interception::Fail(code) | Interception::FailAlways(code)) => {
                 if interception == Some(Interception::FailAlways(code)) {
-                    let batches = batch_identities(body.clone()).into_iter();
-                    self.wire.lock().failing.extend(batches.map(|batch| ((self.origin.process, batch), code)));
+                    self.wire.lock().failing.add(self.origin.process, &body, code);
                 }
                 owed.responses.lock().push_back(refuse(body, code));
                 owed.changed.notify_one();
@@ -134,14 +128,6 @@ impl Proxy {
             owed.responses.lock().push_back(None);
         }
         writer.write(&[frame]).await
-    }
-
-    /// The error for a Produce that retries a batch which is to fail until its client gives up.
-    fn lasting_error(&self, request: &Bytes) -> Option<i16> {
-        let failing = &self.wire.lock().failing;
-        let batches = if failing.is_empty() { Vec::new() } else { batch_identities(request.clone()) };
-        let code = batches.into_iter().find_map(|batch| failing.get(&(self.origin.process, batch)).copied());
-        code.filter(|code| refuse(request.clone(), *code).is_some())
     }
 
     async fn outwards(&self, reader: &mut impl Reader, owed: &Owed) -> io::Result<()> {
@@ -175,7 +161,7 @@ impl Proxy {
             is_awaited.then(|| wire.tap.peek(self.origin.connection, &frame.slice(LENGTH_BYTES..))).flatten()
         };
         if let Some(observed) = observed {
-            self.intercept(self.wire.trigger(Moment::Response, (self.origin, &observed), |_| true).await).await?;
+            self.intercept(self.wire.trigger(self.origin, &observed, None).await).await?;
         }
         self.deliver(frame).await
     }

@@ -1,15 +1,16 @@
 //! What the gateway shares with the session: the tap on its traffic, and the faults that wait for a request.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use audit::{Logs, Observed, Origin, Tap, Trigger};
+use audit::{Logs, Observed, Origin, Tap};
+use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use runner::aimed::words::Interception;
+use runner::aimed::{Armed, FailingBatches, take_due};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::access::Access;
 use crate::serve::Command;
-use crate::serve::faults::words::{Action, Interception, Moment};
 use crate::serve::feed::Allowance;
 
 /// What the session acts on.
@@ -26,17 +27,6 @@ pub(crate) enum Event {
     Triggered(Armed, oneshot::Sender<Option<Interception>>),
 }
 
-/// A fault that waits for a request.
-#[derive(Clone)]
-pub(crate) struct Armed {
-    pub(crate) id: u32,
-    pub(crate) words: String,
-    pub(crate) since: model::Time,
-    pub(crate) moment: Moment,
-    pub(crate) trigger: Trigger,
-    pub(crate) action: Action,
-}
-
 #[derive(Clone)]
 pub(crate) struct Wire {
     state: Arc<Mutex<State>>,
@@ -48,8 +38,7 @@ pub(crate) struct Wire {
 pub(crate) struct State {
     pub(crate) tap: Tap,
     pub(crate) armed: Vec<Armed>,
-    /// The error for each batch that fails until its client gives up, by process and [`audit::batch_identities`].
-    pub(crate) failing: BTreeMap<(u32, u64), i16>,
+    pub(crate) failing: FailingBatches,
     pub(crate) access: Access,
     /// The application's machine is asleep.
     pub(crate) is_suspended: bool,
@@ -67,7 +56,7 @@ impl Wire {
                 state: Arc::new(Mutex::new(State {
                     tap,
                     armed: Vec::new(),
-                    failing: BTreeMap::new(),
+                    failing: FailingBatches::default(),
                     access: Access { users, ..Access::default() },
                     is_suspended: false,
                     running_feeds: 0,
@@ -84,23 +73,15 @@ impl Wire {
         self.state.lock()
     }
 
-    /// Injects the fault that waits for this message, if one does, and returns what to do with the message. If several
-    /// wait for it, or `is_possible` rejects one, they wait for the next.
+    /// Injects the fault that waits for this message, if one does, and returns what to do with the message.
+    /// `request` is as in [`take_due`].
     pub(crate) async fn trigger(
         &self,
-        moment: Moment,
-        (origin, observed): (Origin, &Observed),
-        is_possible: impl Fn(&Action) -> bool,
+        origin: Origin,
+        observed: &Observed,
+        request: Option<&Bytes>,
     ) -> Option<Interception> {
-        let mut armed = {
-            let all = &mut self.lock().armed;
-            let counted = all.iter_mut().enumerate().filter(|(_, armed)| armed.moment == moment);
-            let due: Vec<usize> =
-                counted.filter_map(|(index, armed)| armed.trigger.count(observed).then_some(index)).collect();
-            let first = due.into_iter().find(|index| is_possible(&all[*index].action))?;
-            all.remove(first)
-        };
-        armed.action.aim_at(origin);
+        let armed = take_due(&mut self.lock().armed, origin, observed, request)?;
         let (done, interception) = oneshot::channel();
         self.events.send(Event::Triggered(armed, done)).ok()?;
         interception.await.ok().flatten()

@@ -15,6 +15,7 @@ use sim::{ProcessId, SimDisk, SimHost};
 
 use super::observed::kind_of;
 use super::{TcpListener, TcpStream};
+use crate::nodes::{ClientStatus, Life};
 
 /// The machine of an application: its disk, clock and network, and the way to the cluster. Cheap to clone.
 #[derive(Clone)]
@@ -22,6 +23,7 @@ pub struct Context {
     client: ClientConfig,
     host: SimHost,
     workload_ends: Arc<Mutex<Time>>,
+    status: ClientStatus,
 }
 
 thread_local! {
@@ -39,8 +41,13 @@ impl Drop for Current {
 }
 
 impl Context {
-    pub(super) fn new(client: ClientConfig, host: SimHost, workload_ends: Arc<Mutex<Time>>) -> Context {
-        Context { client, host, workload_ends }
+    pub(super) fn new(
+        client: ClientConfig,
+        host: SimHost,
+        workload_ends: Arc<Mutex<Time>>,
+        status: ClientStatus,
+    ) -> Context {
+        Context { client, host, workload_ends, status }
     }
 
     pub(super) fn make_current(&self) -> Current {
@@ -69,12 +76,17 @@ impl Context {
         self.host.disk()
     }
 
-    /// The cluster's addresses, with timeouts of a few seconds.
+    /// The cluster's addresses alone, for the client settings that the application ships with.
+    pub fn bootstrap(&self) -> Vec<Endpoint> {
+        self.client.bootstrap.clone()
+    }
+
+    /// The cluster's addresses, with timeouts of a few seconds. For your own, use [`bootstrap`](Self::bootstrap).
     pub fn client_config(&self) -> ClientConfig {
         self.client.clone()
     }
 
-    /// A producer with the default settings.
+    /// A producer with the default settings, on top of [`client_config`](Self::client_config).
     pub fn producer(&self) -> Producer<SimHost> {
         Producer::new(self.host.clone(), ProducerConfig::new(self.client_config()))
     }
@@ -82,6 +94,22 @@ impl Context {
     /// Whether the scenario's time is up. Code that generates load should then stop, so that the rest can drain.
     pub fn is_workload_over(&self) -> bool {
         *self.workload_ends.lock() <= self.host.world_time()
+    }
+
+    /// Completes when the process is asked to stop, as by SIGTERM: by a `restart` fault, and at the end of the run. The
+    /// process then has ten seconds to return before it is killed. After a fault it restarts, whatever it returns.
+    ///
+    /// The first call stands for installing a signal handler. Until then, a request to stop kills the process at once.
+    pub fn stop_requested(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
+        self.status.reach(Life::Ready);
+        let status = self.status.clone();
+        async move { status.stopping().await }
+    }
+
+    /// The same as a flag. This call also stands for installing a signal handler.
+    pub fn is_stop_requested(&self) -> bool {
+        self.status.reach(Life::Ready);
+        self.status.life() == Life::Stopping
     }
 
     /// As `tokio::time::sleep`, but exact to the microsecond.

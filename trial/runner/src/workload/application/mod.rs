@@ -3,9 +3,12 @@
 //! An application starts from its beginning whenever its machine starts. If it returns an error, it is restarted after
 //! a second, as by a service manager. The run fails if that happens before any fault, or still in the second half of
 //! the drain, which lasts until a restarted process has outlived the one that failed. An application that
-//! returns `Ok` is done.
+//! returns `Ok` is done, unless it was asked to stop.
 
+mod aimed;
+mod connection;
 mod context;
+mod drain;
 pub(crate) mod findings;
 mod net;
 mod observed;
@@ -21,12 +24,15 @@ use parking_lot::Mutex;
 use scenarios::Spec;
 use sim::{Guest, SimHost, World};
 
+pub(crate) use self::aimed::{instances, parse_aimed};
 pub use self::context::Context;
 pub use self::net::{TcpListener, TcpStream};
 pub use self::observed::{Emitted, Observed};
-use self::wire::Wire;
+use self::wire::Process;
+pub(crate) use self::wire::{Hit, Wire};
 use super::clients::{Finishing, Kind, Stage, Starter, Unfinished};
 use super::{WorkloadContext, sleep_until};
+use crate::nodes::{ClientStatus, GRACE_PERIOD, Life};
 
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// The longest wait for a dead process's session or transaction to expire: Kafka's `transaction.max.timeout.ms`.
@@ -53,7 +59,7 @@ pub struct ApplicationOptions {
     /// Added faults may have kept all input from a pipeline.
     pub may_lack_input: bool,
     /// Findings that do not fail the run.
-    allowed: Vec<&'static str>,
+    allowed: Vec<audit::Kind>,
     /// Gets the `tracing` events of the applications.
     pub subscriber: Option<tracing::Dispatch>,
 }
@@ -69,6 +75,7 @@ pub(crate) struct Shared {
 
 impl UserCode {
     pub(crate) fn check_covers(&self, scenario: &Spec) -> Result<(), String> {
+        aimed::check(scenario)?;
         let mut names = scenario.applications.iter().map(|application| &application.name);
         let Some(name) = names.find(|name| !self.applications.contains_key(*name)) else { return Ok(()) };
         Err(format!("application {name} has no code; add it with Simulation::application({name:?}, …)"))
@@ -82,7 +89,11 @@ fn drain_time(scenario: &Spec) -> Duration {
 
 /// How long it can take to stop the applications and to read their topics.
 pub(crate) fn finishing_max(scenario: &Spec) -> Duration {
-    if scenario.applications.is_empty() { Duration::ZERO } else { drain_time(scenario) + 4 * TIMEOUTS_MAX }
+    if scenario.applications.is_empty() {
+        Duration::ZERO
+    } else {
+        drain_time(scenario) + 6 * TIMEOUTS_MAX + GRACE_PERIOD
+    }
 }
 
 /// The node and the state of each instance.
@@ -103,6 +114,7 @@ struct ApplicationTask {
     world: World,
     context: WorkloadContext,
     from: Time,
+    status: ClientStatus,
     state: Arc<Mutex<State>>,
 }
 
@@ -113,6 +125,10 @@ impl Kind for Applications {
         let mut instances = Vec::new();
         if !starter.scenario.applications.is_empty() || !starter.context.applications.options.checks.is_empty() {
             starter.context.applications.wire.begin();
+            // The traffic lacks the reads and commits of the other members.
+            for group in starter.scenario.consumers.iter().filter_map(|consumer| consumer.group.as_deref()) {
+                starter.context.applications.wire.change_traffic(|traffic| traffic.ignore_group(group));
+            }
             *starter.context.applications.workload_ends.lock() = starter.workload_ends();
         }
         for instance in starter.instances("application") {
@@ -122,7 +138,7 @@ impl Kind for Applications {
                 world: starter.nodes.world.clone(),
                 context: starter.context.clone(),
                 from: instance.from,
-
+                status: instance.status.clone(),
                 state: state.clone(),
             };
             instances.push((starter.launch(instance, move |host| task.clone().run(host)), state));
@@ -137,23 +153,32 @@ impl Kind for Applications {
         // Until a dead member's session or a rebalance has ended, its group can do nothing.
         let is_held_up = |traffic: &_| world.now() <= audit::timeouts_end(traffic, recovered, world.now());
         run.wait_until(|| are_done() || wire.with_traffic(is_held_up) != Some(true), TIMEOUTS_MAX).await;
+        let is_working = drain::settle(run, are_done).await;
         let settled = world.now() + drain / 2;
         run.wait_until(are_done, drain).await;
+        if is_working {
+            drain::settle(run, are_done).await;
+        }
         let is_decided = |state: &State| {
             state.is_done || state.watched_until <= world.now() || state.last_error.iter().any(|(at, _)| settled <= *at)
         };
         run.wait_until(|| self.0.iter().all(|(_, state)| is_decided(&state.lock())), TIMEOUTS_MAX).await;
-        let mut result = Ok(());
+        wire.change_traffic(|traffic| traffic.ended = Some(world.now()));
+        let (mut result, members) = (Ok(()), self.0.iter().map(|(member, _)| *member).collect::<Vec<_>>());
         for (member, state) in self.0 {
             let State { is_done, last_error, .. } =
                 std::mem::replace(&mut *state.lock(), State { is_done: true, ..State::default() });
-            run.kill(&[member]);
+            if run.nodes.is_running(member) {
+                run.nodes.stop(member, &run.context.recorder);
+            }
             if let Some((_, error)) = last_error.filter(|(at, _)| !is_done && settled <= *at) {
                 let name = run.nodes.node(member).name();
                 let sentence = format!("{name} still fails after the cluster has recovered: {error}");
                 result = result.and(Err(Unfinished(sentence, None)));
             }
         }
+        run.wait_for(&members, GRACE_PERIOD).await;
+        run.kill(&members);
         if let Some(timeout) = wire.with_traffic(audit::Traffic::open_transaction_timeout).flatten() {
             // It hides the records behind it from the final read.
             world.sleep(timeout.min(TIMEOUTS_MAX)).await;
@@ -163,36 +188,45 @@ impl Kind for Applications {
 }
 
 /// Tells the wire that a process has ended without finishing its work.
-struct DeathNotice(Option<(Wire, SimHost)>);
+struct DeathNotice {
+    process: Process,
+    /// None if it has finished.
+    how: Option<&'static str>,
+}
 
 impl Drop for DeathNotice {
     fn drop(&mut self) {
-        self.0.iter().for_each(|(wire, host)| wire.note_death(host.name(), host.world_time()));
+        match self.how {
+            Some(how) => self.process.note_death(how),
+            None => self.process.note_finished(),
+        }
     }
 }
 
 impl ApplicationTask {
     async fn run(self, host: SimHost) -> Result<(), String> {
-        let ApplicationTask { main, world, context, from, state } = self;
+        let ApplicationTask { main, world, context, from, status, state } = self;
+        status.restart();
         sleep_until(&host, from).await;
         let (node, started) = (world.node(host.name()), world.now());
         let Shared { options, wire, workload_ends } = context.applications.clone();
         let mut guest = Guest::default();
         guest.subscriber = options.subscriber.clone();
-        guest.tap = Some(Box::new(wire.of_new_process(&world)));
-        let mut notice = DeathNotice(Some((wire, host.clone())));
-        let own = Context::new(context.client(&host), host.clone(), workload_ends);
+        let process = wire.new_process(&world, &node);
+        guest.clients = Some(Box::new(process.clone()));
+        let mut notice = DeathNotice { process, how: Some("was killed") };
+        let own = Context::new(context.client(&host), host.clone(), workload_ends, status.clone());
         let _current = own.make_current();
         let result = guest.run(&host, Box::pin(async move { main(own).await })).await;
         let result = result.map_err(|error| with_causes(&*error));
         match &result {
             // A fault has killed it in the middle of this poll, and will restart it.
             _ if !node.is_running() => {}
-            Ok(()) => {
-                state.lock().is_done = true;
-                notice.0.take();
-            }
+            // The fault that has asked for it will restart it, unless the run is over.
+            Ok(()) if status.life() == Life::Stopping => notice.how = Some("was stopped"),
+            Ok(()) => (state.lock().is_done, notice.how) = (true, None),
             Err(error) => {
+                notice.how = Some("exited with an error");
                 state.lock().last_error = Some((world.now(), error.clone()));
                 state.lock().watched_until = world.now() + world.now().since(started) + 2 * RESTART_DELAY;
                 let delay = world.sleep(RESTART_DELAY);

@@ -18,23 +18,21 @@ use audit::{Origin, REFUSABLE, Trigger, error_by_name};
 use protocol::wire::Key;
 use scenarios::{ClockOffset, PartitionName, Selector, Span};
 
-use crate::serve::Signal;
-use crate::serve::traffic::access::AccessFault;
-use runner::faults::words::{split, without_length};
+use super::AccessFault;
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
 /// The broker of the request that a fault waits for.
-pub(crate) const RECEIVER: &str = "the receiver";
+pub const RECEIVER: &str = "the receiver";
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Order {
-    pub(crate) action: Action,
-    pub(crate) trigger: Option<(Moment, Trigger)>,
+pub struct Order {
+    pub action: Action,
+    pub trigger: Option<(Moment, Trigger)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Action {
+pub enum Action {
     /// A fault of scenario files. It is parsed when it is injected, because it names the topics of that moment.
     Cluster {
         words: String,
@@ -45,8 +43,8 @@ pub(crate) enum Action {
         partition: PartitionName,
         to: Option<u32>,
     },
-    /// For all copies of the service with this name, or else for those that the signal says.
-    Application(Signal, Option<String>),
+    /// For all copies of the service with this name, or else for those that the fault says.
+    Application(ProcessFault, Option<String>),
     /// Holds a request, and then kills the application. The request dies with it.
     HoldAndKill {
         holds: Duration,
@@ -66,24 +64,59 @@ pub(crate) enum Action {
     End(u32),
 }
 
+/// What happens to processes of the application. A `copy` counts from 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProcessFault {
+    Kill {
+        copy: Option<u32>,
+        down: Duration,
+    },
+    /// It is asked to stop, and started again.
+    Restart {
+        copy: Option<u32>,
+        down: Duration,
+    },
+    Pause {
+        copy: Option<u32>,
+        lasts: Duration,
+    },
+    /// Pauses the sender of a request.
+    PauseProcess {
+        process: u32,
+        lasts: Duration,
+    },
+}
+
+impl ProcessFault {
+    /// None unless it names one.
+    pub fn copy(self) -> Option<u32> {
+        match self {
+            ProcessFault::Kill { copy, .. } | ProcessFault::Restart { copy, .. } | ProcessFault::Pause { copy, .. } => {
+                copy
+            }
+            ProcessFault::PauseProcess { .. } => None,
+        }
+    }
+}
+
 impl Action {
     /// Fills in the sender or the receiver of its request.
-    pub(crate) fn aim_at(&mut self, origin: Origin) {
+    pub(super) fn aim_at(&mut self, origin: Origin) {
         match self {
-            Action::Application(Signal::PauseProcess { process, .. }, _) => *process = origin.process,
+            Action::Application(ProcessFault::PauseProcess { process, .. }, _) => *process = origin.process,
             Action::Cluster { words, .. } => *words = words.replace(RECEIVER, &format!("broker {}", origin.broker)),
             _ => {}
         }
     }
 
-    pub(crate) fn needs_simulated_time(&self) -> bool {
+    pub fn needs_simulated_time(&self) -> bool {
         matches!(self, Action::JumpClock { .. } | Action::Suspend(_))
     }
 }
 
-/// What the gateway does with the selected request or response.
+/// What becomes of the selected request or response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Interception {
+pub enum Interception {
     /// Resets the connection instead of forwarding it, since TCP cannot lose one message alone.
     Drop,
     Delay(Duration),
@@ -95,7 +128,7 @@ pub(crate) enum Interception {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Moment {
+pub enum Moment {
     /// Before the broker gets the request.
     Request,
     /// Before the client gets the response.
@@ -103,7 +136,7 @@ pub(crate) enum Moment {
 }
 
 /// `lasts` is the fault's length if `words` do not have it.
-pub(crate) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+pub fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
     if let Some((held, then)) =
         words.trim().strip_prefix("hold ").map(|rest| rest.split_once(", then ").unwrap_or((rest, "")))
     {
@@ -227,7 +260,9 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
             _ => Err("all copies sleep together; write, for example: suspend application for 192h".into()),
         },
         [verb, "the", "sender"] => match (verb, lasts) {
-            ("pause", Some(Span(lasts))) => Ok(Action::Application(Signal::PauseProcess { process: 0, lasts }, None)),
+            ("pause", Some(Span(lasts))) => {
+                Ok(Action::Application(ProcessFault::PauseProcess { process: 0, lasts }, None))
+            }
             _ => Err("write, for example: pause the sender for 50s before the next commit".into()),
         },
         [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
@@ -235,16 +270,31 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
                 copy.first().filter(|word| word.starts_with(char::is_alphabetic)).map(|name| (*name).to_owned());
             let copy = copy.first().filter(|_| service.is_none()).map(|copy| number(copy)).transpose()?;
             let down = lasts.map_or(DOWN_DEFAULT, |span| span.0);
-            let signal = match (verb, lasts) {
-                ("kill", _) => Signal::Kill { copy, down },
-                ("restart", _) => Signal::Restart { copy, down },
-                ("pause", Some(lasts)) => Signal::Pause { copy, lasts: lasts.0 },
+            let fault = match (verb, lasts) {
+                ("kill", _) => ProcessFault::Kill { copy, down },
+                ("restart", _) => ProcessFault::Restart { copy, down },
+                ("pause", Some(lasts)) => ProcessFault::Pause { copy, lasts: lasts.0 },
                 _ => return Err("write: kill application, restart application, or pause application for 5s".into()),
             };
-            Ok(Action::Application(signal, service))
+            Ok(Action::Application(fault, service))
         }
         _ => Ok(Action::Cluster { words: words.into(), lasts }),
     }
+}
+
+pub fn without_length(words: &str) -> (String, Option<Span>) {
+    let found = split(words, " for ").and_then(|(before, rest)| {
+        let (length, after) = rest.split_once(' ').unwrap_or((rest, ""));
+        Some((format!("{before} {after}").trim().to_owned(), Some(length.parse().ok()?)))
+    });
+    found.unwrap_or_else(|| (words.to_owned(), None))
+}
+
+/// Splits at a phrase that is not inside an inline table.
+pub fn split<'a>(words: &'a str, phrase: &str) -> Option<(&'a str, &'a str)> {
+    let from = words.rfind('}').unwrap_or(0);
+    let at = from + words[from..].find(phrase)?;
+    Some((&words[..at], &words[at + phrase.len()..]))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The faults of `trial test`. Each is aimed at a partition or a request that the application has used.
+//! The generated faults. Each is aimed at a partition or a request that the application has used.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,6 @@ use scenarios::{Scenario, Span};
 use sim::Stream;
 
 use super::timeouts;
-use crate::serve::{FaultProfile, Plan, TestPlan};
 
 /// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
 const HOLD: Duration = Duration::from_secs(6);
@@ -25,7 +24,7 @@ const SUSPEND: &str = "192h";
 const CUT: &str = r#"partition { split = "all clients", from = "all brokers" }"#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub enum Kind {
     CrashLeader,
     IsolateLeader,
     MoveLeader,
@@ -53,7 +52,7 @@ pub(super) enum Kind {
     Suspend,
 }
 
-const BROKERS: &[Kind] = &[
+pub const BROKERS: &[Kind] = &[
     Kind::CrashLeader,
     Kind::IsolateLeader,
     Kind::MoveLeader,
@@ -61,7 +60,7 @@ const BROKERS: &[Kind] = &[
     Kind::CrashGroupCoordinator,
     Kind::CrashTransactionCoordinator,
 ];
-const REQUESTS: &[Kind] = &[
+pub const REQUESTS: &[Kind] = &[
     Kind::DropProduceResponse,
     Kind::FailProduce,
     Kind::RefuseProduce,
@@ -69,9 +68,9 @@ const REQUESTS: &[Kind] = &[
     Kind::DropCommitResponse,
     Kind::DropEndTxnResponse,
 ];
-const KILLS: &[Kind] = &[Kind::KillBeforeCommit, Kind::KillAfterCommit, Kind::HoldProduceAndKill, Kind::Kill];
-const SIGNALS: &[Kind] = &[Kind::Restart, Kind::Pause, Kind::Zombie];
-const LONG: &[Kind] = &[
+pub const KILLS: &[Kind] = &[Kind::KillBeforeCommit, Kind::KillAfterCommit, Kind::HoldProduceAndKill, Kind::Kill];
+pub const SIGNALS: &[Kind] = &[Kind::Restart, Kind::Pause, Kind::Zombie];
+pub const LONG: &[Kind] = &[
     Kind::JumpClock,
     Kind::SleepPastPollInterval,
     Kind::Outage,
@@ -81,71 +80,44 @@ const LONG: &[Kind] = &[
 ];
 
 impl Kind {
-    pub(super) fn ends_process(self) -> bool {
+    pub fn ends_process(self) -> bool {
         self == Kind::Restart || KILLS.contains(&self)
     }
 
     /// Whether the client library gives up on a record, and reports an error to the application.
-    pub(super) fn fails_sends(self) -> bool {
+    pub fn fails_sends(self) -> bool {
         matches!(self, Kind::RefuseProduce | Kind::Outage | Kind::OutageNearTimeout { is_long: true })
     }
 
     /// Whether it lasts for about as long as one of the application's timeouts.
-    pub(super) fn waits_for_timeout(self) -> bool {
+    pub fn waits_for_timeout(self) -> bool {
         use Kind::*;
         matches!(self, Zombie | PauseNearTimeout { .. } | OutageNearTimeout { .. } | SleepPastPollInterval | Outage)
     }
 
     /// Whether it makes the application read again what it has not committed.
-    pub(super) fn needs_commit(self) -> bool {
+    pub fn needs_commit(self) -> bool {
         self.fails_sends() || self.waits_for_timeout() || self.ends_process() && self != Kind::KillAfterCommit
     }
 }
 
-pub(super) struct Planned {
-    pub(super) words: String,
-    pub(super) lasts: Duration,
-    pub(super) waits_for_request: bool,
+pub struct Planned {
+    pub words: String,
+    pub lasts: Duration,
+    pub waits_for_request: bool,
 }
 
-pub(super) struct Generator<'a> {
-    pub(super) scenario: &'a Scenario,
-    pub(super) plan: &'a Plan,
-    pub(super) test: &'a TestPlan,
-    pub(super) checks: &'a Checks,
+pub struct Generator<'a> {
+    pub scenario: &'a Scenario,
+    /// The number of different programs, and of their processes.
+    pub services: usize,
+    pub copies: u32,
+    pub checks: &'a Checks,
 }
 
 impl Generator<'_> {
-    /// Every kind of the profile once. Kills come late, because each costs a session timeout.
-    pub(super) fn deck(&self, stream: &mut Stream) -> Vec<Kind> {
-        let mut groups = match self.test.profile {
-            FaultProfile::Standard => vec![[BROKERS, REQUESTS].concat(), KILLS.to_vec(), SIGNALS.to_vec()],
-            FaultProfile::Brokers => vec![BROKERS.to_vec()],
-            FaultProfile::Requests => vec![REQUESTS.to_vec()],
-            FaultProfile::Application => vec![[KILLS, SIGNALS].concat()],
-            FaultProfile::None => Vec::new(),
-        };
-        for group in &mut groups {
-            stream.shuffle(group);
-            // It is the likeliest to cause a duplicate, which ends the run.
-            group.sort_by_key(|kind| !(*kind == Kind::KillBeforeCommit && self.checks.has_exactly_once()));
-        }
-        // One is enough for a seed, since it takes up to a minute.
-        let near = [Kind::PauseNearTimeout { is_long: false }, Kind::OutageNearTimeout { is_long: false }];
-        let near = stream.pick(&near).copied().filter(|_| self.test.profile == FaultProfile::Standard);
-        let mut deck: Vec<Kind> = groups.concat().into_iter().chain(near).collect();
-        // No other fault shows whether a zombie is fenced, so a client that hangs must not keep it from being played.
-        deck.sort_by_key(|kind| !(*kind == Kind::Zombie && self.checks.has_exactly_once()));
-        deck
-    }
-
-    /// They come once each, after the others.
-    pub(super) fn long_deck(&self) -> Vec<Kind> {
-        if self.plan.has_long_faults { LONG.to_vec() } else { Vec::new() }
-    }
-
     /// Whether such a fault can affect an application that does this, in a way that something would show.
-    pub(super) fn applies(&self, kind: Kind, usage: &Usage) -> bool {
+    pub fn applies(&self, kind: Kind, usage: &Usage) -> bool {
         let writes = !usage.written.is_empty();
         match kind {
             Kind::CrashLeader | Kind::SlowNetwork | Kind::Restart | Kind::Pause | Kind::JumpClock | Kind::Suspend => {
@@ -156,9 +128,7 @@ impl Generator<'_> {
                 !coordinators(kind, usage).is_empty() && (writes || !usage.read.is_empty())
             }
             Kind::Zombie => {
-                usage.commits
-                    && self.plan.services.len().max(1) < self.test.copies as usize
-                    && timeouts::zombie(usage).is_some()
+                usage.commits && self.services.max(1) < self.copies as usize && timeouts::zombie(usage).is_some()
             }
             // A send may expire meanwhile.
             Kind::PauseNearTimeout { is_long } | Kind::OutageNearTimeout { is_long } => {
@@ -177,15 +147,15 @@ impl Generator<'_> {
         }
     }
 
-    pub(super) fn draw(&self, kind: Kind, usage: &Usage, stream: &mut Stream) -> Option<Planned> {
+    pub fn draw(&self, kind: Kind, usage: &Usage, stream: &mut Stream) -> Option<Planned> {
         let partition = stream.pick(&self.partitions(kind, usage)).map(|one| format!("{}/{}", one.topic, one.index))?;
-        let copy = match self.test.copies {
+        let copy = match self.copies {
             1 => "application".into(),
             copies => format!("application {}", 1 + stream.below(copies.into())),
         };
         // Otherwise the busiest service would get every fault.
         let mut aimed = |request: &str, used: &[(Partition, usize)]| match stream.pick(&busy_topics(used)) {
-            Some(topic) if 1 < self.plan.services.len() => format!("the next {request} {topic}"),
+            Some(topic) if 1 < self.services => format!("the next {request} {topic}"),
             _ => format!("the next {}", request.split(' ').next().unwrap_or(request)),
         };
         let (produce, commit) = (aimed("Produce to", &usage.written), aimed("commit of", &usage.read));
@@ -233,7 +203,7 @@ impl Generator<'_> {
             Kind::LateProduce => armed(format!("deliver {produce} {span} late")),
             Kind::DropCommitResponse => armed(format!("drop the response to {commit}")),
             Kind::DropEndTxnResponse => armed("drop the response to the next EndTxn".into()),
-            Kind::KillBeforeCommit if self.plan.services.len() <= 1 => {
+            Kind::KillBeforeCommit if self.services <= 1 => {
                 armed(format!("kill application between a fetch and its commit for {span}"))
             }
             Kind::KillBeforeCommit => armed(format!("kill application before {commit} for {span}")),
