@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use client::machine::Host;
-use client::{ClientConfig, Producer, ProducerConfig};
+use client::{ClientConfig, Endpoint, Producer, ProducerConfig};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 
@@ -20,6 +20,11 @@ pub type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Sen
 
 const ORDERS: &str = "orders";
 const INVOICES: &str = "invoices";
+
+/// The client settings of the service, in production and in the simulation.
+pub fn kafka_config(bootstrap: Vec<Endpoint>) -> ClientConfig {
+    ClientConfig { client_id: "orders".into(), ..ClientConfig::new(bootstrap) }
+}
 
 /// Runs until a background task fails. `instance` must be unique, and the same after a restart.
 pub async fn serve<H, S, F>(host: H, kafka: ClientConfig, instance: String, accept: impl Fn() -> F) -> Result

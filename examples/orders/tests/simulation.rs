@@ -12,7 +12,8 @@ const PORT: u16 = 8080;
 
 async fn service(context: Context) -> ApplicationResult {
     let listener = context.listen(PORT).await?;
-    orders::serve(context.host().clone(), context.client_config(), context.name().into(), || listener.accept()).await
+    let kafka = orders::kafka_config(context.bootstrap());
+    orders::serve(context.host().clone(), kafka, context.name().into(), || listener.accept()).await
 }
 
 /// Emits the id of each confirmed order. It ends with one, which shows that the service has recovered.
