@@ -267,6 +267,14 @@ impl Node {
 
     /// True if a process was running.
     fn end_process(&self) -> bool {
+        // madsim drops the tasks of a paused process at once, while its sockets are still open. A tokio runtime would
+        // close those in the order of its task ids, which differ from run to run.
+        if let Some(running) = &self.state.machine.lock().process
+            && running.is_paused
+            && *self.core.has_guests.lock()
+        {
+            self.core.madsim.resume(running.madsim.id());
+        }
         self.state.kill(&self.core.madsim)
     }
 

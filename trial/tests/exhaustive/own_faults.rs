@@ -25,6 +25,25 @@ fn a_scenario_selects_one_instance() {
     assert_eq!(emitted::<String>(&simulation, 1)[2..], ["pair.2"]);
 }
 
+#[test]
+fn a_paused_instance_that_loses_power_closes_no_connection() {
+    let faults = "cluster.duration = '6s'\nquiet.within = '5s'
+        faults = [{ at = '1s', pause = 'application pair.1' }, { at = '2s', power_loss = 'application pair.1' }]";
+    let simulation = Simulation::new(two_instances(faults)).application("pair", |context| async move {
+        if context.name() == "pair.1" {
+            let _open = context.listen(1).await?.accept().await?;
+            loop {
+                context.sleep(SECOND / 4).await;
+            }
+        }
+        context.sleep(SECOND / 2).await;
+        let mut stream = context.connect("pair.1", 1).await?;
+        context.emit(context.timeout(4 * SECOND, stream.read_u8()).await.is_err());
+        Ok(())
+    });
+    assert_eq!(emitted::<bool>(&simulation, 1), [true], "the peer must hear nothing");
+}
+
 /// The standby takes over after a minute of failed pings, which is much longer than the scenario.
 async fn pair(context: Context) -> ApplicationResult {
     if context.name() == "pair.1" {
