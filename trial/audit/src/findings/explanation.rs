@@ -125,7 +125,9 @@ pub(super) fn advice(
             "abort a transaction in which a send has failed, and after an abort seek back to the committed offsets"
         }
         Kind::MissingOutput if knew_of_failure => {
-            "the send had failed before the commit: check its result, and retry it or stop without committing"
+            "the send had failed before the commit: check its result, and retry it or stop without committing. With \
+             enable.auto.commit, closing the consumer commits too; in librdkafka, set enable.auto.offset.store=false \
+             and store each offset after its write"
         }
         Kind::DuplicateOutput if is_transactional && 1 < reads.len() && first.client == last.client => {
             "one process has fetched the record twice: after a rebalance or a seek, go on from the offsets of the last \
