@@ -5,7 +5,8 @@
 //!
 //! Start with [`Simulation`]. Your code gets a [`Context`], talks to the brokers with [`client`], and may use tokio's
 //! tasks and timers. [`assert_scenario`] runs a scenario file without code of your own. Build with
-//! `--cfg madsim --cfg tokio_unstable`, as the crate that `trial new` creates does.
+//! `--cfg madsim --cfg tokio_unstable`, as the test crate of `trial new --simulation` does. Keep these flags out of
+//! your production build.
 
 #![warn(missing_docs)]
 
