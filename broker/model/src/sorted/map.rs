@@ -230,7 +230,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         let (Ok(middle) | Err(middle)) = self.find(key);
         let (front, back) =
             (self.order.slots(self.order.first(self.len()), middle), self.order.slots(middle, self.len()));
-        let (is_front_smaller, mut smaller) = (front.clone().is_shorter_than(back.clone()), SortedMap::new());
+        let (is_front_smaller, mut smaller) = (front.is_shorter_than(&back), SortedMap::new());
         for _ in 0..if is_front_smaller { front.count() } else { back.count() } {
             if let Some((key, value)) = if is_front_smaller { self.pop_first() } else { self.pop_last() } {
                 smaller.insert(key, value);

@@ -114,9 +114,10 @@ impl Order {
 
 impl Slots<'_> {
     /// Takes time only for the shorter of the two.
-    pub(super) fn is_shorter_than(mut self, mut other: Slots<'_>) -> bool {
+    pub(super) fn is_shorter_than(&self, other: &Slots<'_>) -> bool {
+        let (mut own, mut other) = (self.clone(), other.clone());
         while other.next().is_some() {
-            if self.next().is_none() {
+            if own.next().is_none() {
                 return true;
             }
         }

@@ -65,7 +65,7 @@ pub(super) fn run_on(
     let audit = Arc::new(Mutex::new(None));
     let (result, plan) = (audit.clone(), plan.clone());
     let mut finished = simulate_on(real, &scenario, seed, options, clients, async move |simulation| {
-        *result.lock() = steps(simulation, gate, &plan, tap).await?;
+        *result.lock() = Box::pin(steps(simulation, gate, &plan, tap)).await?;
         Ok(())
     });
     if is_resumed {
