@@ -1,6 +1,6 @@
 //! What a run is doing, for the two failures that end the whole program: an endless loop, and a call of `exit`.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io::Write;
 use std::mem::ManuallyDrop;
 use std::sync::{Arc, Once};
@@ -13,6 +13,8 @@ const TEST_FAILED: i32 = 101;
 /// Shared by the thread of a run and its watchdog.
 pub(crate) struct Activity {
     seed: u64,
+    /// See [`as_preparation`].
+    prepares: Option<u64>,
     /// The name of the thread that started the run. The test harness names each thread after its test.
     test: Option<String>,
     /// The node whose user code is running.
@@ -22,6 +24,8 @@ pub(crate) struct Activity {
 thread_local! {
     /// It has no destructor, because `exit` runs those before its handlers.
     static CURRENT: ManuallyDrop<RefCell<Option<Arc<Activity>>>> = const { ManuallyDrop::new(RefCell::new(None)) };
+    /// The seed for which this thread starts its runs, if it is not their own.
+    static PREPARES: Cell<Option<u64>> = const { Cell::new(None) };
     /// On the watchdog's thread, the run that is stuck.
     static STUCK: RefCell<Option<Arc<Activity>>> = const { RefCell::new(None) };
 }
@@ -29,7 +33,7 @@ thread_local! {
 impl Activity {
     pub(crate) fn new(seed: u64) -> Arc<Activity> {
         let test = std::thread::current().name().filter(|name| *name != "main").map(String::from);
-        Arc::new(Activity { seed, test, application: Mutex::new(None) })
+        Arc::new(Activity { seed, prepares: PREPARES.get(), test, application: Mutex::new(None) })
     }
 
     /// Calls `run` with this as the activity of the thread.
@@ -47,8 +51,19 @@ impl Activity {
 
     fn run_name(&self) -> String {
         let test = self.test.as_ref().map(|test| format!(" in test {test}")).unwrap_or_default();
-        format!("the run of seed {}{test}", self.seed)
+        match self.prepares {
+            Some(seed) => format!("the run that prepares seed {seed}{test}"),
+            None => format!("the run of seed {}{test}", self.seed),
+        }
     }
+}
+
+/// The runs that `start` begins only prepare the run of `seed`. Messages name that seed, since the user asked for it.
+pub fn as_preparation<T>(seed: u64, start: impl FnOnce() -> T) -> T {
+    PREPARES.set(Some(seed));
+    let result = start();
+    PREPARES.set(None);
+    result
 }
 
 /// Calls `code`, which is the user's code on this node and must not unwind.

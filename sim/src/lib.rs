@@ -38,6 +38,8 @@ mod trace;
 mod wall_clock;
 mod world;
 
+#[doc(hidden)]
+pub use activity::as_preparation;
 pub use clock::{Clock, Sleep};
 pub use confined::Confined;
 pub use digest::{Digest, NodeIndex, Recording};

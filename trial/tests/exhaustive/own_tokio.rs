@@ -201,7 +201,7 @@ fn an_exit_or_an_endless_loop_names_the_test_the_seed_and_the_application() {
                 std::thread::park();
             }
         });
-        return drop(simulation.run(7));
+        return drop(simulation.fuzz(7..=7));
     }
     let child = |mistake| {
         let mut command = std::process::Command::new(std::env::current_exe().unwrap());

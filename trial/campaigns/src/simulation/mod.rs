@@ -263,8 +263,8 @@ impl Simulation {
     pub fn fuzz_with_marks(&self, seeds: RangeInclusive<u64>) -> Result<Marks, FailedRun> {
         let mut marks = Marks::new();
         let scenario = without_expectations(self.scenario.clone());
-        let seeds = Seeds::new(seeds, None);
-        let sample = self.sample();
+        let mut seeds = Seeds::new(seeds, None).peekable();
+        let sample = seeds.peek().map(|first| self.sample(*first)).unwrap_or_default();
         for (index, seed) in seeds.enumerate() {
             if index == 0 && !self.applications.checks.is_empty() {
                 // Without added faults each pipeline must have input, or every seed would pass unchecked.
@@ -320,11 +320,12 @@ impl Simulation {
 
     /// Shows which requests the applications send, and with which timeouts. Its seed is fixed, so that the faults of a
     /// fuzzed seed do not depend on which other seeds are run.
-    fn sample(&self) -> BranchResults {
+    fn sample(&self, first_seed: u64) -> BranchResults {
         if self.scenario.applications.is_empty() {
             return BranchResults::default();
         }
-        report_if_slow(SAMPLE_SEED, || self.searched(SAMPLE_SEED).run(&Branch::default()).branch)
+        let run = || self.searched(SAMPLE_SEED).run(&Branch::default()).branch;
+        report_if_slow(first_seed, || sim::as_preparation(first_seed, run))
     }
 
     fn searched(&self, seed: u64) -> Replay {
