@@ -11,6 +11,8 @@ use super::timeouts;
 
 /// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
 const HOLD: Duration = Duration::from_secs(6);
+/// The longer ones outlast the timeouts that services usually put around a send, which the wire does not show.
+const HOLDS: [Duration; 3] = [HOLD, Duration::from_secs(16), Duration::from_secs(36)];
 /// How long an application is given to react to an error that is not retriable, and for its last auto-commit.
 const REACTION: Duration = HOLD;
 /// Longer than the default of `delivery.timeout.ms`, which is two minutes in Java and five in librdkafka.
@@ -113,6 +115,8 @@ pub struct Generator<'a> {
     pub services: usize,
     pub copies: u32,
     pub checks: &'a Checks,
+    /// Counts from 1. Consecutive rounds hold a Produce for different times.
+    pub round: u64,
 }
 
 impl Generator<'_> {
@@ -209,8 +213,9 @@ impl Generator<'_> {
             Kind::KillBeforeCommit => armed(format!("kill application before {commit} for {span}")),
             Kind::KillAfterCommit => armed(format!("kill application after {commit} for {span}")),
             Kind::HoldProduceAndKill => {
-                let words = format!("hold {produce} for {}s, then kill application for {span}", HOLD.as_secs());
-                Planned { lasts: HOLD + lasts, ..armed(words) }
+                let hold = HOLDS[(self.round.wrapping_sub(1) % HOLDS.len() as u64) as usize];
+                let words = format!("hold {produce} for {}s, then kill application for {span}", hold.as_secs());
+                Planned { lasts: hold + lasts, ..armed(words) }
             }
             Kind::Kill => at_once(format!("kill {copy} for {span}")),
             Kind::Restart => at_once(format!("restart {copy} for {span}")),

@@ -39,7 +39,8 @@ impl Aim {
     pub(crate) fn add_faults(&self, scenario: &mut Spec, planned: Duration, seed: u64) {
         let (Aim { usage, checks }, mut stream) = (self, Streams::new(seed).stream("aimed faults"));
         let copies = scenario.applications.iter().map(|application| application.count).sum();
-        let generator = Generator { scenario, services: scenario.applications.len(), copies, checks };
+        let round = 1 + seed / (REQUESTS.len() + KINDS.len()) as u64;
+        let generator = Generator { scenario, services: scenario.applications.len(), copies, checks, round };
         // Elsewhere a send may expire after the application has stopped waiting for it, which looks like a loss.
         let is_all_judged = usage.written.iter().all(|(partition, _)| checks.judges(&partition.topic));
         let kinds = REQUESTS.iter().chain(KINDS).copied().chain(is_all_judged.then_some(LONG_OUTAGE));

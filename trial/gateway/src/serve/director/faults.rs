@@ -102,7 +102,8 @@ impl Director<'_> {
     /// Every kind of the profile that can affect the application, however long that takes; then more until `end`.
     async fn inject_generated(&self, end: Time) -> Result<(), Halt> {
         let (services, copies) = (self.plan.services.len(), self.test.copies);
-        let generator = Generator { scenario: self.scenario, services, copies, checks: self.checks };
+        let generator =
+            Generator { scenario: self.scenario, services, copies, checks: self.checks, round: self.world.seed() };
         let mut stream = self.world.stream("test/faults");
         let deck = [self.deck(&mut stream), self.long_deck()].concat();
         if deck.is_empty() {
