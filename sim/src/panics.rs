@@ -10,6 +10,9 @@ use std::sync::Once;
 /// Prefix of the error of a process that panicked.
 pub const PANICKED: &str = "panicked at ";
 
+/// Ends the description of a panic that happened while tokio dropped a task.
+pub(crate) const IN_DESTRUCTOR: &str = " (while its task was dropped)";
+
 /// What a panic in a simulated process ends.
 #[derive(Clone, Copy)]
 pub(crate) enum PanicEnds {
@@ -38,7 +41,11 @@ pub(crate) fn watch() {
                 return before(panic);
             }
             let place = panic.location().map(|place| format!("{}:{}", place.file(), place.line()));
-            SEEN.with_borrow_mut(|seen| seen.push(describe(place.clone(), panic.payload())));
+            // tokio swallows a panic in the destructor of an aborted task, and only the stack shows that.
+            let is_in_destructor = crate::guest::is_running()
+                && std::backtrace::Backtrace::force_capture().to_string().contains("drop_future_or_output");
+            let suffix = if is_in_destructor { IN_DESTRUCTOR } else { "" };
+            SEEN.with_borrow_mut(|seen| seen.push(describe(place.clone(), panic.payload()) + suffix));
             PLACE.set(place);
         }));
     });

@@ -21,6 +21,7 @@ use tokio::runtime::Handle;
 use tracing::Dispatch;
 
 pub use self::unsupported::UNSUPPORTED;
+pub(crate) use self::unsupported::is_running;
 use crate::activity;
 use crate::clock::Clock;
 use crate::confined::Confined;

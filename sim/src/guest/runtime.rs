@@ -15,7 +15,7 @@ use tokio::runtime::{Builder, Runtime, RuntimeMetrics};
 
 use super::{Environment, TICK, idle};
 use crate::clock::Sleep;
-use crate::panics::stop;
+use crate::panics::{IN_DESTRUCTOR, stop};
 use crate::streams::Stream;
 
 /// The simulated task that runs a runtime.
@@ -77,6 +77,9 @@ impl Driver {
             if rounds.next().is_some() { Poll::Pending } else { Poll::Ready(()) }
         });
         let (result, panics) = self.environment.enter(|| self.runtime.as_ref().map(|runtime| runtime.block_on(turn)));
+        if let Some(panic) = panics.iter().find(|panic| panic.ends_with(IN_DESTRUCTOR)) {
+            stop(panic.clone());
+        }
         let has_failed = result.is_err() || !panics.is_empty() && !self.has_survived();
         if has_failed {
             // The task has not caught its last panic. tokio's own comes after that one.

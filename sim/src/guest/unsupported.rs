@@ -54,6 +54,11 @@ pub(super) fn watch<T>(poll: impl FnOnce() -> T) -> Result<(Result<T, String>, V
     }
 }
 
+/// Whether the caller is the user's code.
+pub(crate) fn is_running() -> bool {
+    IS_WATCHING.get()
+}
+
 pub(super) fn busy_loop() -> String {
     format!("{UNSUPPORTED}a busy loop: its tasks were polled a million times without a pause. Sleep in the loop")
 }

@@ -137,6 +137,23 @@ fn a_panic_that_the_application_catches_does_not_fail_the_run() {
         Ok(())
     });
     assert_fails(panics_later, &["own_tokio.rs", "a bug"]);
+    struct PanicsWhenDropped;
+    impl Drop for PanicsWhenDropped {
+        fn drop(&mut self) {
+            panic!("a bad destructor");
+        }
+    }
+    let aborts = simulation("").application("billing", |_| async {
+        let guard = PanicsWhenDropped;
+        let task = tokio::spawn(async move {
+            let _guard = guard;
+            std::future::pending::<()>().await
+        });
+        task.abort();
+        sleep(SECOND).await;
+        Ok(())
+    });
+    assert_fails(aborts, &["a bad destructor"]);
     let hides_a_thread = simulation("").application("billing", |_| async {
         assert!(std::panic::catch_unwind(|| drop(std::thread::spawn(|| ()))).is_err());
         Ok(())
