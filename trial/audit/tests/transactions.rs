@@ -39,5 +39,10 @@ fn an_open_transaction_names_the_step_that_never_came() {
     let response = Response::AddOffsetsToTxn(Default::default());
     initialize(&mut session, 1).exchange(3, &AddOffsetsToTxnRequest::default(), Some(response));
     let wire = session.produce("a", Acknowledged).wait(60).judge(&[]).0.findings[0].wire.concat();
-    assert!(wire.ends_with("AddOffsetsToTxn to broker 1: acknowledged; no TxnOffsetCommit followed"), "{wire}");
+    assert!(
+        wire.contains(
+            "AddOffsetsToTxn to broker 1: acknowledged; no TxnOffsetCommit followed. The client library hangs"
+        ),
+        "{wire}"
+    );
 }

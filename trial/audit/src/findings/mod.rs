@@ -294,7 +294,7 @@ impl Kind {
             }
             Kind::RetryReordering => "set enable.idempotence=true, or max.in.flight.requests.per.connection=1",
             Kind::MissingOutput => {
-                "commit an offset only after its output is acknowledged: turn off enable.auto.commit, flush the \
+                "commit an offset only after its output is acknowledged: with enable.auto.commit off, flush the \
                  producer, check the results, then commit"
             }
             Kind::DuplicateOutput => {

@@ -57,6 +57,10 @@ impl NextRecord {
     }
 }
 
+/// One call of the client library sends both AddOffsetsToTxn and TxnOffsetCommit.
+const LIBRARY_HANGS: &str = ". The client library hangs here, as librdkafka can after a coordinator has stopped (see \
+    docs/client-results.md); let another thread end the process if the call does not return";
+
 /// The step of a transaction at which a client has stopped.
 pub(super) fn unfinished_transaction(traffic: &Traffic, client: usize) -> Option<String> {
     let (end, name) = (traffic.ended?, &traffic.clients[client]);
@@ -72,7 +76,8 @@ pub(super) fn unfinished_transaction(traffic: &Traffic, client: usize) -> Option
     let (at, api, broker) = (traffic.clock(last.sent), last.api, last.broker);
     let next = if last.outcome.is_success() { format!("{next:?}") } else { "retry".into() };
     let result = result(traffic, last.outcome, None);
-    Some(format!("at {at}: {name} sent {api:?} to broker {broker}: {result}; no {next} followed"))
+    let hint = if next == "TxnOffsetCommit" { LIBRARY_HANGS } else { "" };
+    Some(format!("at {at}: {name} sent {api:?} to broker {broker}: {result}; no {next} followed{hint}"))
 }
 
 fn step_after(api: Key) -> Option<Key> {
