@@ -26,10 +26,10 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "NAME")]
     bin: Option<String>,
     /// The input of the test, as for `trial test`
-    #[arg(long, value_name = "TOPIC: RATE", default_value = "orders: 20/s")]
+    #[arg(long, value_name = "TOPIC: RATE", default_value = "orders: 20/s", requires = "expect")]
     feed: FeedSpec,
     /// What the test checks, as for `trial test`
-    #[arg(long, value_name = "PIPELINE", default_value = "orders -> invoices: at-least-once")]
+    #[arg(long, value_name = "PIPELINE", default_value = "orders -> invoices: at-least-once", requires = "feed")]
     expect: Pipeline,
     #[command(flatten)]
     source: Source,
