@@ -31,6 +31,15 @@ thread_local! {
 /// The payload of [`stop`].
 struct Stop(String);
 
+/// tokio swallows a panic in the destructor of an aborted task, and only the stack shows that. Optimization can remove
+/// either of these frames.
+fn is_dropping_task() -> bool {
+    let stack = std::backtrace::Backtrace::force_capture().to_string();
+    ["tokio::runtime::task::harness::cancel_task", "drop_in_place<tokio::runtime::task::core::Stage<"]
+        .iter()
+        .any(|frame| stack.contains(frame))
+}
+
 /// Installs the panic hook, once.
 pub(crate) fn watch() {
     static WATCHED: Once = Once::new();
@@ -41,10 +50,7 @@ pub(crate) fn watch() {
                 return before(panic);
             }
             let place = panic.location().map(|place| format!("{}:{}", place.file(), place.line()));
-            // tokio swallows a panic in the destructor of an aborted task, and only the stack shows that.
-            let is_in_destructor = crate::guest::is_running()
-                && std::backtrace::Backtrace::force_capture().to_string().contains("drop_future_or_output");
-            let suffix = if is_in_destructor { IN_DESTRUCTOR } else { "" };
+            let suffix = if crate::guest::is_running() && is_dropping_task() { IN_DESTRUCTOR } else { "" };
             SEEN.with_borrow_mut(|seen| seen.push(describe(place.clone(), panic.payload()) + suffix));
             PLACE.set(place);
         }));

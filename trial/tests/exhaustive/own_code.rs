@@ -195,7 +195,7 @@ fn state_that_outlives_a_run_is_found_and_its_application_named() {
         context.emit(next());
         Ok(())
     });
-    crate::quoted_output::assert_quoted("own-code.md", 1, &emits.run(1).map(drop).unwrap_err().to_string());
+    crate::quoted_output::assert_quoted("own-code.md", 2, &emits.run(1).map(drop).unwrap_err().to_string());
     NEXT.store(0, Ordering::Relaxed);
     assert_fails(emits, &["application billing is not deterministic", "emits u64 0", "emits u64 1"]);
     let sends = simulation("").application("billing", move |context| async move {
