@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Bound, Index, RangeBounds};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use super::entry::{Entry, OccupiedEntry, VacantEntry};
 use super::iter::{Exclusive, Iter, IterMut, Keys, Range, RangeMut, Shared, Values, ValuesMut};
@@ -308,6 +309,10 @@ impl<K: Ord, V> SortedMap<K, V> {
         Err(low)
     }
 }
+
+// As for `BTreeMap`, so that a public type keeps its auto traits when a private field changes.
+impl<K, V> Unpin for SortedMap<K, V> {}
+impl<K: RefUnwindSafe, V: RefUnwindSafe> UnwindSafe for SortedMap<K, V> {}
 
 impl<K, V> Default for SortedMap<K, V> {
     fn default() -> Self {
