@@ -49,7 +49,7 @@ pub use queues::redelivered;
 pub use records::records_json;
 pub use released::*;
 pub use run::{Run, Stats};
-pub use screen::{conclusion, overview};
+pub use screen::{conclusion, overview, overview_since};
 pub use snapshot::{CoordinatorStates, Snapshot, Subject};
 pub use terminal::{Terminal, View, details, terminal, verdicts};
 pub use titles::{title, with_title};

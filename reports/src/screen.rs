@@ -6,6 +6,7 @@ use std::fmt::Write;
 use evidence::{Excuse, History};
 use invariants::internal::Figures;
 use invariants::{Outcome, Verdict};
+use model::Time;
 use scenarios::Reach;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
@@ -36,17 +37,25 @@ const DURABILITY: &str = "acknowledged records survive";
 
 /// What was run, its key events, how many invariants held, and the run's totals.
 pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
+    overview_since(Time::ZERO, run, history, findings)
+}
+
+/// The same with times that count from `origin`. Those of earlier events are negative.
+pub fn overview_since(origin: Time, run: &Run, history: &History, findings: &[Finding]) -> String {
     let mut text = format!("{}\n{}, seed {}\n\n", shortened(&run.scenario.title), run.source, run.seed);
     // A failure needs the lines for its explanation.
     let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
     let figures = Figures::of(history);
     let records = first_rows(&[crate::spared::rows(run), crate::records::rows(&figures)].concat());
-    let service = service_rows(&Service::of(run, history));
+    let mut service = Service::of(run, history);
+    // A rebalance that formed its group before the origin is shown at zero.
+    service.rebalances.iter_mut().for_each(|one| one.at_ms = one.at_ms.saturating_sub(origin.0 / 1_000_000));
+    let service = service_rows(&service);
     let limit = limit.saturating_sub(service.lines().count().min(2));
     let (events, left_out) =
         key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
     for event in &events {
-        let line = format!("{:>8.3} s  {}", event.time.0 as f64 / 1e9, event.sentence());
+        let line = format!("{:>8.3} s  {}", (event.time.0 as f64 - origin.0 as f64) / 1e9, event.sentence());
         let _ = writeln!(text, "{}", shortened(&line));
     }
     if 0 < left_out {

@@ -11,7 +11,7 @@ use crate::traffic::{InjectedFault, Traffic};
 const AFTEREFFECT: Duration = Duration::from_secs(12);
 
 /// Where to look for the fault behind a finding.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     /// The fault that had its effect at this time.
     At(Time),

@@ -11,20 +11,20 @@ use model::sorted::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::checks::Checks;
 use crate::expectation::topic_name;
 use crate::logs::{Logs, Records};
 use crate::names::{counted, shown};
+use crate::state_topics::has_state_name;
 use crate::traffic::Traffic;
 
-const EXAMPLE: &str = "write a topic, optionally followed by ': same-records' or ': last-value', and by 'ignoring \
-                       FIELD, FIELD'";
+const EXAMPLE: &str = "write a topic, optionally followed by ': same-records', ': at-least-once' or ': last-value', \
+                       and by 'ignoring FIELD, FIELD'";
 /// Stands for every topic that the application writes.
 const ALL: &str = "*";
-/// The topics in which Kafka Streams keeps its own state. Their contents depend on the timing of commits.
-const INTERNAL_SUFFIXES: [&str; 4] =
-    ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
-/// The same for Quix Streams.
-const INTERNAL_PREFIXES: [&str; 2] = ["changelog__", "repartition__"];
+/// Ends the sentence about a comparison that needs a mode.
+const WHICH: &str = "say which comparison is meant: ': last-value' if later values replace earlier ones, and otherwise \
+                     ': at-least-once' or ': same-records'";
 
 /// Compares output with that of a run without faults: `totals: last-value`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +45,11 @@ enum Mode {
     SameRecords,
     /// The same last value for each key. A tombstone equals no record.
     LastValue,
+    /// The same records, each at least as often.
+    AtLeastOnce,
+    /// Keys repeat, so the topic may hold events or the updates of a table. The last values must be the same either
+    /// way, and only the user knows whether an earlier record may be missing.
+    Undecided,
 }
 
 /// A key and a value, as text.
@@ -57,18 +62,74 @@ pub(crate) struct Baseline {
     mode: Mode,
     ignored: Vec<String>,
     entries: Vec<Entry>,
+    /// No comparison names the topic.
+    #[serde(default)]
+    is_implied: bool,
+    /// Those of `ignored` that some value has.
+    #[serde(skip)]
+    found: Vec<String>,
+    /// Some record has no key.
+    #[serde(skip)]
+    is_keyless: bool,
 }
 
 impl Comparison {
-    pub(crate) fn topic(&self) -> Option<&str> {
+    /// None if it is for every output topic.
+    pub fn topic(&self) -> Option<&str> {
         self.topic.as_deref()
     }
 
+    /// Only a run shows which topics are internal, so this is a guess for a comparison without a topic.
     pub(crate) fn covers(&self, topic: &str) -> bool {
-        let is_internal = INTERNAL_SUFFIXES.iter().any(|suffix| topic.ends_with(suffix))
-            || INTERNAL_PREFIXES.iter().any(|prefix| topic.starts_with(prefix));
-        self.topic().map_or(!is_internal, |own| own == topic)
+        self.topic().map_or(!has_state_name(topic), |own| own == topic)
     }
+
+    /// Whether a sentence of [`Audit::missed`](crate::Audit::missed) asks for the mode of a comparison.
+    pub fn is_question(sentence: &str) -> bool {
+        sentence.ends_with(WHICH)
+    }
+
+    /// Says so if a part of it has no effect on these baselines, or if it could not show a loss in one.
+    pub(crate) fn unfit(&self, baselines: &[Baseline]) -> Option<String> {
+        let is_own = |one: &&Baseline| self.topic().map_or(one.is_implied, |topic| topic == one.topic);
+        let own: Vec<&Baseline> = baselines.iter().filter(is_own).filter(|one| one.ignored == self.ignored).collect();
+        let is_absent = |field: &&String| !own.is_empty() && own.iter().all(|one| !one.found.contains(field));
+        if let Some(field) = self.ignored.iter().find(is_absent) {
+            return Some(format!(
+                "'{self}' ignores {field}, but no value has that field in the run without faults; correct its name, \
+                 with dots for nested objects, or leave it out"
+            ));
+        }
+        own.into_iter().find_map(|Baseline { topic, mode, entries, is_keyless, .. }| {
+            let (records, different) = (entries.len(), entries.iter().collect::<SortedSet<_>>().len());
+            match mode {
+                Mode::LastValue if *is_keyless => Some(format!(
+                    "{topic} has records without a key, of which last-value would compare only one; use same-records \
+                     or at-least-once"
+                )),
+                Mode::AtLeastOnce if 0 < records && different * 2 <= records => Some(format!(
+                    "the {records} records of {topic} have only {different} different contents, so a duplicate can \
+                     hide a loss; feed records with ids, ignore fewer fields, or use same-records"
+                )),
+                _ => None,
+            }
+        })
+    }
+}
+
+/// A note for each topic that the application has written, and that a comparison of all topics has passed over.
+pub(crate) fn left_out(checks: &Checks, traffic: &Traffic) -> Vec<String> {
+    let has_all = checks.comparisons.iter().any(|one| one.topic.is_none());
+    let is_compared = |topic: &str| checks.baselines.iter().any(|one| one.topic == topic && one.is_output(traffic));
+    let topics = traffic.positions.own_topics.keys().filter(|topic| has_all && !is_compared(topic));
+    let note = |topic: &str| {
+        let why = match traffic.is_internal(topic) {
+            true => "the application keeps its state or its own work there; name it in --compare if it is a result",
+            false => "it was no output of the run without faults",
+        };
+        format!("{} was not compared, because {why}", shown(topic.as_bytes()))
+    };
+    topics.map(|topic| note(topic)).collect()
 }
 
 impl Baseline {
@@ -79,21 +140,35 @@ impl Baseline {
             return Err(format!("the application wrote nothing to {topic} in the run without faults"));
         }
         let baselines = written.into_iter().filter_map(|topic| {
-            let comparison =
-                comparisons.iter().filter(|one| one.covers(topic)).max_by_key(|one| one.topic.is_some())?;
+            let applies =
+                |one: &&Comparison| one.topic().map_or_else(|| !traffic.is_internal(topic), |own| own == topic);
+            let comparison = comparisons.iter().filter(applies).max_by_key(|one| one.topic.is_some())?;
             let records = logs.committed_records(traffic, topic);
             let keys: SortedSet<_> = records.values().map(|one| &one.record.key).collect();
-            let is_table = logs.of_topic(topic).any(|(_, log)| log.is_compacted)
-                || keys.len() < records.len() && !keys.contains(&None);
-            let mode = comparison.mode.unwrap_or(if is_table { Mode::LastValue } else { Mode::SameRecords });
-            let empty =
-                Baseline { topic: topic.into(), mode, ignored: comparison.ignored.clone(), entries: Vec::new() };
+            let is_keyless = keys.contains(&None);
+            let mode = comparison.mode.unwrap_or(if logs.of_topic(topic).any(|(_, log)| log.is_compacted) {
+                Mode::LastValue
+            } else if keys.len() < records.len() && !is_keyless {
+                Mode::Undecided
+            } else {
+                Mode::SameRecords
+            });
+            let mut empty = Baseline {
+                topic: topic.into(),
+                mode,
+                ignored: comparison.ignored.clone(),
+                entries: Vec::new(),
+                is_implied: comparison.topic.is_none(),
+                found: Vec::new(),
+                is_keyless,
+            };
+            empty.found = empty.ignored.iter().filter(|path| has_field(&records, path)).cloned().collect();
             Some(Baseline { entries: empty.entries(&records), ..empty })
         });
         let baselines: Vec<Baseline> = baselines.collect();
         match baselines.iter().all(|baseline| baseline.entries.is_empty()) {
             true => Err("the application left no output to compare in the run without faults; if its topic does \
-                         not exist, name it: --compare TOPIC"
+                         not exist, or the application reads it too, name it: --compare TOPIC"
                 .into()),
             false => Ok(baselines),
         }
@@ -102,31 +177,61 @@ impl Baseline {
     /// Says what is compared, such as "the last value of 10 keys of totals".
     pub(crate) fn subject(&self) -> String {
         match self.mode {
-            Mode::SameRecords => format!("{} of {}", counted(self.entries.len(), "record"), self.topic),
+            Mode::SameRecords | Mode::AtLeastOnce | Mode::Undecided => {
+                format!("{} of {}", counted(self.entries.len(), "record"), self.topic)
+            }
             Mode::LastValue => format!("the last value of {} of {}", counted(self.entries.len(), "key"), self.topic),
         }
+    }
+
+    /// False if this run shows the topic to be state, which an application may read only after a restart.
+    pub(crate) fn is_output(&self, traffic: &Traffic) -> bool {
+        !(self.is_implied && traffic.is_internal(&self.topic))
     }
 
     /// A sentence for each key or record that differs.
     pub(crate) fn differences(&self, records: &Records<'_>) -> Vec<String> {
         let entries = self.entries(records);
-        let show = |text: &Option<String>| text.as_ref().map_or("null".into(), |text| shown(text.as_bytes()));
-        let sides =
-            || (0..).zip([&entries, &self.entries]).flat_map(|(side, all)| all.iter().map(move |one| (side, one)));
-        if self.mode == Mode::LastValue {
-            let mut values: SortedMap<_, [&Option<String>; 2]> = SortedMap::new();
-            sides().for_each(|(side, (key, value))| values.entry(key).or_insert([&None; 2])[side] = value);
-            let different = values.into_iter().filter(|(_, [now, then])| now != then);
-            return different
-                .map(|(key, [now, then])| format!("key {}: {}; without faults {}", show(key), show(now), show(then)))
-                .collect();
+        match self.mode {
+            Mode::LastValue | Mode::Undecided => self.different_values(&entries),
+            Mode::SameRecords => self.different_counts(&entries, |now, then| now != then),
+            Mode::AtLeastOnce => self.different_counts(&entries, |now, then| now < then || then == 0),
         }
+    }
+
+    /// Asks for a mode if records are missing that may have been only intermediate values.
+    pub(crate) fn question(&self, records: &Records<'_>) -> Option<String> {
+        let entries = (self.mode == Mode::Undecided).then(|| self.entries(records))?;
+        let missing = self.different_counts(&entries, |now, then| now < then);
+        let first = missing.first().filter(|_| self.different_values(&entries).is_empty())?;
+        Some(format!(
+            "{} was not checked: each key has its last value, but it lacks {} of the run without faults ({first}); {WHICH}",
+            self.topic,
+            counted(missing.len(), "earlier record")
+        ))
+    }
+
+    fn different_values(&self, entries: &[Entry]) -> Vec<String> {
+        let mut values: SortedMap<_, [&Option<String>; 2]> = SortedMap::new();
+        self.sides(entries).for_each(|(side, (key, value))| values.entry(key).or_insert([&None; 2])[side] = value);
+        let different = values.into_iter().filter(|(_, [now, then])| now != then);
+        different
+            .map(|(key, [now, then])| format!("key {}: {}; without faults {}", show(key), show(now), show(then)))
+            .collect()
+    }
+
+    fn different_counts(&self, entries: &[Entry], differ: fn(usize, usize) -> bool) -> Vec<String> {
         let mut counts: SortedMap<&Entry, [usize; 2]> = SortedMap::new();
-        sides().for_each(|(side, entry)| counts.entry(entry).or_default()[side] += 1);
+        self.sides(entries).for_each(|(side, entry)| counts.entry(entry).or_default()[side] += 1);
         let describe = |((key, value), [now, then]): (&Entry, [usize; 2])| {
             format!("key {} with value {}: {}; without faults {then}", show(key), show(value), counted(now, "record"))
         };
-        counts.into_iter().filter(|(_, [now, then])| now != then).map(describe).collect()
+        counts.into_iter().filter(|(_, [now, then])| differ(*now, *then)).map(describe).collect()
+    }
+
+    /// These entries with 0, and then its own with 1.
+    fn sides<'a>(&'a self, entries: &'a [Entry]) -> impl Iterator<Item = (usize, &'a Entry)> {
+        entries.iter().map(|one| (0, one)).chain(self.entries.iter().map(|one| (1, one)))
     }
 
     fn entries(&self, records: &Records<'_>) -> Vec<Entry> {
@@ -134,7 +239,7 @@ impl Baseline {
             (one.record.key.as_ref().map(as_text), one.record.value.as_ref().map(|value| self.normalized(value)))
         });
         match self.mode {
-            Mode::SameRecords => entries.collect(),
+            Mode::SameRecords | Mode::AtLeastOnce | Mode::Undecided => entries.collect(),
             Mode::LastValue => {
                 entries.collect::<SortedMap<_, _>>().into_iter().filter(|(_, value)| value.is_some()).collect()
             }
@@ -146,22 +251,29 @@ impl Baseline {
         let Ok(mut json @ (Value::Object(_) | Value::Array(_))) = serde_json::from_slice(value) else {
             return as_text(value);
         };
-        self.ignored.iter().for_each(|path| remove(&mut json, path));
+        self.ignored.iter().for_each(|path| _ = remove(&mut json, path));
         json.sort_all_objects();
         json.to_string()
     }
 }
 
-/// In an array, removes the field from each element.
-fn remove(json: &mut Value, path: &str) {
+fn has_field(records: &Records<'_>, path: &str) -> bool {
+    let mut values = records.values().filter_map(|one| one.record.value.as_ref());
+    values.any(|value| serde_json::from_slice(value).is_ok_and(|mut json| remove(&mut json, path)))
+}
+
+/// In an array, removes the field from each element. False if there is none.
+fn remove(json: &mut Value, path: &str) -> bool {
     match (json, path.split_once('.')) {
-        (Value::Array(elements), _) => elements.iter_mut().for_each(|element| remove(element, path)),
-        (Value::Object(fields), None) => _ = fields.remove(path),
-        (Value::Object(fields), Some((name, rest))) => {
-            fields.get_mut(name).into_iter().for_each(|inner| remove(inner, rest))
-        }
-        _ => {}
+        (Value::Array(elements), _) => 0 < elements.iter_mut().map(|one| usize::from(remove(one, path))).sum::<usize>(),
+        (Value::Object(fields), None) => fields.remove(path).is_some(),
+        (Value::Object(fields), Some((name, rest))) => fields.get_mut(name).is_some_and(|inner| remove(inner, rest)),
+        _ => false,
     }
+}
+
+fn show(text: &Option<String>) -> String {
+    text.as_ref().map_or("null".into(), |text| shown(text.as_bytes()))
 }
 
 fn as_text(bytes: &Bytes) -> String {
@@ -183,6 +295,7 @@ impl FromStr for Comparison {
         };
         let (mode, rest) = match rest {
             ["same-records", rest @ ..] => (Some(Mode::SameRecords), rest),
+            ["at-least-once", rest @ ..] => (Some(Mode::AtLeastOnce), rest),
             ["last-value", rest @ ..] => (Some(Mode::LastValue), rest),
             _ => (None, rest),
         };
@@ -201,7 +314,8 @@ impl fmt::Display for Comparison {
         match self.mode {
             Some(Mode::SameRecords) => f.write_str(": same-records")?,
             Some(Mode::LastValue) => f.write_str(": last-value")?,
-            None => {}
+            Some(Mode::AtLeastOnce) => f.write_str(": at-least-once")?,
+            Some(Mode::Undecided) | None => {}
         }
         if self.ignored.is_empty() { Ok(()) } else { write!(f, " ignoring {}", self.ignored.join(", ")) }
     }

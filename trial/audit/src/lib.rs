@@ -29,6 +29,7 @@ macro_rules! stored_as_text {
     )*};
 }
 
+mod acceptance;
 mod causes;
 mod checks;
 mod comparison;
@@ -46,16 +47,18 @@ mod refusal;
 mod released;
 pub mod report;
 mod shares;
+mod state_topics;
 mod tap;
 mod traffic;
 mod trail;
 mod trigger;
 
+pub use acceptance::Acceptance;
 pub use checks::Checks;
 pub use comparison::Comparison;
 pub use cycle::{Cycle, Step};
 pub use expectation::{Expectation, Guarantee, Matching, Pipeline, topic_name};
-pub use findings::{Audit, Finding, Kind};
+pub use findings::{Accepted, Audit, Finding, Kind};
 pub use history::history;
 pub use logs::{Log, Logs};
 pub use names::{error_by_name, error_name};

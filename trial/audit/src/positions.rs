@@ -9,6 +9,8 @@ use std::time::Duration;
 use model::Time;
 use model::sorted::{SortedMap, SortedSet};
 
+use crate::findings::client_bugs::Software;
+use crate::state_topics::OwnTopic;
 use crate::traffic::{Partition, Traffic};
 
 /// Longer than the default commit interval of any common client. That of Kafka Streams is 30 s.
@@ -48,6 +50,10 @@ pub(crate) struct Positions {
     pub(crate) poll_interval: Option<Duration>,
     /// The indexes of the JoinGroup and SyncGroup exchanges.
     pub(crate) joins: Vec<usize>,
+    /// The topics that the application has written to.
+    pub(crate) own_topics: SortedMap<Arc<str>, OwnTopic>,
+    /// By client.
+    pub(crate) software: SortedMap<usize, Software>,
 }
 
 /// What the application has sent to a partition.
@@ -61,7 +67,11 @@ pub(crate) struct Written {
 #[derive(Debug)]
 pub(crate) struct Reader {
     since: Time,
-    processes: SortedSet<u32>,
+    pub(crate) processes: SortedSet<u32>,
+    /// Where the partition ended when it was last assigned to a member.
+    pub(crate) assigned_end: i64,
+    /// It has committed past a record that was written after that.
+    pub(crate) follows: bool,
     pub(crate) committed: Option<i64>,
     /// When `committed` last changed, before the application was told to stop.
     pub(crate) advanced: Option<Time>,
@@ -102,10 +112,24 @@ impl Traffic {
         partition: &Partition,
         now: Time,
     ) -> &mut Reader {
-        let new = Reader { since: now, processes: SortedSet::new(), committed: None, advanced: None, highest: None };
+        let new = Reader {
+            since: now,
+            processes: SortedSet::new(),
+            assigned_end: 0,
+            follows: false,
+            committed: None,
+            advanced: None,
+            highest: None,
+        };
         let reader = self.positions.readers.entry(partition.clone()).or_default().entry(group.clone()).or_insert(new);
         reader.processes.insert(self.clients[client].process);
         reader
+    }
+
+    pub(crate) fn note_assigned(&mut self, client: usize, group: &Arc<str>, partition: &Partition, now: Time) {
+        // Input that exists already is work too.
+        let end = self.positions.ends.get(partition).filter(|_| !self.positions.fed.contains(partition)).copied();
+        self.note_reader(client, group, partition, now).assigned_end = end.unwrap_or(0);
     }
 
     /// The commit with this index has succeeded, and so has its transaction if it has one.
@@ -114,6 +138,7 @@ impl Traffic {
         let (client, group) = (commit.client, commit.group.clone());
         for (partition, offset) in commit.offsets.clone() {
             let reader = self.note_reader(client, &group, &partition, now);
+            reader.follows |= reader.assigned_end < offset;
             reader.highest = reader.highest.filter(|(highest, _)| offset <= *highest).or(Some((offset, now)));
             if reader.committed.replace(offset) != Some(offset) && is_running {
                 reader.advanced = Some(now);
@@ -141,9 +166,15 @@ impl Traffic {
         !reader.processes.is_disjoint(&self.finished)
     }
 
-    /// The offset below which a group has processed a partition, if it has `committed` that offset. A group that
-    /// has worked for long without any commit keeps its offsets elsewhere, so what it has fetched counts.
+    /// The offset below which a partition has no more work for a group.
     pub(crate) fn processed(&self, group: &str, partition: &Partition, committed: Option<i64>, now: Time) -> i64 {
+        let is_state = self.looks_like_state(group, &partition.topic, now);
+        if is_state { i64::MAX } else { self.consumed(group, partition, committed, now) }
+    }
+
+    /// The offset below which a group has consumed a partition, if it has `committed` that offset. A group that
+    /// has worked for long without any commit keeps its offsets elsewhere, so what it has fetched counts.
+    pub(crate) fn consumed(&self, group: &str, partition: &Partition, committed: Option<i64>, now: Time) -> i64 {
         let processes = self.positions.readers.get(partition).and_then(|all| all.get(group)).map(|one| &one.processes);
         let fetched = self.positions.fetched.get(partition).into_iter().flatten();
         let own = fetched.filter(|(process, _)| processes.is_some_and(|own| own.contains(process))).map(|(_, own)| own);

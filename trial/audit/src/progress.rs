@@ -217,7 +217,9 @@ pub fn has_duplicate(traffic: &Traffic, checks: &Checks) -> bool {
     let is_fed = |topic: &str| traffic.positions.fed.iter().any(|partition| *partition.topic == *topic);
     let mut matched = (checks.pipelines.iter().filter(|one| is_certain && is_fed(&one.input)))
         .filter_map(|one| Matched::new(one, &|topic| traffic.confirmed_records(topic)).ok());
-    matched.any(|all| all.has_unique_ids() && all.duplicates().next().is_some())
+    // A run must go on after a duplicate that may be accepted.
+    !checks.accepts(crate::Kind::DuplicateOutput)
+        && matched.any(|all| all.has_unique_ids() && all.duplicates().next().is_some())
 }
 
 /// True if all input has been fetched and committed, and each pipeline has processed its input.

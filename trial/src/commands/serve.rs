@@ -29,7 +29,7 @@ use trial::{Finished, Options, quoted};
 
 use self::control::Control;
 pub(super) use self::secure::Secure;
-use super::run::{SEED_DEFAULT, in_full, overview, parse_setting};
+use super::run::{SEED_DEFAULT, in_full, parse_setting};
 use super::{
     Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, write_file, write_report,
 };
@@ -335,7 +335,17 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let Judged { mut finished, audit, .. } = run_session(&scenario, seed, &options, gate, &plan);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
     let findings = findings(&finished.run, &finished.history);
-    print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });
+    // A finding counts time from the start of the feed, as a --fault does.
+    let origin = audit.as_ref().filter(|audit| audit.traffic.has_clients()).map(|audit| audit.traffic.began);
+    let origin = origin.unwrap_or_default();
+    print(&match arguments.trace {
+        true => in_full(&finished),
+        false => reports::overview_since(origin, &finished.run, &finished.history, &findings),
+    });
+    if origin != model::Time::ZERO && (arguments.trace || arguments.report.is_some()) {
+        let seconds = origin.since(model::Time::ZERO).as_secs_f64();
+        print(&format!("time      0 s of the findings is {seconds:.3} s in the cluster's trace and report\n"));
+    }
     let now = &finished.run.digest;
     match (then, difference.told()) {
         (None, _) => print("recorded  no digest: the recording was cut short\n"),
@@ -369,6 +379,8 @@ fn conclude(finished: &Finished, findings: &[Finding], audit: Option<&Audit>, pl
         let verdict = match (has_failed, plan.is_audited) {
             (true, true) => "FAILED",
             (true, false) => "has findings, which change the exit code only with --audit",
+            (false, _) if !audit.unjudged.is_empty() => "stopped at an accepted stall",
+            (false, _) if !audit.accepted.is_empty() => "has only accepted findings",
             (false, _) => "has no findings",
         };
         print(&format!("\nThe application {verdict}: {summary}\n{text}\nThe cluster:"));

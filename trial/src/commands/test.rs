@@ -8,12 +8,13 @@ use std::time::Duration;
 use audit::{Comparison, Pipeline};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use miette::bail;
+use miette::{IntoDiagnostic, WrapErr, bail};
 use parking_lot::Mutex;
 use scenarios::{Setting, Span};
 use trial::application::{
     COPIES_MAX, Date, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
 };
+use trial::quoted;
 use trial::serve::{FaultProfile, ScheduledFault};
 
 use super::campaign::interrupt;
@@ -41,8 +42,8 @@ pub(crate) struct Arguments {
     /// Records are matched by key, unless 'by header NAME', 'by field NAME' or 'by value' follows
     #[arg(long = "expect", value_name = "PIPELINE")]
     expectations: Vec<Pipeline>,
-    /// Compare an output topic with a run without faults, such as 'totals' or 'totals: last-value ignoring updated_at'
-    /// [default: every output topic]
+    /// Compare an output topic with a run without faults, such as 'lines: at-least-once', 'lines: same-records' or
+    /// 'totals: last-value ignoring updated_at' [default: every output topic]
     #[arg(long = "compare", value_name = "TOPIC", num_args = 0..=1, default_missing_value = "*")]
     comparisons: Vec<Comparison>,
     /// A shell command that runs before each seed
@@ -131,6 +132,9 @@ pub(crate) struct Arguments {
         value_parser = PathBufValueParser::new().try_map(folder)
     )]
     out: PathBuf,
+    /// Change to this folder first, as if the command had been typed there
+    #[arg(long, value_name = "DIR")]
+    directory: Option<PathBuf>,
     /// Print one JSON object and nothing else
     #[arg(long)]
     json: bool,
@@ -147,7 +151,14 @@ pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
         Message::Warning(text) => print_stderr(text),
         _ => {}
     };
-    let (test, results) = (Test::new(arguments.options()?), Mutex::new(None));
+    let program = program_from_any_folder();
+    if let Some(directory) = &arguments.directory {
+        let changed = std::env::set_current_dir(directory).into_diagnostic();
+        changed.wrap_err_with(|| format!("cannot change to the --directory {}", directory.display()))?;
+    }
+    let mut options = arguments.options()?;
+    options.program = program;
+    let (test, results) = (Test::new(options), Mutex::new(None));
     let interrupted = || {
         trial::real::interrupt();
         test.interrupt();
@@ -156,6 +167,16 @@ pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
     let Some(results) = results.into_inner().transpose()? else { unreachable!("the work has ended without a signal") };
     print(&if arguments.json { format!("{}\n", results.json()) } else { results.conclusion() });
     Ok(if results.has_passed() { Exit::AsExpected } else { Exit::NotAsExpected })
+}
+
+/// A name without a folder was found on the PATH, and stays.
+fn program_from_any_folder() -> String {
+    let called = program();
+    let path = match called.contains('/') {
+        true => std::path::absolute(&called).ok(),
+        false => std::env::current_exe().ok().filter(|_| called.starts_with("cargo ")),
+    };
+    path.map_or(called, |path| quoted(path.display()))
 }
 
 impl Arguments {
@@ -208,7 +229,7 @@ impl Arguments {
         options.drain = self.drain.unwrap_or(options.drain);
         options.timer_slack = self.timer_slack.map_or(options.timer_slack, |span| span.0);
         options.shrink_for = self.shrink_for.map_or(options.shrink_for, |span| span.0);
-        (options.out, options.program) = (self.out.clone(), program());
+        options.out.clone_from(&self.out);
         Ok(options)
     }
 }

@@ -1,5 +1,7 @@
 //! What the application did wrong. Each check reports only what no correct application would show.
 
+mod accepted;
+pub(crate) mod client_bugs;
 mod commits;
 pub(crate) mod explanation;
 pub(crate) mod pipelines;
@@ -13,14 +15,15 @@ mod standstill;
 mod transactions;
 
 use model::Time;
-use model::sorted::SortedSet;
 use serde::Serialize;
 
+pub use self::accepted::Accepted;
+use crate::acceptance::Acceptance;
 use crate::causes::Cause;
 use crate::checks::Checks;
 use crate::expectation::Expectation;
 use crate::logs::Logs;
-use crate::names::{counted, shown};
+use crate::names::counted;
 use crate::tap::{PRODUCED_BYTES_MAX, REQUESTS_MAX};
 use crate::traffic::{Send, Traffic};
 use crate::trail::{Subject, Trail};
@@ -93,8 +96,13 @@ pub struct Finding {
     pub at: Time,
     /// What the requests show about the first record, a sentence each.
     pub wire: Vec<String>,
+    /// The documented bug of a client library that it matches, as a sentence.
+    pub known_bug: Option<String>,
     #[serde(skip)]
     pub(crate) subject: Subject,
+    /// All that it is about, in the order of their times.
+    #[serde(skip)]
+    instances: Vec<Instance>,
 }
 
 /// The verdict on an application.
@@ -109,6 +117,14 @@ pub struct Audit {
     pub missed: Vec<String>,
     /// What is worth knowing and is no mistake, a sentence each.
     pub notes: Vec<String>,
+    /// The findings that the test accepts.
+    pub accepted: Vec<Accepted>,
+    /// The entries that have matched more than they allow.
+    pub exceeded: Vec<Acceptance>,
+    /// What an accepted stall has kept the test from doing, a sentence each.
+    pub unjudged: Vec<String>,
+    /// The checks that were left out because input was not processed. A stall or `missed` reports that input.
+    skipped_for_backlog: Vec<String>,
 }
 
 impl Audit {
@@ -119,7 +135,8 @@ impl Audit {
 
     /// The same for everything that a user can declare.
     pub fn with_checks(traffic: Traffic, logs: Option<&Logs>, checks: &Checks) -> Audit {
-        let mut audit = Audit { traffic, findings: Vec::new(), missed: Vec::new(), notes: Vec::new() };
+        let (findings, missed, notes, accepted, exceeded, unjudged, skipped_for_backlog) = Default::default();
+        let mut audit = Audit { traffic, findings, missed, notes, accepted, exceeded, unjudged, skipped_for_backlog };
         if audit.traffic.is_truncated {
             let (millions, gibibytes) = (REQUESTS_MAX / 1_000_000, PRODUCED_BYTES_MAX >> 30);
             audit.missed.push(format!(
@@ -132,7 +149,8 @@ impl Audit {
         if let Some(logs) = logs {
             audit.judge_logs(logs, checks, &mut backlog);
         }
-        let Audit { traffic, findings, missed, notes } = &mut audit;
+        let Audit { traffic, findings, missed, notes, .. } = &mut audit;
+        notes.append(&mut backlog.notes);
         let stored = |send: &Send, offset| Some(logs?.partitions.get(&send.partition)?.records.get(&offset)?.hash);
         findings.splice(..0, sequences::reused(traffic, stored));
         findings.extend(reads::after_revocation(traffic));
@@ -152,6 +170,7 @@ impl Audit {
                 None => findings.extend(stalls::judge(traffic, backlog)),
             }
         }
+        findings.iter_mut().for_each(|one| one.known_bug = client_bugs::of_finding(traffic, one));
         notes.extend(transactions::without_generation(traffic));
         notes.extend(stalls::long_waits(traffic));
         notes.extend(traffic.unsupported_versions());
@@ -159,12 +178,14 @@ impl Audit {
     }
 
     fn judge_logs(&mut self, logs: &Logs, checks: &Checks, backlog: &mut stalls::Backlog) {
-        let Audit { traffic, findings, missed, notes } = self;
+        let Audit { traffic, findings, missed, notes, skipped_for_backlog, .. } = self;
         findings.extend(sends::judge(traffic, logs, checks, notes));
         for pipeline in &checks.pipelines {
             match pipelines::judge((traffic, logs, checks), pipeline, backlog.has_own_records) {
                 Ok(judged) => {
                     findings.extend(judged.findings);
+                    let may_be_lost = judged.unprocessed.is_some() && backlog.has_own_records;
+                    skipped_for_backlog.extend(may_be_lost.then(|| format!("'{pipeline}' was not checked for losses")));
                     backlog.unprocessed.extend(judged.unprocessed);
                     notes.extend(judged.note);
                     missed.extend(judged.missed);
@@ -173,8 +194,11 @@ impl Audit {
             }
         }
         findings.extend(reads::skipped(traffic, logs));
-        if checks.baselines.is_empty() || traffic.is_cut_short || !backlog.unprocessed.is_empty() {
+        if checks.baselines.is_empty() || traffic.is_cut_short {
             return;
+        }
+        if !backlog.unprocessed.is_empty() {
+            return skipped_for_backlog.push("the outputs were not compared".into());
         }
         if traffic.sends.iter().any(|send| traffic.clients[send.client].is_feed && !send.outcome.is_success()) {
             return missed.push("the outputs were not compared, because the feed could not write every record".into());
@@ -187,28 +211,28 @@ impl Audit {
                  has processed it too; set isolation.level=read_committed"
             ));
         }
-        for baseline in &checks.baselines {
-            let differences = baseline.differences(&logs.committed_records(traffic, &baseline.topic));
+        for baseline in checks.baselines.iter().filter(|baseline| baseline.is_output(traffic)) {
+            let records = logs.committed_records(traffic, &baseline.topic);
+            let differences = baseline.differences(&records);
+            missed.extend(baseline.question(&records));
             let instances = differences.into_iter().map(|text| Instance::new(logs.at, text, Cause::None));
             notes.push(format!("compared {} with the run without faults", baseline.subject()));
             findings.extend(finding(traffic, Kind::DifferentOutput, instances.collect(), |count| {
                 format!("{} has {} from the run without faults", baseline.topic, counted(count, "difference"))
             }));
         }
-        let written: SortedSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
-        let is_new = |topic: &&str| {
-            checks.comparisons.iter().any(|one| one.covers(topic))
-                && checks.baselines.iter().all(|one| one.topic != *topic)
-        };
-        notes.extend(written.into_iter().filter(is_new).map(|topic| {
-            format!("{} was not compared, because the run without faults wrote nothing to it", shown(topic.as_bytes()))
-        }));
+        if !checks.baselines.iter().any(|baseline| baseline.is_output(traffic)) {
+            missed.push(
+                "no output was compared, because the application reads each one back; name it: --compare TOPIC".into(),
+            );
+        }
+        notes.extend(crate::comparison::left_out(checks, traffic));
     }
 
     /// Adds the finding that the user's check command has failed. `output` is the end of what it printed.
     pub fn fail_check(&mut self, what: String, output: Vec<String>) {
         let (kind, count, at) = (Kind::FailedCheck, output.len(), self.traffic.ended.unwrap_or(self.traffic.began));
-        let (wire, subject) = Default::default();
+        let (wire, subject, known_bug, instances) = Default::default();
         self.findings.push(Finding {
             kind,
             what,
@@ -218,7 +242,9 @@ impl Audit {
             fix: kind.fix(),
             at,
             wire,
+            known_bug,
             subject,
+            instances,
         });
     }
 
@@ -325,7 +351,7 @@ impl Kind {
             }
             Kind::DifferentOutput => {
                 "write the output, the state and the offsets in one transaction; if a field may differ between runs, \
-                 add 'ignoring FIELD', and if duplicates are harmless, compare with 'last-value'"
+                 add 'ignoring FIELD', and if duplicates are harmless, compare with 'at-least-once'"
             }
             Kind::FailedCheck => {
                 "make each write idempotent, and commit an offset only after its record's effects are durable"
@@ -353,6 +379,7 @@ impl From<Kind> for &'static str {
 }
 
 /// One record or request that a finding is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct Instance {
     at: Time,
     text: String,
@@ -380,6 +407,18 @@ fn finding(
     let (trail, fault) = (Trail::of(traffic, &subject), traffic.blame(cause));
     let (wire, fix) =
         (explanation::facts(traffic, &trail), explanation::advice(traffic, kind, fault, &trail).unwrap_or(kind.fix()));
-    let examples = instances.into_iter().take(EXAMPLES_MAX).map(|instance| instance.text).collect();
-    Some(Finding { kind, what: what(count), examples, count, fault, fix, at, wire, subject })
+    let examples = instances.iter().take(EXAMPLES_MAX).map(|instance| instance.text.clone()).collect();
+    Some(Finding {
+        kind,
+        what: what(count),
+        examples,
+        count,
+        fault,
+        fix,
+        at,
+        wire,
+        known_bug: None,
+        subject,
+        instances,
+    })
 }

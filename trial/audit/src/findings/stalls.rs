@@ -13,7 +13,7 @@ use crate::checks::Checks;
 use crate::logs::Logs;
 use crate::names::{counted, error_name, shown};
 use crate::positions::COMMIT_INTERVAL_MAX;
-use crate::progress::last_progress;
+use crate::progress::{is_join, last_progress};
 use crate::traffic::{Exchange, Outcome, Traffic};
 use crate::trail::Subject;
 
@@ -30,6 +30,8 @@ pub(super) struct Backlog {
     pub(super) unprocessed: Vec<String>,
     /// Some of it is in topics that the application writes itself.
     pub(super) has_own_records: bool,
+    /// Which topics were not taken for input.
+    pub(super) notes: Vec<String>,
     /// When an offset was last committed for a record from before the drain.
     advanced: Option<Time>,
     /// Of each partition that has some of it.
@@ -43,14 +45,19 @@ impl Backlog {
         let mut backlog = Backlog::default();
         let Some((drain, ended)) = traffic.drain.as_ref().zip(traffic.ended) else { return backlog };
         let mut lags: SortedMap<(&str, &str), usize> = SortedMap::new();
+        let mut states: SortedMap<(&str, &str), bool> = SortedMap::new();
         for (partition, log) in &logs.partitions {
             let readers = traffic.readers(partition);
             // A pipeline judges its input by the outputs, which also holds for a group that seldom commits.
             let is_judged = readers.len() == 1
                 && checks.pipelines.iter().any(|one| *one.input == *partition.topic && 0 < *one.times.start());
             for (group, reader) in readers.into_iter().filter(|(_, reader)| !traffic.has_finished(reader)) {
+                let is_state = || traffic.is_state(group, &partition.topic, logs, checks);
+                if *states.entry((group, &partition.topic)).or_insert_with(is_state) {
+                    continue;
+                }
                 let committed = logs.committed.get(group).and_then(|offsets| offsets.get(partition)).copied();
-                let from = traffic.processed(group, partition, committed, ended);
+                let from = traffic.consumed(group, partition, committed, ended);
                 let old_end = drain.ends.get(partition).copied().unwrap_or(0);
                 // A client may finish one partition before it begins the next.
                 let is_old = log.records.range(old_end..from.max(old_end)).next().is_none();
@@ -65,6 +72,12 @@ impl Backlog {
                     *lags.entry((group, &partition.topic)).or_default() += lag;
                 }
             }
+        }
+        for ((group, topic), _) in states.into_iter().filter(|(_, is_state)| *is_state) {
+            let [group, topic] = [group, topic].map(|name| shown(name.as_bytes()));
+            backlog
+                .notes
+                .push(format!("{topic} counts as state: group {group} writes it, and never commits its new records"));
         }
         let describe = |((group, topic), lag): ((&str, &str), usize)| {
             let [group, topic] = [group, topic].map(|name| shown(name.as_bytes()));
@@ -155,13 +168,24 @@ fn refused_for_good(traffic: &Traffic) -> Vec<String> {
         .collect()
 }
 
-/// Requests that took long, and got their response in the end.
+/// Requests that took long without a fault that explains it, and got their response in the end.
 pub(super) fn long_waits(traffic: &Traffic) -> Vec<String> {
     let waited =
         traffic.exchanges.iter().filter_map(|exchange| Some((exchange.outcome.at()?.since(exchange.sent), exchange)));
     let mut long: Vec<_> = waited.filter(|(wait, exchange)| long_wait(exchange) <= *wait).collect();
+    long.retain(|(wait, exchange)| !is_explained(traffic, exchange, exchange.sent + *wait));
     long.sort_by_key(|(wait, _)| std::cmp::Reverse(*wait));
     long.into_iter().take(NOTES_MAX).map(|(wait, exchange)| describe(traffic, exchange, wait)).collect()
+}
+
+/// Whether the response came during a fault or soon after it. A rebalance also waits for the session of a member that
+/// the fault has stopped, and twice if that member was joining.
+fn is_explained(traffic: &Traffic, exchange: &Exchange, responded: Time) -> bool {
+    let sessions = traffic.clients.iter().filter_map(|client| client.session_timeout).max();
+    let rebalance = sessions.max(traffic.positions.session_timeout).filter(|_| is_join(exchange.api));
+    let after = long_wait(exchange) + 2 * rebalance.unwrap_or_default();
+    let mut faults = traffic.faults.iter().enumerate();
+    faults.any(|(index, fault)| fault.began <= responded && responded <= traffic.fault_end(index) + after)
 }
 
 /// The client's oldest request that had waited long at the end.

@@ -58,8 +58,8 @@ impl NextRecord {
 }
 
 /// One call of the client library sends both AddOffsetsToTxn and TxnOffsetCommit.
-const LIBRARY_HANGS: &str = ". The client library hangs here, as librdkafka can after a coordinator has stopped (see \
-    docs/client-results.md); let another thread end the process if the call does not return";
+const LIBRARY_HANGS: &str =
+    ". The client library hangs here; let another thread end the process if the call does not return";
 
 /// The step of a transaction at which a client has stopped.
 pub(super) fn unfinished_transaction(traffic: &Traffic, client: usize) -> Option<String> {

@@ -10,14 +10,17 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-pub use self::junit::{TestCase, junit};
+pub use self::junit::{TestCase, junit, junit_with_skipped};
 pub use self::page::{page, page_with_log};
-use crate::findings::{Audit, Finding};
+use crate::findings::{Accepted, Audit, Finding};
 use crate::names::counted;
-use crate::traffic::{Hidden, Read};
+use crate::traffic::{Hidden, InjectedFault, Read};
 
 /// A line that the application has printed, with its time in the session.
 pub type LogLine = (model::Time, String);
+
+/// A finding without a known cause lists the faults of a run that has no more than these.
+const SUSPECTS_MAX: usize = 5;
 
 /// What no audit can tell.
 pub const LIMITS: &str = "The wire does not show records that never left the client, or what the application did with \
@@ -29,6 +32,7 @@ pub fn text(audit: &Audit) -> String {
     for missed in &audit.missed {
         let _ = writeln!(text, "incomplete: {missed}");
     }
+    text += &accepted(audit);
     for note in &audit.notes {
         let _ = writeln!(text, "note: {note}");
     }
@@ -41,6 +45,19 @@ pub fn findings(audit: &Audit) -> String {
     for finding in &audit.findings {
         let _ = writeln!(text, "{}: {}", finding.kind.name(), finding.what);
         text += &details(audit, finding);
+    }
+    text
+}
+
+/// The accepted findings, and what they have kept the test from judging.
+pub fn accepted(audit: &Audit) -> String {
+    let mut text = String::new();
+    for Accepted { finding, by } in &audit.accepted {
+        let (kind, details) = (finding.kind.name(), details(audit, finding));
+        let _ = writeln!(text, "accepted {kind}: {}\n{details}  reason {}", finding.what, by.reason);
+    }
+    for unjudged in &audit.unjudged {
+        let _ = writeln!(text, "not judged: {unjudged}");
     }
     text
 }
@@ -58,6 +75,7 @@ pub fn details(audit: &Audit, finding: &Finding) -> String {
         let _ = writeln!(text, "  wire   {fact}");
     }
     let _ = writeln!(text, "  fault  {}\n  fix    {}", fault(audit, finding), finding.fix);
+    text.extend(finding.known_bug.iter().map(|bug| format!("  bug    {bug}\n")));
     text
 }
 
@@ -76,22 +94,35 @@ pub fn summary(audit: &Audit) -> String {
 
 /// The audit as a machine-readable report.
 pub fn json(audit: &Audit) -> Value {
-    let findings = audit.findings.iter().map(|finding| {
+    let one = |finding: &Finding| {
         let mut value = json!(finding);
         value["fault"] = json!(finding.fault.map(|fault| &audit.traffic.faults[fault].words));
         value
+    };
+    let accepted = audit.accepted.iter().map(|Accepted { finding, by }| {
+        let mut value = one(finding);
+        value["reason"] = json!(by.reason);
+        value
     });
+    let findings = audit.findings.iter().map(one);
     let faults: Vec<&str> = audit.traffic.faults.iter().map(|fault| fault.words.as_str()).collect();
     json!({
         "findings": findings.collect::<Value>(), "incomplete": audit.missed, "notes": audit.notes, "faults": faults,
+        "accepted": accepted.collect::<Value>(), "not_judged": audit.unjudged,
     })
 }
 
 fn fault(audit: &Audit, finding: &Finding) -> String {
-    let fault = finding.fault.map(|fault| &audit.traffic.faults[fault]);
-    let is_unknown = !finding.kind.has_known_cause() && !audit.traffic.faults.is_empty();
-    let without = if is_unknown { "not known until the run is shrunk" } else { "none" };
-    fault.map_or(without.into(), |fault| format!("at {}: {}", audit.traffic.clock(fault.began), fault.words))
+    let describe = |fault: &InjectedFault| format!("at {}: {}", audit.traffic.clock(fault.began), fault.words);
+    match (finding.fault, &audit.traffic.faults[..]) {
+        (Some(index), all) => describe(&all[index]),
+        (None, all) if all.is_empty() || finding.kind.has_known_cause() => "none".into(),
+        (None, [only]) => format!("{} (the only one of this run)", describe(only)),
+        (None, all) if all.len() <= SUSPECTS_MAX => {
+            format!("one or more of these: {}", all.iter().map(describe).collect::<Vec<_>>().join("; "))
+        }
+        (None, all) => format!("among the {} of this run; shrinking narrows them down", all.len()),
+    }
 }
 
 /// Replaces the characters that HTML and XML forbid even when escaped, such as most control characters.

@@ -23,11 +23,13 @@ pub fn page(title: &str, audit: &Audit, commands: &[(&str, String)]) -> String {
 pub fn page_with_log(title: &str, audit: &Audit, commands: &[(&str, String)], log: &[LogLine]) -> String {
     let traffic = &audit.traffic;
     let last = traffic.exchanges.last().map(|exchange| exchange.sent).max(traffic.ended).unwrap_or(traffic.began);
+    let open = audit.findings.iter().map(|finding| (finding, None));
+    let accepted = audit.accepted.iter().map(|one| (&one.finding, Some(&one.by.reason)));
     let body = html! {
         h1 { (title) }
         p { (summary(audit)) }
-        @if audit.has_passed() { p.passed { "No findings." } }
-        @for (number, finding) in audit.findings.iter().enumerate() {
+        @if audit.has_passed() && audit.accepted.is_empty() { p.passed { "No findings." } }
+        @for (number, (finding, reason)) in open.chain(accepted).enumerate() {
             section {
                 h2 { (finding.kind.name()) }
                 p { (finding.what) "." }
@@ -38,10 +40,12 @@ pub fn page_with_log(title: &str, audit: &Audit, commands: &[(&str, String)], lo
                 }
                 p { b { "Fault:" } " " (fault(audit, finding)) }
                 p { b { "Usual fix:" } " " (finding.fix) "." }
+                @if let Some(bug) = &finding.known_bug { p { b { "Known bug:" } " " (bug) "." } }
+                @if let Some(reason) = reason { p { b { "Accepted:" } " " (reason) } }
             }
             @if finding.kind.has_known_cause() { (moment(audit, number, finding, log)) }
         }
-        @for sentence in audit.missed.iter().chain(&audit.notes) { p { (sentence) "." } }
+        @for sentence in audit.missed.iter().chain(&audit.unjudged).chain(&audit.notes) { p { (sentence) "." } }
         h2 { "Timeline, 0 to " (traffic.clock(last)) }
         (timeline(audit, traffic.began, last))
         @for (what, command) in commands { p { (what) ":" } pre { (command) } }

@@ -221,7 +221,7 @@ impl Tap {
     fn assign(&mut self, pending: &Pending, [group, member]: [&str; 2], partitions: SortedSet<Partition>, at: Time) {
         if let Some(traffic) = self.kept().filter(|_| !member.is_empty()) {
             let (group, member) = (group.into(), member.into());
-            partitions.iter().for_each(|partition| _ = traffic.note_reader(pending.client, &group, partition, at));
+            partitions.iter().for_each(|partition| traffic.note_assigned(pending.client, &group, partition, at));
             traffic.assignments.push(Assignment { client: pending.client, group, member, at, partitions });
         }
     }

@@ -21,6 +21,7 @@ use protocol::wire::{Request, decode_request};
 use protocol::{RequestError, correlation_id, decode_response};
 
 use self::transactions::Producer;
+use crate::findings::client_bugs::Software;
 use crate::names::shown;
 use crate::progress::is_join;
 use crate::traffic::{Client, Exchange, Outcome, Partition, Traffic};
@@ -189,6 +190,7 @@ impl Tap {
             Key::ShareFetch | Key::ShareAcknowledge => self.acknowledge(&mut pending),
             Key::EndTxn => self.end_transaction(&pending),
             Key::LeaveGroup | Key::DeleteGroups | Key::OffsetDelete => self.leave_or_delete(&pending),
+            Key::ApiVersions => self.note_software(&pending),
             Key::DeleteTopics => self.delete_topics(&pending),
             _ => {}
         }
@@ -256,6 +258,19 @@ impl Tap {
             && protocol::wire::api(header.api_key).is_some_and(|api| api.key != Key::ApiVersions)
         {
             traffic.unsupported.entry(header.api_key).or_insert(header.version);
+        }
+    }
+
+    fn note_software(&mut self, pending: &Pending) {
+        let (Request::ApiVersions(request), Some(traffic)) = (&pending.request, self.kept()) else { return };
+        let [name, version] =
+            [&request.client_software_name, &request.client_software_version].map(|text| shown(text.as_bytes()));
+        // A client may fall back to a version without the name.
+        if !name.is_empty() || !traffic.positions.software.contains_key(&pending.client) {
+            traffic
+                .positions
+                .software
+                .insert(pending.client, Software { request_version: pending.version, name, version });
         }
     }
 

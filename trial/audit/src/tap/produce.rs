@@ -84,6 +84,7 @@ impl Tap {
                         positions.last_work = Some(sent);
                         traffic.note_result(client, sent);
                     }
+                    traffic.note_own_topic(&send);
                     traffic.sends.push(send);
                 }
             }

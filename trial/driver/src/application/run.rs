@@ -47,9 +47,23 @@ pub(super) fn run(test: &Test, shrink_default: Duration) -> Result<Passed, Failu
         arguments.push("--time=simulated".into());
     }
     let shrink = overrides.shrink.or(test.shrink).or(Some(shrink_default).filter(|_| !is_set("--shrink-for")));
+    // `trial` refuses the options that have no effect.
+    let is_on = |flag: &str| test.has_flag(flag) || is_set(flag) && !is_off(&file, flag);
+    let shrink = if is_on("--explore") || is_on("--keep-going") { test.shrink } else { shrink };
     arguments.extend(shrink.map(|time| format!("--shrink-for={}", span(time)).into()));
     let seeds = overrides.seeds(test.seeds.as_ref())?;
-    run_seeds(test, binary, (&arguments, &folder.path), seeds).inspect_err(|_| folder.keep())
+    let count_max = match seeds.deadline {
+        _ if is_on("--explore") => 1,
+        Some(_) => test.jobs.unwrap_or(1),
+        None => SEEDS_MAX,
+    };
+    run_seeds(test, binary, (&arguments, &folder.path), (seeds, count_max)).inspect_err(|_| folder.keep())
+}
+
+/// Whether a test file sets the key of this flag to `false`.
+fn is_off(file: &str, flag: &str) -> bool {
+    let setting = format!("{}=false", flag[2..].replace('-', "_"));
+    file.lines().any(|line| line.replace([' ', '\t'], "").starts_with(&setting))
 }
 
 /// One command runs all seeds, unless a budget is checked between them, or each is explored.
@@ -57,11 +71,10 @@ fn run_seeds(
     test: &Test,
     binary: &Binary,
     (arguments, out): (&[OsString], &Path),
-    seeds: Seeds,
+    (seeds, count_max): (Seeds, u64),
 ) -> Result<Passed, Failure> {
     let (mut left, mut all) = (Some(seeds), Passed::default());
     while let Some(seeds) = left {
-        let count_max = if seeds.deadline.is_some() { test.jobs.unwrap_or(1) } else { SEEDS_MAX };
         let mut words = arguments.to_vec();
         words.extend(seeds.first.map(|seed| format!("--seed={seed}").into()));
         words.extend(seeds.count.map(|count| format!("--seeds={}", count.min(count_max)).into()));

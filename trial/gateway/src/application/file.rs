@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use audit::Acceptance;
 use miette::IntoDiagnostic;
 use scenarios::{Document, ScenarioError, Setting, Span};
 use serde::Deserialize;
@@ -31,6 +32,8 @@ struct File {
     feed: Texts,
     expect: Texts,
     compare: Texts,
+    #[serde(default)]
+    accept: Vec<Spanned<Acceptance>>,
     setup: Option<String>,
     check: Option<String>,
     faults: Text,
@@ -119,6 +122,7 @@ impl Options {
             feeds: reader.all(&file.feed, FromStr::from_str)?,
             expectations: reader.all(&file.expect, FromStr::from_str)?,
             comparisons: reader.all(&file.compare, FromStr::from_str)?,
+            accepted: file.accept.iter().map(|entry| reader.acceptance(entry)).collect::<Result<_, _>>()?,
             profile: reader.one(&file.faults, FromStr::from_str)?,
             faults: reader.all(&file.fault, FromStr::from_str)?,
             has_long_faults: file.long_faults,
@@ -196,6 +200,11 @@ impl Reader<'_> {
             }
             _ => Ok(Service { copies: copies.map_or(1, |copies| *copies.get_ref()), ..Service::new(words) }),
         }
+    }
+
+    fn acceptance(&self, entry: &Spanned<Acceptance>) -> Result<Acceptance, ScenarioError> {
+        entry.get_ref().check().map_err(|error| self.refuse(entry.span(), &error))?;
+        Ok(entry.get_ref().clone())
     }
 
     fn variables(&self, table: &BTreeMap<String, Spanned<String>>) -> Result<Vec<Variable>, ScenarioError> {

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! options, file, feeds   what to run, from flags or from a TOML file
+//! ineffective            the options that can have no effect
 //! run                    one seed: the cluster of `serve`, the `processes`, and the user's `shell` commands
 //! machine, simulated     the loops that run the processes in real and in simulated time
 //! time, repeat           which of the two a seed gets, and whether it repeats
@@ -14,6 +15,7 @@
 mod explore;
 mod feeds;
 mod file;
+mod ineffective;
 mod log_times;
 mod machine;
 mod options;
@@ -47,6 +49,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use audit::Kind;
 use miette::{bail, miette};
 use model::sorted::SortedMap;
 use parking_lot::{Mutex, RwLock};
@@ -167,6 +170,7 @@ impl<'a> Runner<'a> {
         let mut named = files::served_scenario(options.scenario.as_deref(), &options.settings)?;
         plan.complete(&mut named.scenario);
         let scenario = Spec::parse_ground(&named.source, &named.scenario.to_toml())?;
+        options.check_names(&scenario)?;
         let broker = options.on.as_ref().map(Broker::find).transpose()?;
         if let Some(name) = broker.as_ref().map(|broker| broker.profile().name) {
             runner::real::check(&scenario, &named.source)?;
@@ -201,9 +205,12 @@ impl<'a> Runner<'a> {
         let needs_reference = options.explores || !plan.checks.comparisons.is_empty();
         let mut reference = needs_reference.then(|| self.run_reference(&mut plan)).transpose()?;
         if let Some(failed) = reference.take_if(|run| run.has_failed()) {
-            return Results::write(options, vec![failed], None);
+            return Results::write(options, None, vec![failed], None);
         }
-        let exploration = reference.and_then(|run| run.cycle).map(Exploration::new);
+        if let Some((message, help)) = plan.checks.unfit_comparison().as_ref().and_then(|text| text.split_once("; ")) {
+            bail!(help = help.to_owned(), "{message}");
+        }
+        let exploration = reference.as_mut().and_then(|run| run.cycle.take()).map(Exploration::new);
         let runs = match &exploration {
             None => self.run_each(options.seeds, &|index| {
                 let seed = options.seed.wrapping_add(index);
@@ -217,7 +224,7 @@ impl<'a> Runner<'a> {
                 Case { seed: options.seed, name, folder: format!("step-{}", index + 1), plan }
             })?,
         };
-        Results::write(options, runs, exploration)
+        Results::write(options, reference, runs, exploration)
     }
 
     /// Runs the application without faults, and adds the outputs that are to be compared to the plan.
@@ -228,6 +235,8 @@ impl<'a> Runner<'a> {
         if let Some(test) = &mut calm.test {
             (test.profile, test.faults) = (FaultProfile::None, Vec::new());
         }
+        // The other runs need all of its work.
+        calm.checks.accepted.retain(|entry| !entry.is_for(Kind::Stall));
         let baselines = Some(&mut plan.checks).filter(|checks| !checks.comparisons.is_empty());
         let (seed, folder) = (self.options.seed, self.options.out.join(self.folder_name("reference".into())));
         let given = self.given(seed);

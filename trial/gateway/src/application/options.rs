@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use audit::{Comparison, Pipeline};
+use audit::{Acceptance, Comparison, Pipeline};
 use model::sorted::SortedSet;
 use scenarios::{Setting, Span};
 
@@ -39,6 +39,8 @@ pub struct Options {
     pub expectations: Vec<Pipeline>,
     /// Outputs to compare with a run without faults.
     pub comparisons: Vec<Comparison>,
+    /// The findings that do not fail a run.
+    pub accepted: Vec<Acceptance>,
     /// A shell command to run before the application starts.
     pub setup: Option<String>,
     /// A shell command that verifies the results of a run.
@@ -87,7 +89,7 @@ pub struct Options {
     pub security: Option<Security>,
     /// None: the cluster is simulated.
     pub on: Option<On>,
-    /// Time budget for shrinking a failure. Default: 60 s.
+    /// Time budget for shrinking a failure. Default: 60 s, and in simulated time at least 16 attempts.
     pub shrink_for: Duration,
     /// The directory for results. Default: `runs/test`.
     pub out: PathBuf,
@@ -136,6 +138,7 @@ impl Default for Options {
             feeds: Vec::new(),
             expectations: Vec::new(),
             comparisons: Vec::new(),
+            accepted: Vec::new(),
             setup: None,
             check: None,
             profile: None,
@@ -268,13 +271,14 @@ impl Options {
                 "add --time simulated, or time = \"simulated\" to the file",
             );
         }
-        Ok(())
+        self.check_effects()
     }
 
     /// Without the contents of the feeds, and without users.
     pub(super) fn plan(&self) -> Plan {
         let mut plan = Plan { is_audited: true, has_long_faults: self.has_long_faults, ..Plan::default() };
         (plan.checks.pipelines, plan.checks.comparisons) = (self.expectations.clone(), self.comparisons.clone());
+        plan.checks.accepted.clone_from(&self.accepted);
         plan.is_batch = self.is_batch;
         plan.has_real_cluster = self.on.is_some();
         plan.checks.has_command = self.check.is_some();
@@ -308,6 +312,9 @@ impl Options {
         flags.extend(test.faults.iter().map(|fault| ("--fault", fault.to_string())));
         flags.extend_from_slice(more);
         let mut words = vec![self.program.clone(), "test".into()];
+        words.extend(
+            std::env::current_dir().into_iter().flat_map(|here| ["--directory".into(), quoted(here.display())]),
+        );
         words.extend(file.map(|path| quoted(path.display())));
         words.extend(flags.into_iter().flat_map(|(name, value)| [name.into(), quoted(value)]));
         words.extend(self.is_batch.then(|| "--batch".into()));

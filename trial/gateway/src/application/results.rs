@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use audit::report::{self, LogLine, TestCase};
-use audit::{Cycle, Finding, InjectedFault};
+use audit::{Acceptance, Comparison, Cycle, Finding, InjectedFault};
 use miette::{IntoDiagnostic, WrapErr, miette};
+use model::sorted::SortedMap;
 use scenarios::Span;
 use serde_json::{Value, json};
 
@@ -22,12 +23,19 @@ use runner::files::write_file;
 
 const PAGE: &str = "report.html";
 const JUNIT: &str = "junit.xml";
+/// Of all runs that have passed. The JSON has each.
+const NOTES_MAX: usize = 12;
+const NONE_JUDGED: &str = "no run was judged to its end, because each stopped at an accepted stall; raise --seeds";
 
 /// The runs of a test, by seed.
 pub struct Results {
     runs: Vec<Run>,
     exploration: Option<Exploration>,
     junit: PathBuf,
+    /// The run without faults, if it has passed.
+    reference: Option<Run>,
+    /// The entries that have matched nothing.
+    unused: Vec<Acceptance>,
 }
 
 /// What is kept of one run of the application.
@@ -64,7 +72,15 @@ pub(super) struct Run {
     summary: String,
     /// Empty if it passed.
     failures: String,
-    notes: String,
+    /// What it has of accepted findings, as it is printed.
+    accepted: String,
+    /// The entries that its findings have matched.
+    used: Vec<Acceptance>,
+    /// An accepted stall has kept it from doing all that was asked.
+    is_partial: bool,
+    /// If it has failed only because a comparison needs a mode.
+    question: Option<String>,
+    notes: Vec<String>,
     inexact: Option<String>,
     untested: Vec<&'static str>,
     /// The commands that run the application again, and that replay this run. A real cluster does not replay.
@@ -82,15 +98,22 @@ impl Run {
         time: Duration,
     ) -> Run {
         let audit = judged.audit.as_ref();
-        let with_findings = |failure| format!("{failure}\n{}", audit.map(report::findings).unwrap_or_default());
+        let accepted = audit.map(report::accepted).unwrap_or_default();
+        let with_findings =
+            |failure| format!("{failure}\n{}{accepted}", audit.map(report::findings).unwrap_or_default());
         let failures = application.failure.as_ref().map_or_else(|| judged.failures(), with_findings);
-        let of_audit = audit.filter(|_| failures.is_empty()).map(report::text);
+        let of_audit = audit.filter(|_| failures.is_empty()).into_iter().flat_map(|audit| audit.notes.clone());
         let of_exit = audit.filter(|_| application.failure.is_some()).map(|audit| &audit.traffic).into_iter();
         let own = of_exit.flat_map(|traffic| {
-            traffic.unsupported_versions().chain(traffic.last_refusal(traffic.last_work().unwrap_or_default()))
+            let refusal = traffic.last_refusal(traffic.last_work().unwrap_or_default());
+            let bug = refusal.as_deref().and_then(|refusal| traffic.bug_behind(refusal));
+            traffic.unsupported_versions().chain(refusal).chain(bug)
         });
         let own = own.chain(application.notes.iter().cloned());
-        let notes = of_audit.into_iter().chain(own.map(|note| format!("note: {note}\n"))).collect();
+        let notes = of_audit.chain(own).collect();
+        let matched = audit.iter().flat_map(|audit| audit.accepted.iter().map(|one| &one.by).chain(&audit.exceeded));
+        let only_asks = audit.filter(|audit| audit.findings.is_empty() && judged.finished.is_as_expected());
+        let only_asks = only_asks.filter(|audit| audit.missed.iter().all(|line| Comparison::is_question(line)));
         let began = audit.map(|audit| audit.traffic.began).unwrap_or_default();
         let scheduled = |fault: &InjectedFault| {
             let at = Duration::from_millis(fault.armed.since(began).as_millis() as u64 / 100 * 100);
@@ -142,6 +165,10 @@ impl Run {
             time,
             summary: audit.map(report::summary).unwrap_or_default(),
             failures,
+            accepted,
+            used: matched.cloned().collect(),
+            is_partial: audit.is_some_and(|audit| !audit.unjudged.is_empty()),
+            question: only_asks.and_then(|audit| audit.missed.first().cloned()),
             notes,
             inexact: application.inexact,
             untested,
@@ -150,13 +177,21 @@ impl Run {
                 .as_ref()
                 .map(|test| options.command_line(seed, test, plan.has_long_faults, exact))
                 .unwrap_or_default(),
-            replay: options.on.is_none().then(|| format!("{} replay {}", options.program, quoted(folder.display()))),
+            replay: options
+                .on
+                .is_none()
+                .then(|| format!("{} replay {}", options.program, quoted(absolute(folder).display()))),
             json,
         }
     }
 
     pub(super) fn has_failed(&self) -> bool {
         !self.failures.is_empty()
+    }
+
+    /// Whether its folder stays.
+    pub(super) fn is_kept(&self) -> bool {
+        self.has_failed() || !self.accepted.is_empty()
     }
 
     /// It has failed only because a check does not fit its records.
@@ -185,20 +220,27 @@ impl Run {
     }
 
     pub(super) fn add_note(&mut self, note: &str) {
-        self.notes += &format!("note: {note}\n");
+        self.notes.push(note.into());
         self.json["application"]["notes"].as_array_mut().into_iter().for_each(|notes| notes.push(note.into()));
     }
 
     pub(super) fn text(&self) -> String {
-        let Run { name, summary, failures, notes, .. } = self;
-        let verdict = if self.has_failed() { "FAILED" } else { "passed" };
+        let Run { name, summary, failures, accepted, .. } = self;
+        // The notes of a run that has passed follow the verdict of the whole test.
+        let notes: String = self.notes.iter().map(|note| format!("note: {note}\n")).collect();
+        let (verdict, lines) = match (self.has_failed(), self.is_partial) {
+            (true, _) => ("FAILED", format!("{failures}{notes}")),
+            (false, true) => ("stopped at an accepted stall", accepted.clone()),
+            (false, false) if accepted.is_empty() => ("passed", String::new()),
+            (false, false) => ("passed with accepted findings", accepted.clone()),
+        };
         let time = match self.simulated_time {
             Some(simulated) => format!("{:.1} s, {} s simulated", self.time.as_secs_f64(), simulated.as_secs()),
             None => format!("{} s", self.time.as_secs()),
         };
         let repeated = self.repeated.map_or(String::new(), |repeated| format!("repeat: {}\n", repeated.sentence()));
         let inexact = self.inexact.iter().map(|why| format!("inexact: {why}\n")).collect::<String>();
-        format!("{name}  {verdict} in {time}: {summary}\n{failures}{notes}{repeated}{inexact}")
+        format!("{name}  {verdict} in {time}: {summary}\n{lines}{repeated}{inexact}")
     }
 
     /// Adds the costs, the report and the history to the recording of a failure.
@@ -218,8 +260,8 @@ impl Run {
     fn json(&self) -> Value {
         let mut value = self.json.clone();
         value["repeated"] = json!(self.repeated.map(Repeated::name));
-        if self.has_failed() {
-            (value["folder"], value["command"]) = (json!(self.folder.to_string_lossy()), json!(self.again));
+        if self.is_kept() {
+            (value["folder"], value["command"]) = (json!(absolute(&self.folder).to_string_lossy()), json!(self.again));
             value["in_real_time"] = json!(self.in_real_time.as_deref().map(Run::json));
             value["shrunk"] = json!(self.shrunk.as_deref().map(Run::json));
         }
@@ -233,7 +275,7 @@ impl Run {
             faults => faults.iter().map(|(fault, _)| format!("shrunk    {fault}\n")).collect(),
         });
         let Run { again, replay, folder, .. } = self.shrunk.as_deref().unwrap_or(self);
-        let (faults, page) = (faults.collect::<String>(), folder.join(PAGE));
+        let (faults, page) = (faults.collect::<String>(), absolute(folder).join(PAGE));
         let replay = replay.as_deref().unwrap_or("none: a run on a real cluster does not replay");
         format!("{faults}again     {again}\nreplay    {replay}\nreport    {}\n", page.display())
     }
@@ -241,18 +283,41 @@ impl Run {
 
 impl Results {
     /// Writes `junit.xml`.
+    ///
+    /// # Errors
+    /// Also if the verdict depends on the mode of a comparison that has none.
     pub(super) fn write(
         options: &Options,
-        runs: Vec<Run>,
+        reference: Option<Run>,
+        mut runs: Vec<Run>,
         exploration: Option<Exploration>,
     ) -> miette::Result<Results> {
+        let is_none_judged = runs.iter().all(|run| run.is_partial && !run.has_failed());
+        if let Some(first) = runs.first_mut().filter(|_| is_none_judged) {
+            first.failures = format!("incomplete: {NONE_JUDGED}\n{}", first.accepted);
+            (first.json["passed"], first.json["incomplete"]) = (json!(false), json!([NONE_JUDGED]));
+        }
+        let is_used = |entry: &Acceptance| runs.iter().chain(&reference).any(|run| run.used.contains(entry));
+        let unused: Vec<Acceptance> = options.accepted.iter().filter(|entry| !is_used(entry)).cloned().collect();
         let case = |run: &Run| {
             let failure = run.has_failed().then(|| format!("{}{}", run.failures, run.pointers()));
             TestCase { name: run.name.clone(), time: run.time, failure }
         };
-        let junit = options.out.join(JUNIT);
-        write_file(&junit, report::junit(&options.title(), &runs.iter().map(case).collect::<Vec<_>>()).as_bytes())?;
-        Ok(Results { runs, exploration, junit })
+        let is_skipped = |run: &&Run| run.is_kept() && !run.has_failed();
+        let cases: Vec<_> = runs.iter().filter(|run| !is_skipped(run)).map(case).collect();
+        let skipped =
+            runs.iter().filter(is_skipped).map(|run| (run.name.clone(), format!("{}{}", run.accepted, run.pointers())));
+        let junit = absolute(&options.out).join(JUNIT);
+        write_file(
+            &junit,
+            report::junit_with_skipped(&options.title(), &cases, &skipped.collect::<Vec<_>>()).as_bytes(),
+        )?;
+        let questions: Option<Vec<_>> =
+            runs.iter().filter(|run| run.has_failed()).map(|run| run.question.as_ref()).collect();
+        match questions.unwrap_or_default().first().and_then(|question| question.rsplit_once("; ")) {
+            Some((message, help)) => Err(miette!(help = help.to_owned(), "{message}")),
+            None => Ok(Results { runs, exploration, junit, reference, unused }),
+        }
     }
 
     /// True if no run failed.
@@ -268,25 +333,62 @@ impl Results {
     /// What follows the lines of the runs.
     pub fn conclusion(&self) -> String {
         let covered = self.exploration.as_ref().map_or(String::new(), |all| all.text(self.runs.len()));
+        let unused = self.unused.iter().map(|entry| format!("unused    the [[accept]] with {entry} matched nothing\n"));
+        let unused: String = unused.collect();
         match self.failed() {
             Some(failed) => {
                 let count = self.runs.iter().filter(|run| run.has_failed()).count();
                 let several = format!("{count} of {} runs failed. For {}:\n", self.runs.len(), failed.name);
                 let several = if 1 < count { &several } else { "" };
-                format!("\n{covered}{several}{}junit     {}\n", failed.pointers(), self.junit.display())
+                let late = if failed.failures.contains(NONE_JUDGED) {
+                    format!("incomplete: {NONE_JUDGED}\n")
+                } else {
+                    String::new()
+                };
+                format!("\n{late}{covered}{several}{}junit     {}\n{unused}", failed.pointers(), self.junit.display())
             }
             None => {
                 let untested = self.runs.iter().take(1).flat_map(|run| &run.untested);
                 let untested: String = untested.map(|text| format!("untested  {text}\n")).collect();
-                format!("\n{covered}No findings. {}\n{untested}", report::LIMITS)
+                format!("\n{covered}{} {}\n{unused}{untested}{}", self.pass(), report::LIMITS, self.notes())
             }
         }
+    }
+
+    fn pass(&self) -> String {
+        let count = |counts: fn(&Run) -> bool| self.runs.iter().filter(|run| counts(run)).count();
+        let accepted = |count| format!("Only accepted findings, in {count} of {} runs", self.runs.len());
+        match (count(Run::is_kept), count(|run| run.is_partial)) {
+            (0, _) => "No findings.".into(),
+            (kept, 0) => format!("{}.", accepted(kept)),
+            (kept, partial) => format!("{}; {partial} stopped early.", accepted(kept)),
+        }
+    }
+
+    /// Each once, with its run if only one of several has it.
+    fn notes(&self) -> String {
+        let mut runs: SortedMap<&String, Vec<&str>> = SortedMap::new();
+        let all = self.runs.iter().map(|run| (run, &*run.name));
+        let mut order = Vec::new();
+        for (run, name) in all.chain(self.reference.iter().map(|run| (run, "without faults"))) {
+            for note in &run.notes {
+                order.extend((!runs.contains_key(note)).then_some(note));
+                runs.entry(note).or_default().push(name);
+            }
+        }
+        let line = |note: &&String| match &runs[note][..] {
+            [name] if 1 < self.runs.len() + self.reference.iter().len() => format!("note: {note} ({name})\n"),
+            _ => format!("note: {note}\n"),
+        };
+        let more = (NOTES_MAX < order.len()).then(|| format!("note: --json has {} more\n", order.len() - NOTES_MAX));
+        order.iter().take(NOTES_MAX).map(line).chain(more).collect()
     }
 
     /// As `trial test --json` prints it.
     pub fn json(&self) -> Value {
         let mut value =
             json!({ "passed": self.has_passed(), "runs": self.runs.iter().map(Run::json).collect::<Value>() });
+        value["unused_accepts"] = json!(self.unused);
         self.exploration.iter().for_each(|all| value["explored"] = all.json(self.runs.len()));
         value
     }
@@ -294,6 +396,11 @@ impl Results {
     fn failed(&self) -> Option<&Run> {
         self.runs.iter().filter(|run| run.has_failed()).min_by_key(|run| run.shrunk.is_none())
     }
+}
+
+/// So that a printed path works from any folder.
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.into())
 }
 
 /// Removes the folder of a run. One that has no recording was not written here.

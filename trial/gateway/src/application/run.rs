@@ -135,7 +135,7 @@ impl Runner<'_> {
         }
         let log_times = std::mem::take(&mut report.log_times);
         let run = Run::new(options, (seed, plan, folder, venue), &judged, report, started.elapsed());
-        match run.has_failed() {
+        match run.is_kept() {
             true => run.save(options, &judged, &log_times.lines()).and_then(|()| logs.write(folder))?,
             false => results::clear(folder)?,
         }
@@ -160,6 +160,9 @@ impl Runner<'_> {
         placeholders.extend(clients.clone().map(|folder| ("{client_files}", folder.into())));
         let mut environment = Environment::new(self.options.directory.clone(), placeholders);
         environment.set("KAFKA_BOOTSTRAP_SERVERS", address.to_string());
+        // A shell sets both, and they must not depend on where a printed command is pasted.
+        let here = self.options.directory.clone().or_else(|| std::env::current_dir().ok()).unwrap_or_default();
+        ["PWD", "OLDPWD"].into_iter().for_each(|name| environment.set(name, &here));
         environment.set("TRIAL_SEED", seed.to_string());
         if self.options.time == TimeMode::Simulated {
             // npm counts and deletes the logs of earlier runs, so `npm start` would never repeat.

@@ -34,7 +34,7 @@ pub struct Plan {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<String>,
     /// What is checked besides the `expectations`.
-    #[serde(skip_serializing_if = "Checks::is_empty")]
+    #[serde(skip_serializing_if = "Checks::is_default")]
     pub checks: Checks,
     /// By topic. A feed without an entry writes numbered records.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

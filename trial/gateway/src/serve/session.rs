@@ -167,6 +167,7 @@ async fn steps(
     audit.missed.extend(missed);
     audit.missed.extend(runner::driver::incomplete::faults_without_file(simulation));
     audit.notes.extend(notes);
+    audit.accept(&checks.accepted);
     Ok(Some((audit, logs)))
 }
 

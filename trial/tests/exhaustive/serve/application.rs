@@ -217,7 +217,7 @@ fn commands_get_the_address_in_arguments_and_variables_and_the_setup_comes_first
         code == Some(1) && printed.contains(&format!("127.0.0.1:{port} kafka://127.0.0.1:{port} . prepared")),
         "{printed}"
     );
-    assert!(printed.contains("test t.toml --seed 4 --for 40s --faults standard replay"), "{printed}");
+    assert!(printed.contains(" t.toml --seed 4 --for 40s --faults standard replay"), "{printed}");
     let (code, printed) = test_in(&[], &["--setup", "echo no database; false", "--", "true"]);
     assert!(
         code == Some(2) && printed.contains("the setup command ended with") && printed.contains("no database"),
