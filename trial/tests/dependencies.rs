@@ -50,8 +50,8 @@ const ALLOWED: &[(&str, &str)] = &[
     ("trial/driver", ""),
     (
         "trial/gateway",
-        "model protocol host client security server tls-core evidence sim scenarios invariants reports audit \
-         runner tracer",
+        "model compression protocol host client security server tls-core evidence sim scenarios invariants reports \
+         audit runner tracer",
     ),
     (
         "trial/runner",

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use model::Time;
 
+use crate::external::Call;
 use crate::traffic::{InjectedFault, Traffic};
 
 /// How long after its end a fault may still disturb a client. A process that is told to stop has ten seconds.
@@ -19,6 +20,8 @@ pub(crate) enum Cause {
     Interrupted { client: usize, from: Time, to: Time },
     /// The same, but the process went on to the next record at `passed`. An error before that comes first.
     Passed { client: usize, from: Time, passed: Time, to: Time },
+    /// The fault that was active at this time, or else the next one.
+    After(Time),
     /// No fault is needed for it.
     None,
 }
@@ -83,6 +86,7 @@ impl Traffic {
                 let to = if self.gone_early(client).is_some_and(|gone| gone <= to) { to } else { passed };
                 self.fault_of_error(client, from, passed).or_else(|| self.interruption(client, from, to))
             }
+            Cause::After(time) => (0..self.faults.len()).find(|index| time <= self.fault_end(*index)),
             Cause::None => None,
         }
     }
@@ -105,10 +109,12 @@ impl Traffic {
         })
     }
 
-    /// The fault behind the first request of this client's process that failed in this span.
+    /// The fault behind the first call, or else the first request, of this client's process that failed in this span.
     fn fault_of_error(&self, client: usize, from: Time, to: Time) -> Option<usize> {
-        let own = self.exchanges.iter().filter(|one| self.clients[one.client].process == self.clients[client].process);
-        let times = own.filter(|one| one.outcome.is_failure()).filter_map(|one| one.outcome.at());
-        times.filter(|at| (from..=to).contains(at)).find_map(|at| self.fault_at(at))
+        let process = self.clients[client].process;
+        let own = self.exchanges.iter().filter(|one| self.clients[one.client].process == process);
+        let requests = own.filter(|one| one.outcome.is_failure()).filter_map(|one| one.outcome.at());
+        let calls = self.external.calls.all.iter().filter(|call| call.process == process).filter_map(Call::failed_at);
+        calls.chain(requests).filter(|at| (from..=to).contains(at)).find_map(|at| self.fault_at(at))
     }
 }

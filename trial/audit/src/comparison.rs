@@ -135,7 +135,11 @@ pub(crate) fn left_out(checks: &Checks, traffic: &Traffic) -> Vec<String> {
 impl Baseline {
     /// A comparison that names a topic comes before one of all topics.
     pub(crate) fn of_all(comparisons: &[Comparison], traffic: &Traffic, logs: &Logs) -> Result<Vec<Baseline>, String> {
-        let written: SortedSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
+        let mut written: SortedSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
+        if let Some(doubt) = traffic.external.sinks().find_map(|(_, sink)| sink.doubt.clone()) {
+            return Err(doubt);
+        }
+        written.extend(traffic.external.sinks().filter(|(_, sink)| !sink.records().is_empty()).map(|(name, _)| name));
         if let Some(topic) = comparisons.iter().filter_map(Comparison::topic).find(|topic| !written.contains(topic)) {
             return Err(format!("the application wrote nothing to {topic} in the run without faults"));
         }

@@ -74,6 +74,9 @@ impl Logs {
 
     /// All that was ever committed to a topic. What compaction or a deletion has removed is taken from the traffic.
     pub(crate) fn committed_records<'a>(&'a self, traffic: &'a Traffic, topic: &str) -> Records<'a> {
+        if let Some(stream) = traffic.external.stream(topic) {
+            return stream.records();
+        }
         let may_be_removed = |(partition, offset): &(&Partition, i64)| {
             self.partitions.get(partition).is_some_and(|log| log.is_compacted || *offset < log.offsets.start)
         };

@@ -1,6 +1,6 @@
 //! Whether the application has recovered from a fault or finished its work, as far as the traffic shows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,6 +134,10 @@ pub struct Usage {
     pub transactional_id: Option<Arc<str>>,
     /// The request with which its first transaction began.
     pub opening: Option<Key>,
+    /// The topics that it writes, and for which it commits offsets too, such as retry topics.
+    pub relayed: BTreeSet<Arc<str>>,
+    /// When it last wrote to each topic.
+    pub last_writes: BTreeMap<Arc<str>, Time>,
 }
 
 impl Usage {
@@ -143,7 +147,15 @@ impl Usage {
         let is_kept = |(partition, _): &(Partition, usize)| !traffic.deleted_topics.contains(&partition.topic);
         let written = positions.written.iter().map(|(partition, written)| (partition.clone(), written.records));
         let read = positions.fetched.keys().map(|one| (one.clone(), traffic.fetched_by(one, |_| true) as usize));
+        let is_relayed = |one: &&Partition| traffic.readers(one).iter().any(|(_, reader)| reader.committed.is_some());
+        let mut last_writes = BTreeMap::new();
+        for (partition, written) in &positions.written {
+            let last: &mut Time = last_writes.entry(partition.topic.clone()).or_default();
+            *last = written.last.max(*last);
+        }
         Usage {
+            relayed: positions.written.keys().filter(is_relayed).map(|one| one.topic.clone()).collect(),
+            last_writes,
             written: written.filter(is_kept).collect(),
             read: read.filter(|(_, offsets)| 0 < *offsets).filter(is_kept).collect(),
             commits: !(positions.committing.is_empty() && traffic.shares.is_empty()),
@@ -196,6 +208,7 @@ pub fn timeouts_end(traffic: &Traffic, before: Time, now: Time) -> Time {
 pub fn is_quiet(traffic: &Traffic, checks: &Checks, now: Time) -> bool {
     let mut outputs = traffic.positions.written.iter().filter(|(partition, _)| checks.judges(&partition.topic));
     outputs.all(|(_, written)| written.last + IDLE <= now)
+        && traffic.external.sinks().all(|(_, sink)| sink.changed + IDLE <= now)
         && !(checks.is_open_ended() && traffic.last_work().is_some_and(|last| now < last + IDLE_OPEN_ENDED))
 }
 
@@ -206,7 +219,8 @@ pub fn is_complete(traffic: &Traffic, checks: &Checks) -> bool {
 
 fn has_all_outputs(traffic: &Traffic, checks: &Checks) -> bool {
     let records = |topic: &str| traffic.confirmed_records(topic);
-    checks.pipelines.iter().all(|one| Matched::new(one, &records).ok().is_none_or(|all| all.missing().next().is_none()))
+    let mut matched = checks.pipelines.iter().filter_map(|one| Matched::new(one, traffic, &records).ok());
+    matched.all(|all| all.missing().next().is_none())
         && checks.baselines.iter().all(|baseline| baseline.differences(&records(&baseline.topic)).is_empty())
 }
 
@@ -216,7 +230,7 @@ pub fn has_duplicate(traffic: &Traffic, checks: &Checks) -> bool {
     let is_certain = traffic.sends.iter().all(|send| send.acks == -1);
     let is_fed = |topic: &str| traffic.positions.fed.iter().any(|partition| *partition.topic == *topic);
     let mut matched = (checks.pipelines.iter().filter(|one| is_certain && is_fed(&one.input)))
-        .filter_map(|one| Matched::new(one, &|topic| traffic.confirmed_records(topic)).ok());
+        .filter_map(|one| Matched::new(one, traffic, &|topic| traffic.confirmed_records(topic)).ok());
     // A run must go on after a duplicate that may be accepted.
     !checks.accepts(crate::Kind::DuplicateOutput)
         && matched.any(|all| all.has_unique_ids() && all.duplicates().next().is_some())

@@ -69,7 +69,7 @@ impl Traffic {
     pub(crate) fn is_state(&self, group: &str, topic: &str, logs: &Logs, checks: &Checks) -> bool {
         let are_pipelines_complete = || {
             let is_complete = |pipeline| {
-                let matched = Matched::new(pipeline, &|topic| logs.committed_records(self, topic));
+                let matched = Matched::new(pipeline, self, &|topic| logs.committed_records(self, topic));
                 matched.is_ok_and(|all| all.missing().next().is_none())
             };
             checks.pipelines.iter().any(|one| 0 < *one.times.start()) && checks.pipelines.iter().all(is_complete)

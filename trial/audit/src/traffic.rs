@@ -12,6 +12,7 @@ use protocol::records::Record;
 use protocol::wire::Key;
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::external::External;
 use crate::logs::Records;
 use crate::names::shown;
 use crate::positions::Positions;
@@ -54,6 +55,8 @@ pub struct Traffic {
     pub(crate) reported_errors: SortedSet<(u32, Arc<str>, (i64, u64))>,
     /// The processes that have exited because their work was done.
     pub(crate) finished: SortedSet<u32>,
+    /// What the application has exchanged with systems other than Kafka.
+    pub external: External,
     /// The session's faults. Findings refer to them by index.
     pub faults: Vec<InjectedFault>,
     /// By the index of a fault; none while it lasts. A fault without an entry took no time.
@@ -282,6 +285,12 @@ impl Traffic {
         self.positions.last_work
     }
 
+    /// Whether every process that has sent a request has closed its connections.
+    pub fn is_application_gone(&self) -> bool {
+        let is_own = |number: u32| number != 0 || self.processes.len() == 1;
+        self.processes.iter().all(|(number, process)| process.connections == 0 || !is_own(*number))
+    }
+
     /// How many processes of the application have sent a request.
     pub fn process_count(&self) -> usize {
         self.processes.len()
@@ -371,6 +380,9 @@ impl Traffic {
 
     /// The records of a topic whose producers were told that they count.
     pub(crate) fn confirmed_records(&self, topic: &str) -> Records<'_> {
+        if let Some(stream) = self.external.stream(topic) {
+            return stream.records();
+        }
         let sends = self.sends.iter().filter(|send| *send.partition.topic == *topic);
         let confirmed = sends.filter(|send| self.is_confirmed(send.outcome, send.transaction));
         let placed = confirmed.filter_map(|send| Some((send, send.base_offset?)));
@@ -465,7 +477,8 @@ impl Partition {
 
 impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", shown(self.topic.as_bytes()), self.index)
+        f.write_str(&shown(self.topic.as_bytes()))?;
+        if self.is_external() { Ok(()) } else { write!(f, "/{}", self.index) }
     }
 }
 

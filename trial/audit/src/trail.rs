@@ -1,11 +1,25 @@
-//! The requests that have fetched, written and committed the record of a finding.
+//! The requests that have fetched, written and committed the record of a finding, also on its way through other topics,
+//! and the calls to dependencies that had it.
 
+use std::time::Duration;
+
+use bytes::Bytes;
+use model::Time;
 use model::sorted::{SortedMap, SortedSet};
 
-use crate::traffic::{Commit, Hidden, Partition, Read, Send, Traffic};
+use crate::causes::Cause;
+use crate::expectation::Pipeline;
+use crate::external::{Call, Offer, mentions};
+use crate::traffic::{Commit, Hashed, Hidden, Partition, Read, Send, Traffic};
 
 /// Of a commit that a process repeats without success.
 const COMMIT_ATTEMPTS_MAX: usize = 3;
+/// The latest ones are kept. A record may circle through a retry topic for ever.
+const HOPS_MAX: usize = 4;
+/// A shorter id is found by chance in values and calls.
+const MENTIONED_BYTES_MIN: usize = 4;
+/// How long the application may work on a record, unless a commit shows the end.
+const PROCESSING_MAX: Duration = Duration::from_secs(60);
 
 /// A record, as far as a finding knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,19 +28,34 @@ pub(crate) struct Subject {
     input: Option<(Partition, i64)>,
     /// The exchange and the partition of each attempt to write it, or its output.
     sends: SortedSet<(Option<usize>, Partition)>,
+    /// Its pipeline, and its id in that.
+    id: Option<(Pipeline, Bytes)>,
 }
 
+#[derive(Default)]
 pub(crate) struct Trail<'a> {
-    pub(crate) input: Option<&'a (Partition, i64)>,
+    pub(crate) input: Option<(&'a Partition, i64)>,
     pub(crate) reads: Vec<&'a Read>,
     pub(crate) sends: Vec<&'a Send>,
     /// How each process that has fetched the input first committed past it.
     pub(crate) commits: Vec<&'a Commit>,
+    /// How the feed gave the input to a source.
+    pub(crate) offer: Option<&'a Offer>,
+    /// Each attempt to write it to a topic that is no output, such as a retry topic, and what became of it there.
+    pub(crate) hops: Vec<(&'a Send, Trail<'a>)>,
+    /// Those that have its id.
+    pub(crate) calls: Vec<&'a Call>,
+    pub(crate) pipeline: Option<&'a Pipeline>,
 }
 
 impl Subject {
     pub(crate) fn written_by(sends: &[&Send]) -> Subject {
-        Subject { input: None, sends: sends.iter().map(|send| (send.exchange, send.partition.clone())).collect() }
+        let sends = sends.iter().map(|send| (send.exchange, send.partition.clone())).collect();
+        Subject { sends, ..Subject::default() }
+    }
+
+    pub(crate) fn known_as(self, pipeline: &Pipeline, id: &Bytes) -> Subject {
+        Subject { id: Some((pipeline.clone(), id.clone())), ..self }
     }
 
     pub(crate) fn read_at(self, partition: &Partition, offset: i64) -> Subject {
@@ -37,9 +66,19 @@ impl Subject {
 impl<'a> Trail<'a> {
     pub(crate) fn of(traffic: &'a Traffic, subject: &'a Subject) -> Trail<'a> {
         let sends = traffic.own_sends().filter(|send| subject.sends.contains(&(send.exchange, send.partition.clone())));
-        let mut trail =
-            Trail { input: subject.input.as_ref(), reads: Vec::new(), sends: sends.collect(), commits: Vec::new() };
-        let Some((partition, offset)) = trail.input else { return trail };
+        let place = subject.input.as_ref().map(|(partition, offset)| (partition, *offset));
+        let mut trail = Trail { sends: sends.collect(), ..Trail::at(traffic, place) };
+        trail.pipeline = subject.id.as_ref().map(|(pipeline, _)| pipeline);
+        if let Some(((pipeline, id), since)) = subject.id.as_ref().zip(trail.received()) {
+            trail.follow(traffic, pipeline, id, since);
+        }
+        trail
+    }
+
+    fn at(traffic: &'a Traffic, input: Option<(&'a Partition, i64)>) -> Trail<'a> {
+        let mut trail = Trail { input, ..Trail::default() };
+        let Some((partition, ref offset)) = input else { return trail };
+        trail.offer = traffic.external.offer(partition, *offset);
         trail
             .reads
             .extend(traffic.reads.iter().filter(|one| one.partition == *partition && one.offsets.contains(offset)));
@@ -57,10 +96,67 @@ impl<'a> Trail<'a> {
         trail
     }
 
+    /// Finds the id in the other topics and in the calls, from the time at which the application received the record.
+    fn follow(&mut self, traffic: &'a Traffic, pipeline: &Pipeline, id: &Bytes, since: Time) {
+        let is_in = |bytes: &[u8]| MENTIONED_BYTES_MIN <= id.len() && mentions(bytes, id);
+        let has_id = |Hashed { record, .. }: &Hashed| {
+            [&pipeline.input_id, &pipeline.output_id].iter().any(|part| part.of(record).as_ref() == Some(id))
+                || record.value.as_deref().is_some_and(is_in)
+        };
+        // A topic that nobody reads cannot lead to the output.
+        let is_on_the_way = |send: &&Send| {
+            let mut read = traffic.positions.fetched.keys();
+            !pipeline.writes(&send.partition.topic) && read.any(|partition| partition.topic == send.partition.topic)
+        };
+        let others = traffic.own_sends().filter(|send| since <= send.sent).filter(is_on_the_way);
+        let hops: Vec<_> = others.filter_map(|send| Some((send, send.records.iter().position(has_id)?))).collect();
+        self.hops.extend(hops[hops.len().saturating_sub(HOPS_MAX)..].iter().map(|(send, index)| {
+            (*send, Trail::at(traffic, send.base_offset.map(|base| (&send.partition, base + *index as i64))))
+        }));
+        self.calls.extend(traffic.external.calls.all.iter().filter(|call| since <= call.sent && is_in(&call.request)));
+    }
+
+    /// When the application first got the input.
+    pub(crate) fn received(&self) -> Option<Time> {
+        self.reads.first().map(|read| read.received).or(self.offer.map(|offer| offer.sent))
+    }
+
+    /// The first dependency that was down while the application had the record for the last time, and since when.
+    pub(crate) fn outage(&self, traffic: &'a Traffic) -> Option<(&'a str, Time)> {
+        let last = self.hops.last().map_or(self, |(_, hop)| hop);
+        let from = last.reads.last().map(|read| read.received).or(last.received())?;
+        let to =
+            last.commits.last().map(|commit| commit.sent).or(last.offer.and_then(|one| Some(one.result.as_ref()?.0)));
+        let to = to.unwrap_or(from + PROCESSING_MAX);
+        let (name, time) =
+            traffic.external.calls.outages.iter().find(|(_, time)| time.start <= to && from < time.end)?;
+        Some((name, time.start.max(from)))
+    }
+
+    /// What a record without an output met after it had left its input. None if it met nothing there.
+    pub(crate) fn cause_of_loss(&self, traffic: &'a Traffic) -> Option<Cause> {
+        let last_read = self.hops.last().and_then(|(_, hop)| hop.reads.last());
+        let call = self.calls.last().filter(|call| last_read.is_none_or(|read| read.received <= call.sent));
+        match (call.and_then(|call| call.failed_at()), self.hops.last(), last_read) {
+            _ if !self.sends.is_empty() => None,
+            (_, Some((send, _)), None) if !send.outcome.is_success() => send.outcome.at().map(Cause::At),
+            (Some(at), ..) => Some(Cause::At(at)),
+            _ if let Some((_, at)) = self.outage(traffic).filter(|_| call.is_none()) => Some(Cause::At(at)),
+            (.., Some(read)) => Some(Cause::After(read.received)),
+            (None, _, None) => None,
+        }
+    }
+
+    /// What came after the first call that may have written a duplicate.
+    pub(crate) fn cause_of_duplicate(&self) -> Option<Cause> {
+        let [first, .., _] = self.calls[..] else { return None };
+        self.sends.is_empty().then_some(Cause::After(first.sent))
+    }
+
     /// Why its input is not committed, if the first fetch has shown that.
     pub(crate) fn hidden(&self) -> Option<Hidden> {
         let (_, input) = self.input?;
-        self.reads.first()?.hidden.iter().find(|(offset, ..)| offset == input).map(|(.., why)| *why)
+        self.reads.first()?.hidden.iter().find(|(offset, ..)| *offset == input).map(|(.., why)| *why)
     }
 
     /// Those of its requests, and of the ends of their transactions.
@@ -72,6 +168,8 @@ impl<'a> Trail<'a> {
             exchanges.extend(exchange);
             exchanges.extend(transaction.iter().flat_map(|index| &traffic.transactions[*index].ends));
         }
+        exchanges
+            .extend(self.hops.iter().flat_map(|(send, hop)| hop.exchanges(traffic).into_iter().chain(send.exchange)));
         exchanges
     }
 }

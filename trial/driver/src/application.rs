@@ -90,6 +90,21 @@ impl Test {
         self.add("--feed", feed)
     }
 
+    /// Declares an input that is no topic, such as `web: POST /orders`. The application must listen on `{web.port}`.
+    pub fn source(self, source: &str) -> Test {
+        self.add("--source", source)
+    }
+
+    /// Declares an output that is no topic, such as `crm: http` or `rows: run ./print-rows`.
+    pub fn sink(self, sink: &str) -> Test {
+        self.add("--sink", sink)
+    }
+
+    /// Declares another service that is to fail too, such as `db: 127.0.0.1:5432`. The application must connect to `{db}`.
+    pub fn dependency(self, dependency: &str) -> Test {
+        self.add("--dependency", dependency)
+    }
+
     /// Checks a pipeline, such as `orders -> invoices: at-least-once`.
     pub fn expect(self, pipeline: &str) -> Test {
         self.add("--expect", pipeline)

@@ -12,7 +12,8 @@ use miette::{IntoDiagnostic, WrapErr, bail};
 use parking_lot::Mutex;
 use scenarios::{Setting, Span};
 use trial::application::{
-    COPIES_MAX, Date, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, TimeMode, Variable,
+    COPIES_MAX, Date, Dependency, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Sink, Source, Test,
+    TimeMode, Variable,
 };
 use trial::quoted;
 use trial::serve::{FaultProfile, ScheduledFault};
@@ -38,6 +39,18 @@ pub(crate) struct Arguments {
     /// records of your own, as JSON
     #[arg(long = "feed", value_name = "TOPIC: RATE")]
     feeds: Vec<FeedSpec>,
+    /// An input that is no topic: 'web: POST /orders', with {web.port} for the application, or 'outbox: run COMMAND',
+    /// which inserts rows. --feed and --expect take its name
+    #[arg(long = "source", value_name = "NAME: KIND")]
+    sources: Vec<Source>,
+    /// An output that is no topic: 'crm: http', which the application calls at {crm}, or 'rows: run COMMAND', which
+    /// prints a table. --expect and --compare take its name
+    #[arg(long = "sink", value_name = "NAME: KIND")]
+    sinks: Vec<Sink>,
+    /// Another service that is to fail too, such as 'db: 127.0.0.1:5432'. The application must connect to {db}.
+    /// Simulated time finds such services by itself
+    #[arg(long = "dependency", value_name = "NAME: ADDRESS")]
+    dependencies: Vec<Dependency>,
     /// Check a pipeline, such as 'orders -> invoices: exactly-once' or 'orders -> invoices | rejected: at-least-once'.
     /// Records are matched by key, unless 'by header NAME', 'by field NAME' or 'by value' follows
     #[arg(long = "expect", value_name = "PIPELINE")]
@@ -212,6 +225,9 @@ impl Arguments {
         (options.date, options.ports, options.costs) = (self.date, self.ports.clone(), self.costs.clone());
         options.time = self.time.unwrap_or(options.time);
         options.feeds.extend_from_slice(&self.feeds);
+        options.sources.extend_from_slice(&self.sources);
+        options.sinks.extend_from_slice(&self.sinks);
+        options.dependencies.extend_from_slice(&self.dependencies);
         options.expectations.extend_from_slice(&self.expectations);
         options.comparisons.extend_from_slice(&self.comparisons);
         options.env.extend_from_slice(&self.env);

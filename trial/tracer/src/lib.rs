@@ -20,5 +20,5 @@ mod start;
 mod sys;
 mod tracee;
 
-pub use clock::{Clock, Connect, Costs, Usage};
+pub use clock::{Clock, Connect, Costs, Diverted, Piece, Side, Usage};
 pub use server::{Disk, Server};

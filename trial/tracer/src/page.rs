@@ -1,8 +1,10 @@
 //! The memory that all traced processes share: a page with the vDSO, and one with the time.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
 use std::sync::atomic::Ordering;
 
 use nix::libc;
@@ -55,6 +57,8 @@ impl Base {
 
 pub(crate) struct Page {
     file: File,
+    /// Processes of other users that keep the file open. `/proc` shows the files of a process only to its own user.
+    holders: Vec<Child>,
     words: SharedWords,
     /// By [`Base`].
     offsets: [i64; 3],
@@ -67,12 +71,28 @@ impl Page {
         let mut file = File::from(memfd_create("trial-clock", MemfdFlags::CLOEXEC)?);
         file.write_all(sys::vdso())?;
         file.set_len(2 * PAGE_BYTES as u64)?;
-        Ok(Page { words: SharedWords::map(&file, PAGE_BYTES)?, file, offsets: [0; 3], slack: DEFAULT_SLACK })
+        let (words, holders) = (SharedWords::map(&file, PAGE_BYTES)?, Vec::new());
+        Ok(Page { words, file, holders, offsets: [0; 3], slack: DEFAULT_SLACK })
     }
 
     /// A process opens it by name, because its parent may have closed all inherited descriptors.
-    pub(crate) fn path(&self) -> String {
-        format!("/proc/{}/fd/{}", std::process::id(), self.file.as_raw_fd())
+    pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
+        let held = self.holders.iter().map(|holder| format!("/proc/{}/fd/1", holder.id()));
+        std::iter::once(format!("/proc/{}/fd/{}", std::process::id(), self.file.as_raw_fd())).chain(held)
+    }
+
+    pub(crate) fn share_with(&mut self, user: u32, group: u32) -> io::Result<()> {
+        // It says when its files are visible, and then waits for the end of its input.
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", "echo >&2; read line"]).stdin(Stdio::piped()).stdout(self.file.try_clone()?);
+        let mut holder = command.stderr(Stdio::piped()).uid(user).gid(group).process_group(0).spawn()?;
+        let ready = holder.stderr.take().map_or(Ok(()), |mut said| said.read_exact(&mut [0]));
+        self.holders.push(holder);
+        ready
+    }
+
+    pub(crate) fn stop_sharing(&mut self) {
+        self.holders.drain(..).for_each(|mut holder| _ = holder.kill().and_then(|()| holder.wait()));
     }
 
     pub(crate) fn elapsed(&self) -> i64 {

@@ -98,8 +98,11 @@ impl NewProgram {
     /// of the page's scratch space, and leaves the program stopped.
     pub(crate) fn give_clock(mut self, page: &Page, random: [u8; 16]) -> nix::Result<u64> {
         let (path, length) = (self.scratch(), PAGE_BYTES as u64);
-        tracee::write(self.process, path, format!("{}\0", page.path()).as_bytes())?;
-        let file = self.call(libc::SYS_open, [path, libc::O_RDWR as u64, 0, 0, 0, 0])?;
+        let mut open = |name: String| {
+            tracee::write(self.process, path, format!("{name}\0").as_bytes())?;
+            self.call(libc::SYS_open, [path, libc::O_RDWR as u64, 0, 0, 0, 0])
+        };
+        let file = page.paths().fold(Err(Errno::ENOENT), |file, name| file.or_else(|_| open(name)))?;
         let [code, data] = [libc::PROT_EXEC, libc::PROT_WRITE].map(|access| (libc::PROT_READ | access) as u64);
         let vdso = self.call(libc::SYS_mmap, [0, 2 * length, code, libc::MAP_SHARED as u64, file, 0])?;
         self.call(libc::SYS_mprotect, [vdso + length, length, data, 0, 0, 0])?;

@@ -105,7 +105,15 @@ impl Acceptance {
                 || index < TRAILS_MAX && part(traffic, whole, &[(index, instance)]).is_some_and(has_fact)
         };
         self.topic.as_ref().is_none_or(|topic| names_topic(&instance.text, topic) || names_topic(&whole.what, topic))
-            && self.matches_fault(traffic, || traffic.blame(instance.cause))
+            && self.matches_fault(traffic, || match index < TRAILS_MAX {
+                true => super::blame(
+                    traffic,
+                    whole.kind,
+                    &crate::trail::Trail::of(traffic, &instance.subject),
+                    instance.cause,
+                ),
+                false => traffic.blame(instance.cause),
+            })
             && self.text.as_ref().is_none_or(has_text)
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use model::Time;
 use model::sorted::SortedSet;
 
-use super::Kind;
+use super::{Kind, external};
 use crate::labels::request;
 use crate::names::error_name;
 use crate::traffic::{Exchange, Hidden, Outcome, Send, Traffic, TransactionState};
@@ -50,15 +50,27 @@ pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
             format!("committed past it{how}: {result}{}", late(commit.sent, commit.outcome)),
         ));
     }
-    facts.sort_by_key(|(at, ..)| *at);
-    let each = facts
-        .into_iter()
-        .map(|(at, client, text)| format!("at {}: {} {text}", traffic.clock(at), traffic.clients[client]));
-    each.chain((trail.sends.is_empty() && !trail.reads.is_empty()).then(|| "no request had an output for it".into()))
-        .collect()
+    for (send, hop) in &trail.hops {
+        let (topic, written) = (&send.partition, result(traffic, send.outcome, send.transaction));
+        facts.push((send.sent, send.client, format!("sent it on to {topic}: {written}")));
+        facts.extend(hop.reads.last().map(|read| (read.received, read.client, format!("fetched it from {topic}"))));
+        facts.extend(hop.commits.last().map(|commit| {
+            let committed = result(traffic, commit.outcome, commit.transaction);
+            (commit.sent, commit.client, format!("committed past it in {topic}: {committed}"))
+        }));
+    }
+    let of_clients = facts.into_iter().map(|(at, client, text)| (at, format!("{} {text}", traffic.clients[client])));
+    let mut facts: Vec<_> = external::facts(traffic, trail).into_iter().chain(of_clients).collect();
+    facts.sort_by_key(|(at, _)| *at);
+    let nothing = match external::sink(traffic, trail) {
+        _ if trail.received().is_none() || !trail.sends.is_empty() => None,
+        None => Some("no request had an output for it".into()),
+        Some(_) => trail.calls.is_empty().then(|| "no call had its id as text".into()),
+    };
+    facts.into_iter().map(|(at, text)| format!("at {}: {text}", traffic.clock(at))).chain(nothing).collect()
 }
 
-fn few<T>(all: &[T]) -> impl Iterator<Item = &T> {
+pub(super) fn few<T>(all: &[T]) -> impl Iterator<Item = &T> {
     all.iter().take(FACTS_MAX - 1).chain(all.iter().skip(FACTS_MAX - 1).next_back())
 }
 
@@ -98,6 +110,18 @@ pub(super) fn advice(
     fault: Option<usize>,
     trail @ Trail { reads, sends, commits, .. }: &Trail<'_>,
 ) -> Option<&'static str> {
+    if let Some(advice) = external::advice(traffic, kind, fault, trail) {
+        return Some(advice);
+    }
+    if let Some((send, _)) = trail.hops.last().filter(|_| kind == Kind::MissingOutput && sends.is_empty()) {
+        return Some(match send.outcome.is_success() {
+            true => {
+                "the consumer of the last topic on its way has dropped it: commit there only after the output is \
+                     acknowledged, also when the record has to wait"
+            }
+            false => "check the result of the send that moves a record to another topic, and commit only after that",
+        });
+    }
     if kind == Kind::MissingOutput && sends.is_empty() && !reads.is_empty() && fault.is_none() {
         return Some(
             "the output was never sent, and no fault explains that: look for a branch or an error handler that drops \
@@ -163,6 +187,17 @@ pub(super) fn advice(
         }
         _ => return None,
     })
+}
+
+/// A check command does not say which record it has missed.
+pub(super) fn advice_for_check(traffic: &Traffic) -> &'static str {
+    match (traffic.external.sources().next(), traffic.positions.fetched.is_empty()) {
+        (Some(_), _) => "accept a record, or remove it from an outbox, only after its send is acknowledged",
+        (None, true) => {
+            "set acks=all and enable.idempotence=true, and count a record as sent only after its acknowledgement"
+        }
+        (None, false) => Kind::FailedCheck.fix(),
+    }
 }
 
 impl Traffic {

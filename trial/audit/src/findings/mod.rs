@@ -4,6 +4,7 @@ mod accepted;
 pub(crate) mod client_bugs;
 mod commits;
 pub(crate) mod explanation;
+mod external;
 pub(crate) mod pipelines;
 mod reads;
 mod rust_client;
@@ -171,6 +172,7 @@ impl Audit {
             }
         }
         findings.iter_mut().for_each(|one| one.known_bug = client_bugs::of_finding(traffic, one));
+        missed.extend(traffic.external.refusing_sources());
         notes.extend(transactions::without_generation(traffic));
         notes.extend(stalls::long_waits(traffic));
         notes.extend(traffic.unsupported_versions());
@@ -212,6 +214,10 @@ impl Audit {
             ));
         }
         for baseline in checks.baselines.iter().filter(|baseline| baseline.is_output(traffic)) {
+            if let Some(doubt) = traffic.external.stream(&baseline.topic).and_then(|sink| sink.doubt.as_ref()) {
+                missed.push(format!("{} was not checked: {doubt}", baseline.topic));
+                continue;
+            }
             let records = logs.committed_records(traffic, &baseline.topic);
             let differences = baseline.differences(&records);
             missed.extend(baseline.question(&records));
@@ -239,7 +245,7 @@ impl Audit {
             examples: output,
             count,
             fault: None,
-            fix: kind.fix(),
+            fix: explanation::advice_for_check(&self.traffic),
             at,
             wire,
             known_bug,
@@ -394,6 +400,16 @@ impl Instance {
     }
 }
 
+/// What the record has met further along its trail comes before the `cause` that its input shows.
+fn blame<'a>(traffic: &'a Traffic, kind: Kind, trail: &Trail<'a>, cause: Cause) -> Option<usize> {
+    let further = match kind {
+        Kind::MissingOutput | Kind::UnprocessedJob => trail.cause_of_loss(traffic),
+        Kind::DuplicateOutput => trail.cause_of_duplicate(),
+        _ => None,
+    };
+    traffic.blame(further.unwrap_or(cause))
+}
+
 /// None without instances. `what` gets their number. The fault is the one that caused the first instance.
 fn finding(
     traffic: &Traffic,
@@ -404,7 +420,8 @@ fn finding(
     instances.sort_by_key(|instance| instance.at);
     let (&Instance { at, cause, .. }, count) = (instances.first()?, instances.len());
     let subject = instances[0].subject.clone();
-    let (trail, fault) = (Trail::of(traffic, &subject), traffic.blame(cause));
+    let trail = Trail::of(traffic, &subject);
+    let fault = blame(traffic, kind, &trail, cause);
     let (wire, fix) =
         (explanation::facts(traffic, &trail), explanation::advice(traffic, kind, fault, &trail).unwrap_or(kind.fix()));
     let examples = instances.iter().take(EXAMPLES_MAX).map(|instance| instance.text.clone()).collect();

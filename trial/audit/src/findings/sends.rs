@@ -78,7 +78,7 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks, notes: &mut
     for send in traffic.own_sends().filter(|send| send.outcome.is_success() || send.acks == 0) {
         last_acknowledged.insert((send.client, &send.partition), send.sent);
     }
-    let replacements = Replacements::new(logs, checks);
+    let replacements = Replacements::new(traffic, logs, checks);
     let mut is_exactly_once: SortedMap<&str, bool> = SortedMap::new();
     for pipeline in &checks.pipelines {
         for output in &pipeline.outputs {
@@ -176,22 +176,24 @@ fn is_given_up(send: &Send) -> bool {
 /// What can stand for a record that is not in its log. An application may process an input again and write other
 /// contents, or move it to a dead-letter topic.
 struct Replacements<'a> {
+    traffic: &'a Traffic,
     checks: &'a Checks,
-    /// The ids of each pipeline's outputs.
+    /// The ids of each pipeline's outputs, and of the inputs that a source has not accepted.
     outputs: Vec<SortedSet<Bytes>>,
     keys: SortedSet<(&'a str, &'a Bytes)>,
 }
 
 impl<'a> Replacements<'a> {
-    fn new(logs: &'a Logs, checks: &'a Checks) -> Replacements<'a> {
+    fn new(traffic: &'a Traffic, logs: &'a Logs, checks: &'a Checks) -> Replacements<'a> {
         let outputs = checks.pipelines.iter().map(|pipeline| {
             let records = pipeline.outputs.iter().flat_map(|topic| logs.records(topic));
-            records.filter_map(|(_, _, record)| pipeline.output_id.of(record)).collect()
+            let declined = traffic.external.declined().filter_map(|(_, record)| pipeline.input_id.of(record));
+            records.filter_map(|(_, _, record)| pipeline.output_id.of(record)).chain(declined).collect()
         });
         let keys = logs.partitions.iter().filter(|_| !checks.is_empty()).flat_map(|(partition, log)| {
             log.records.values().filter_map(|one| Some((&*partition.topic, one.record.key.as_ref()?)))
         });
-        Replacements { checks, outputs: outputs.collect(), keys: keys.collect() }
+        Replacements { traffic, checks, outputs: outputs.collect(), keys: keys.collect() }
     }
 
     fn has(&self, Attempt { send, record: Hashed { record, .. }, .. }: Attempt<'_>) -> bool {
@@ -203,7 +205,9 @@ impl<'a> Replacements<'a> {
         // The application was told of this error, and the checks judge what it did about it.
         let is_final = |code| ErrorCode::try_from_code(code).is_some_and(|error| !error.is_retriable());
         let was_reported = matches!(send.outcome, Outcome::Responded { error, .. } if is_final(error));
+        let mut declined = self.traffic.external.declined().map(|(offer, _)| offer);
         was_reported && !self.checks.is_empty()
+            || declined.any(|one| one.sent <= send.sent && one.result.as_ref().is_none_or(|(at, _)| send.sent <= *at))
             || record.key.as_ref().is_some_and(|key| self.keys.contains(&(topic, key)))
     }
 }

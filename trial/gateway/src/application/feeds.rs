@@ -23,7 +23,7 @@ const EXAMPLE: &str = "after the rate, write 'with aborts', and one of 'from FIL
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedSpec {
     pub(super) base: Feed,
-    has_aborts: bool,
+    pub(super) has_aborts: bool,
     origin: Option<(Origin, String)>,
 }
 
@@ -81,7 +81,12 @@ impl FeedSpec {
     pub(super) fn check_records(&self, contents: &FeedContents, scenario: &Scenario) -> miette::Result<()> {
         let (topic, name) = (self.topic(), self.name());
         let partitions = scenario.topic(topic).map_or(0, |topic| topic.partitions);
+        let is_source = scenario.topic(topic).is_none();
         for (number, record) in (1..).zip(contents.source.check().unwrap_or_default()) {
+            if is_source && (record.partition.is_some() || record.timestamp.is_some()) {
+                let help = "leave out `partition` and `timestamp`";
+                bail!(help = help, "{name}: record {number} has a field that the source {topic} cannot take");
+            }
             if let Some(index) = record.partition.filter(|index| partitions <= index.unsigned_abs()) {
                 let help = "leave out `partition`, or give the topic more partitions in a --scenario";
                 bail!(help = help, "{name}: record {number} is for partition {index}, but {topic} has {partitions}");

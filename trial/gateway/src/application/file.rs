@@ -11,6 +11,7 @@ use scenarios::{Document, ScenarioError, Setting, Span};
 use serde::Deserialize;
 use toml::{Spanned, Value};
 
+use super::edges::{self, Dependency, Program};
 use super::options::{Mistake, Options, Service, Variable};
 use crate::real::On;
 use crate::serve::Security;
@@ -30,6 +31,11 @@ struct File {
     #[serde(default)]
     env: BTreeMap<String, Spanned<String>>,
     feed: Texts,
+    source: Texts,
+    sink: Texts,
+    dependency: Texts,
+    #[serde(default)]
+    dependencies: Vec<DependencyTable>,
     expect: Texts,
     compare: Texts,
     #[serde(default)]
@@ -81,6 +87,21 @@ struct ServiceTable {
     env: BTreeMap<String, Spanned<String>>,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct DependencyTable {
+    name: Spanned<String>,
+    address: Text,
+    faults: Option<bool>,
+    command: Texts,
+    init: Option<String>,
+    ready: Option<String>,
+    #[serde(default)]
+    env: BTreeMap<String, Spanned<String>>,
+    user: Option<String>,
+    restarts: Option<bool>,
+}
+
 struct Reader<'a>(Document<'a>);
 
 impl Options {
@@ -120,6 +141,9 @@ impl Options {
             services: reader.services(&file)?,
             env: reader.variables(&file.env)?,
             feeds: reader.all(&file.feed, FromStr::from_str)?,
+            sources: reader.all(&file.source, FromStr::from_str)?,
+            sinks: reader.all(&file.sink, FromStr::from_str)?,
+            dependencies: reader.dependencies(&file)?,
             expectations: reader.all(&file.expect, FromStr::from_str)?,
             comparisons: reader.all(&file.compare, FromStr::from_str)?,
             accepted: file.accept.iter().map(|entry| reader.acceptance(entry)).collect::<Result<_, _>>()?,
@@ -200,6 +224,34 @@ impl Reader<'_> {
             }
             _ => Ok(Service { copies: copies.map_or(1, |copies| *copies.get_ref()), ..Service::new(words) }),
         }
+    }
+
+    fn dependencies(&self, file: &File) -> Result<Vec<Dependency>, ScenarioError> {
+        let of_table = |table: &DependencyTable| {
+            let DependencyTable { name, init, ready, env, user, restarts, .. } = table;
+            let has_program =
+                init.is_some() || ready.is_some() || !env.is_empty() || user.is_some() || restarts.is_some();
+            let program = match &table.command {
+                Some(command) => Some(Program {
+                    init: init.clone(),
+                    command: self.service(command, None)?.command,
+                    ready: ready.clone(),
+                    env: self.variables(env)?,
+                    user: user.clone(),
+                    restarts: restarts.unwrap_or(true),
+                }),
+                None if has_program || table.address.is_none() => {
+                    let help = "add one, or give only the `address` of a service that is running already";
+                    return Err(self.0.mistake(name.span(), "the dependency has no command", help));
+                }
+                None => None,
+            };
+            let name = edges::name(name.get_ref()).map_err(|error| self.refuse(name.span(), &error))?;
+            let (address, has_faults) = (self.one(&table.address, edges::address)?, table.faults.unwrap_or(true));
+            Ok(Dependency { name, address, has_faults, program })
+        };
+        let short = self.all(&file.dependency, FromStr::from_str)?;
+        short.into_iter().map(Ok).chain(file.dependencies.iter().map(of_table)).collect()
     }
 
     fn acceptance(&self, entry: &Spanned<Acceptance>) -> Result<Acceptance, ScenarioError> {

@@ -3,11 +3,13 @@
 //! A flag may switch off what a test file has set, as `--time real` does with its `timer_slack`. That is no mistake.
 
 use audit::Comparison;
-use runner::aimed::words::{self, Action};
+use runner::aimed::DependencyFault;
+use runner::aimed::words::{self, Action, Order};
 use scenarios::Scenario;
 
 use super::TimeMode;
 use super::options::{Mistake, Options};
+use crate::serve::edges::{Edge, Role};
 
 impl Options {
     pub(super) fn check_effects(&self) -> Result<(), Mistake> {
@@ -96,12 +98,21 @@ impl Options {
             miette::bail!(help = format!("use {instead}"), "--set {setting} has no effect on a test");
         }
         for fault in &self.faults {
-            let action = words::parse(&fault.words, None).map(|order| order.action);
-            if let Some((lack, help)) = action.ok().and_then(|action| self.lack_for(&action, scenario)) {
+            let Ok(Order { action, trigger }) = words::parse(&fault.words, None) else { continue };
+            let of_call = trigger.and_then(|(_, trigger)| self.lack_of_dependency(trigger.dependency()?));
+            if let Some((lack, help)) = of_call.or_else(|| self.lack_for(&action, scenario)) {
                 miette::bail!(help = help, "the fault '{fault}' cannot be injected: {lack}");
             }
         }
         Ok(())
+    }
+
+    /// The tracer names a dependency that is not declared by its address or its path.
+    fn lack_of_dependency(&self, name: &str) -> Option<(String, String)> {
+        let is_declared = self.edges().iter().any(|edge| edge.has_door() && edge.name == name);
+        let is_traced = self.time == TimeMode::Simulated && name.contains([':', '/']) && !name.starts_with("127.");
+        let help = "declare it with --dependency; in simulated time you can also write localhost:PORT";
+        (!is_declared && !is_traced).then(|| (format!("there is no dependency {name:?}"), help.into()))
     }
 
     /// What the test does not have for this fault, and the remedy.
@@ -125,6 +136,13 @@ impl Options {
                     choose("user", fault.user(), all.users.iter().filter_map(|one| one.split('=').next()).collect())
                 }
             },
+            Action::Dependency(name, DependencyFault::Restart(_)) => {
+                let restarts =
+                    |edge: &Edge| edge.name == *name && matches!(edge.role, Role::Dependency { restarts: true, .. });
+                let help = "give it a `command` under [[dependencies]], and leave out `restarts = false`";
+                (!self.edges().iter().any(restarts)).then(|| (format!("the test does not restart {name}"), help.into()))
+            }
+            Action::Dependency(name, _) => self.lack_of_dependency(name),
             // A scenario may add brokers.
             Action::Cluster { words, .. } if self.scenario.is_none() => {
                 let number =

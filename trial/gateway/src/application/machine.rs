@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
+use super::owners::Owners;
 use super::processes::{Application, Report};
 use super::shell::{Group, POLL};
 use crate::serve::Served;
@@ -18,6 +20,15 @@ pub(super) trait Machine {
     fn now(&self) -> Duration;
 
     fn spawn(&mut self, command: &mut Command) -> io::Result<u32>;
+
+    /// The same for a command that is no part of the application, so that no fault reaches its connections.
+    fn spawn_spared(&mut self, command: &mut Command) -> io::Result<u32>;
+
+    /// Whether a process accepts connections to this address.
+    fn is_listening(&self, address: SocketAddr) -> bool;
+
+    /// Lets a moment pass, when the cluster no longer moves the time.
+    fn wait(&mut self);
 
     fn signal(&mut self, group: u32, signal: Signal);
 
@@ -30,26 +41,32 @@ pub(super) trait Machine {
     fn remove(&mut self, group: u32);
 }
 
+/// The application has ended. Its dependencies still run on this machine.
+pub(super) type Ended = (Report, Option<Box<dyn Machine>>);
+
 struct RealTime {
     began: Instant,
+    owners: Owners,
     groups: BTreeMap<u32, Group>,
 }
 
 /// Returns when every copy has ended for good.
 pub(super) fn run_in_real_time(
-    mut application: Application<'_>,
+    mut application: Application<'_, '_>,
     served: &Served,
     is_interrupted: &AtomicBool,
-) -> miette::Result<Report> {
-    let (mut machine, owners) = (RealTime { began: Instant::now(), groups: BTreeMap::new() }, application.owners());
+) -> miette::Result<Ended> {
+    let owners = application.owners();
+    let mut machine = RealTime { began: Instant::now(), owners: owners.clone(), groups: BTreeMap::new() };
     served.processes().identify_with(move |client| owners.process_of(client));
     while !application.is_over() && served.is_running() && !is_interrupted.load(Ordering::SeqCst) {
+        served.orders().try_iter().try_for_each(|order| application.support.obey(order, &mut machine))?;
         application.tend(&mut machine)?;
         if let Ok(signal) = served.signals().recv_timeout(POLL) {
             application.obey(signal, &mut machine);
         }
     }
-    Ok(application.finish())
+    Ok((application.finish(), Some(Box::new(machine))))
 }
 
 impl Machine for RealTime {
@@ -60,6 +77,18 @@ impl Machine for RealTime {
     fn spawn(&mut self, command: &mut Command) -> io::Result<u32> {
         let leader = command.spawn()?;
         Ok(*self.groups.entry(leader.id()).insert_entry(Group::new(leader)).key())
+    }
+
+    fn spawn_spared(&mut self, command: &mut Command) -> io::Result<u32> {
+        self.spawn(command).inspect(|group| self.owners.others.lock().push(*group))
+    }
+
+    fn is_listening(&self, address: SocketAddr) -> bool {
+        TcpStream::connect_timeout(&address, 10 * POLL).is_ok()
+    }
+
+    fn wait(&mut self) {
+        std::thread::sleep(POLL);
     }
 
     fn signal(&mut self, group: u32, signal: Signal) {
@@ -76,5 +105,6 @@ impl Machine for RealTime {
 
     fn remove(&mut self, group: u32) {
         self.groups.remove(&group);
+        self.owners.others.lock().retain(|other| *other != group);
     }
 }

@@ -4,7 +4,10 @@
 //! options, file, feeds   what to run, from flags or from a TOML file
 //! ineffective            the options that can have no effect
 //! run                    one seed: the cluster of `serve`, the `processes`, and the user's `shell` commands
+//! edges, wiring          the sources, sinks and dependencies, and their addresses in one run
+//! support                runs the `dependencies`, and each command of a source or a sink as a `task`
 //! machine, simulated     the loops that run the processes in real and in simulated time
+//! diverted               the connections to other services that the tracer has found
 //! time, repeat           which of the two a seed gets, and whether it repeats
 //! explore                one fault at each request of a processing cycle
 //! shrink, results        the smallest failing run, and what is printed and saved
@@ -12,6 +15,10 @@
 //! ```
 #![allow(clippy::disallowed_methods, reason = "the application is real processes, and its results are real files")]
 
+mod dependencies;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod diverted;
+mod edges;
 mod explore;
 mod feeds;
 mod file;
@@ -29,17 +36,20 @@ mod shrink;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod simulated;
 mod status;
+mod support;
+mod task;
 mod time;
 mod untested;
+mod wiring;
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod simulated {
-    use super::processes::Report;
+    use super::machine::Ended;
     use super::time::Attempt;
 
     pub(super) type Costs = serde_json::Value;
 
-    pub(super) fn run<A, C, I>(_application: A, _cluster: C, _is_interrupted: I) -> miette::Result<Attempt<Report>> {
+    pub(super) fn run<A, C, I>(_application: A, _cluster: C, _is_interrupted: I) -> miette::Result<Attempt<Ended>> {
         Ok(Attempt::NeedsRealTime("simulated time needs Linux on x86-64".into()))
     }
 }
@@ -55,6 +65,7 @@ use model::sorted::SortedMap;
 use parking_lot::{Mutex, RwLock};
 use scenarios::Spec;
 
+pub use self::edges::{Dependency, Sink, Source};
 use self::explore::Exploration;
 pub use self::feeds::FeedSpec;
 pub use self::options::{COPIES_MAX, JOBS_MAX, Options, SEEDS_MAX, Service, Variable};
@@ -187,7 +198,8 @@ impl<'a> Runner<'a> {
         plan.users = users.unwrap_or_default();
         let (terminator, has_simulated_time) = (terminator.map(Arc::new), (options.time == TimeMode::Simulated).into());
         let (ports, needed) = (options.ports.len(), scenario.cluster.brokers as usize + 1);
-        if ports != 0 && ports != needed {
+        // Those of the edges may follow.
+        if ports != 0 && (ports < needed || needed < ports && plan.edges.is_empty()) {
             bail!(
                 help = "give the bootstrap port and one for each broker",
                 "the cluster needs {needed} ports, not {ports}"

@@ -11,7 +11,7 @@ use audit::{Acceptance, Comparison, Pipeline};
 use model::sorted::SortedSet;
 use scenarios::{Setting, Span};
 
-use super::{Date, FeedSpec, TimeMode};
+use super::{Date, Dependency, FeedSpec, Sink, Source, TimeMode};
 use crate::real::On;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
@@ -35,6 +35,12 @@ pub struct Options {
     pub env: Vec<Variable>,
     /// The input that the test produces.
     pub feeds: Vec<FeedSpec>,
+    /// Inputs that are no topics.
+    pub sources: Vec<Source>,
+    /// Outputs that are no topics.
+    pub sinks: Vec<Sink>,
+    /// The other services that the application calls.
+    pub dependencies: Vec<Dependency>,
     /// Expected relations between input and output topics.
     pub expectations: Vec<Pipeline>,
     /// Outputs to compare with a run without faults.
@@ -136,6 +142,9 @@ impl Default for Options {
             services: Vec::new(),
             env: Vec::new(),
             feeds: Vec::new(),
+            sources: Vec::new(),
+            sinks: Vec::new(),
+            dependencies: Vec::new(),
             expectations: Vec::new(),
             comparisons: Vec::new(),
             accepted: Vec::new(),
@@ -271,6 +280,7 @@ impl Options {
                 "add --time simulated, or time = \"simulated\" to the file",
             );
         }
+        self.check_edges()?;
         self.check_effects()
     }
 
@@ -279,7 +289,7 @@ impl Options {
         let mut plan = Plan { is_audited: true, has_long_faults: self.has_long_faults, ..Plan::default() };
         (plan.checks.pipelines, plan.checks.comparisons) = (self.expectations.clone(), self.comparisons.clone());
         plan.checks.accepted.clone_from(&self.accepted);
-        plan.is_batch = self.is_batch;
+        (plan.is_batch, plan.edges, plan.has_further_faults) = (self.is_batch, self.edges(), true);
         plan.has_real_cluster = self.on.is_some();
         plan.checks.has_command = self.check.is_some();
         plan.services = self.services.iter().map(|service| (service.name.clone(), service.copies)).collect();
@@ -355,6 +365,9 @@ impl Options {
             all("--scenario", &self.scenario),
             all("--set", &self.settings),
             all("--feed", &self.feeds),
+            all("--source", &self.sources),
+            all("--sink", &self.sinks),
+            all("--dependency", self.dependencies.iter().filter(|one| one.program.is_none())),
             all("--expect", &self.expectations),
             all("--compare", &self.comparisons),
             all("--setup", &self.setup),

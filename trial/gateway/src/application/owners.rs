@@ -13,11 +13,13 @@ pub(super) struct Owners {
     copies: u32,
     /// The process group of each process.
     groups: Arc<Mutex<Vec<u32>>>,
+    /// The groups that run beside the application, such as a load generator.
+    pub(super) others: Arc<Mutex<Vec<u32>>>,
 }
 
 impl Owners {
     pub(super) fn new(copies: u32) -> Owners {
-        Owners { copies, groups: Arc::default() }
+        Owners { copies, groups: Arc::default(), others: Arc::default() }
     }
 
     /// `spawn` gets the number of the process, which is known here before it can connect, and returns its group.
@@ -28,7 +30,9 @@ impl Owners {
 
     /// Zero if it cannot be found, as on a system without `/proc`.
     pub(super) fn process_of(&self, client: SocketAddr) -> u32 {
-        self.number(|groups| group_of(client, groups))
+        let others = self.others.lock().clone();
+        let is_other = !others.is_empty() && group_of(client, &others).is_some();
+        if is_other { 0 } else { self.number(|groups| group_of(client, groups)) }
     }
 
     /// The same for a client whose process group is known.

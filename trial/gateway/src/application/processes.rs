@@ -17,18 +17,20 @@ use super::owners::Owners;
 use super::shell::{Environment, last_lines};
 use super::simulated::Costs;
 use super::status::Status;
+use super::support::Support;
 use super::{Options, Service};
 use crate::serve::Signal;
 
 /// How long a process has after SIGTERM, as in Docker.
-const GRACE: Duration = Duration::from_secs(10);
+pub(super) const GRACE: Duration = Duration::from_secs(10);
 const RESTART_BACKOFF: Duration = Duration::from_secs(1);
 /// Between two runs of a batch job.
 const BATCH_INTERVAL: Duration = Duration::from_secs(5);
 /// A process may still fail of a fault just after it has ended, but not again and again.
 const EXITS_AFTER_HEALING_MAX: u32 = 2;
 
-pub(super) struct Application<'a> {
+pub(super) struct Application<'a, 'b> {
+    pub(super) support: &'a mut Support<'b>,
     copies: Vec<Copy<'a>>,
     /// It is fed, so its work is not done when it exits.
     is_service: bool,
@@ -54,6 +56,8 @@ pub(super) struct Report {
     pub(super) simulated_time: Option<Duration>,
     /// The addresses of the other services that it has used in simulated time.
     pub(super) outside_services: BTreeSet<String>,
+    /// Those that no fault could reach.
+    pub(super) bypassed_services: BTreeSet<String>,
     /// What it has measured in simulated time.
     pub(super) costs: Option<Costs>,
     /// How long the clock has waited for other services.
@@ -91,11 +95,17 @@ struct Copy<'a> {
     stopping: Option<(Duration, Duration)>,
 }
 
-impl<'a> Application<'a> {
-    pub(super) fn new(options: &'a Options, environment: &Environment, folder: &Path, status: &'a Status) -> Self {
+impl<'a, 'b> Application<'a, 'b> {
+    /// `environment` gives that of the copy with an index, without the user's variables.
+    pub(super) fn new(
+        (options, support): (&'a Options, &'a mut Support<'b>),
+        environment: impl Fn(usize) -> Environment,
+        folder: &Path,
+        status: &'a Status,
+    ) -> Self {
         let each = options.services.iter().flat_map(|service| (1..=service.copies).map(move |own| (service, own)));
         let copies = (1..).zip(each).map(|(number, (service, own))| {
-            let mut environment = environment.with(&service.env);
+            let mut environment = environment(number as usize - 1).with(&options.env).with(&service.env);
             environment.set("TRIAL_COPY", own.to_string());
             let name = format!(
                 "copy {own} of {}",
@@ -109,6 +119,7 @@ impl<'a> Application<'a> {
         let (owners, is_service) = (Owners::new(copies.len() as u32), !options.feeds.is_empty());
         let log_times = LogTimes::new(copies.iter().map(|copy| copy.log.clone()));
         Application {
+            support,
             copies,
             is_service,
             is_batch: options.is_batch,
@@ -125,15 +136,25 @@ impl<'a> Application<'a> {
         self.owners.clone()
     }
 
-    /// Whether every copy has ended for good, or the application has failed.
+    /// Whether it has stopped, and what it has left in its tables has been read.
     pub(super) fn is_over(&self) -> bool {
+        self.support.has_concluded()
+    }
+
+    /// Whether every copy has ended for good, or the application has failed.
+    fn has_stopped(&self) -> bool {
         self.report.failure.is_some() || self.copies.iter().all(|copy| copy.group.is_none() && copy.start_at.is_none())
     }
 
     /// When a copy is to be started, resumed or killed.
     pub(super) fn next_deadline(&self) -> Option<Duration> {
         let each = self.copies.iter().flat_map(|one| [one.start_at, one.resume_at, one.stopping.map(|(at, _)| at)]);
-        each.flatten().min().filter(|_| !self.is_suspended)
+        let own = each.flatten().min().filter(|_| self.is_tended());
+        own.into_iter().chain(self.support.next_deadline()).min()
+    }
+
+    fn is_tended(&self) -> bool {
+        !self.is_suspended && self.support.is_ready() && self.report.failure.is_none()
     }
 
     pub(super) fn finish(mut self) -> Report {
@@ -198,8 +219,10 @@ impl<'a> Application<'a> {
     /// Does what is due, and notices the processes that have ended.
     pub(super) fn tend(&mut self, machine: &mut dyn Machine) -> miette::Result<()> {
         self.report.log_times.sample(machine.now());
-        let awake = if self.is_suspended { 0 } else { self.copies.len() };
-        (0..awake).try_for_each(|index| self.tend_copy(index, machine))
+        self.support.tend(machine)?;
+        let awake = if self.is_tended() { self.copies.len() } else { 0 };
+        (0..awake).try_for_each(|index| self.tend_copy(index, machine))?;
+        if self.has_stopped() { self.support.conclude(machine) } else { Ok(()) }
     }
 
     fn tend_copy(&mut self, index: usize, machine: &mut dyn Machine) -> miette::Result<()> {

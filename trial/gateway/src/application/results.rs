@@ -82,7 +82,7 @@ pub(super) struct Run {
     question: Option<String>,
     notes: Vec<String>,
     inexact: Option<String>,
-    untested: Vec<&'static str>,
+    untested: Vec<String>,
     /// The commands that run the application again, and that replay this run. A real cluster does not replay.
     again: String,
     replay: Option<String>,
@@ -127,7 +127,8 @@ impl Run {
         json["simulated_seconds"] = json!(application.simulated_time.map(|time| time.as_secs_f64()));
         json["cluster"] = json!(judged.finished.run.disappointments());
         json["inexact"] = json!(application.inexact);
-        let untested = audit.map(|audit| untested(plan, &audit.traffic)).unwrap_or_default();
+        let untested =
+            audit.map(|audit| untested(plan, &audit.traffic, &application.bypassed_services)).unwrap_or_default();
         json["untested"] = json!(untested);
         let ports: Vec<_> = venue.ports().iter().map(u16::to_string).collect();
         let mut exact = vec![

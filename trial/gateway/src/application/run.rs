@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::io::BufWriter;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
 
 use audit::{Checks, json_lines};
@@ -16,7 +17,9 @@ use super::repeat::Given;
 use super::results::{self, Run};
 use super::shell::{Environment, Shell, last_lines};
 use super::status::Status;
+use super::support::Support;
 use super::time::Attempt;
+use super::wiring::Wiring;
 use super::{Message, Runner, TimeMode, simulated};
 use crate::real::OpenCluster;
 use crate::serve::{Judged, Plan, Served, Site};
@@ -32,6 +35,8 @@ pub(super) struct Start<'a> {
     pub(super) costs: Option<simulated::Costs>,
     /// The real time before the setup command.
     pub(super) prepared_since: SystemTime,
+    /// The addresses and the names of the declared dependencies that run in real time.
+    pub(super) diverted: Vec<(SocketAddr, String)>,
     pub(super) warn: &'a dyn Fn(&str),
 }
 
@@ -62,13 +67,16 @@ impl Runner<'_> {
         results::clear(folder)?;
         let (prepared_since, epoch) = (SystemTime::now(), date.map(|date| date.0));
         let warn = |text: &str| (self.say)(Message::Warning(&format!("seed {seed}: {text}")));
-        let site = Site {
+        let mut wiring =
+            Wiring::new(options, plan, ports.get(1 + self.scenario.cluster.brokers as usize..).unwrap_or_default())?;
+        let site = wiring.site(Site {
             listen: options.listen,
             terminator: self.terminator.clone(),
             record: Some(folder),
             ports: &ports,
             epoch,
-        };
+            ..Site::default()
+        });
         let mut cluster = None;
         let open_cluster = |gateway: &[SocketAddr]| {
             cluster =
@@ -77,28 +85,36 @@ impl Runner<'_> {
         };
         let opened = Served::open(&self.scenario, seed, plan, site, open_cluster);
         let (served, frontend) = opened.map_err(|error| miette!("{error}"))?;
-        if (costs.is_some() || !options.ports.is_empty()) && !ports.is_empty() && served.venue().ports() != ports {
+        if (costs.is_some() || !options.ports.is_empty()) && !served.venue().ports().starts_with(&ports) {
             warn("one of its ports is in use, so this run has other ports and may differ");
         }
         // If a server did not start, its error says more than the application's would.
         cluster.take_if(|_| !served.is_running()).map(OpenCluster::close).transpose()?;
-        let mut environment = self.environment(&served, seed, folder)?;
-        let application = Application::new(options, &environment, folder, status);
+        wiring.opened(&served.venue().addresses);
+        let mut base = self.environment(&served, seed, folder)?;
+        let mut support = Support::new(options, (&mut base, &wiring), folder, served.hand().clone())?;
+        status.waits_for("the dependencies to be prepared");
+        self.unless_interrupted(support.init(self.is_interrupted))?;
+        let (environment, setup) =
+            (support.environment.clone(), options.setup.as_deref().filter(|_| !support.has_servers()));
+        let application =
+            Application::new((options, &mut support), |index| wiring.of_copy(&base, index), folder, status);
         status.waits_for(CONNECTING);
         let set_up = || {
             status.waits_for("the setup command");
-            let shell = options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose();
+            let shell = setup.map(|command| self.set_up(command, &environment, folder)).transpose();
             self.unless_interrupted(shell.inspect(|_| status.waits_for(CONNECTING)))
         };
         // What the setup leaves running, such as a database, lives until the run has been checked.
         let (_setup, report) = match frontend {
             None => (set_up()?, run_in_real_time(application, &served, self.is_interrupted).map(Attempt::Done)),
             Some(mut frontend) => {
-                let (setup, turn) = frontend.serve_during(options.setup.as_ref().map(|_| set_up));
+                let (setup, turn) = frontend.serve_during(setup.map(|_| set_up));
                 let setup = setup.transpose()?.flatten();
-                let start = Start { seed, timer_slack: options.timer_slack, costs, prepared_since, warn: &warn };
+                let (timer_slack, diverted) = (options.timer_slack, wiring.diverted());
+                let start = Start { seed, timer_slack, costs, prepared_since, diverted, warn: &warn };
                 let run = |turn| simulated::run((application, start), (&served, frontend, turn), self.is_interrupted);
-                (setup, turn.map_or_else(|| Ok(Attempt::Done(Report::default())), run))
+                (setup, turn.map_or_else(|| Ok(Attempt::Done((Report::default(), None))), run))
             }
         };
         let venue = served.venue().clone();
@@ -108,16 +124,25 @@ impl Runner<'_> {
         if self.check_interruption().is_ok() {
             status.waits_for("the topics to be read and checked");
         }
-        let (mut judged, mut report) = match (served.finish(), report?) {
-            (judged, Attempt::Done(report)) => (judged, report),
+        let (mut judged, (mut report, machine)) = match (served.finish(), report?) {
+            (judged, Attempt::Done(ended)) => (judged, ended),
             (_, Attempt::NeedsRealTime(reason)) => return Ok(Attempt::NeedsRealTime(reason)),
         };
+        let mut machine = machine.filter(|_| support.has_servers());
         let logs = self.unless_interrupted(cluster.map(OpenCluster::close).transpose())?.unwrap_or_default();
         if let Some(command) =
             options.check.as_deref().filter(|_| report.failure.is_none() && self.check_interruption().is_ok())
         {
-            self.unless_interrupted(self.check(command, &mut judged, &mut environment, folder))?;
+            let run = |topics: PathBuf, log: &Path| {
+                support.environment.set("TRIAL_TOPICS_DIR", topics);
+                match &mut machine {
+                    Some(machine) => support.check(command, &mut **machine, self.is_interrupted),
+                    None => Shell::start(command, &support.environment, log)?.wait(self.is_interrupted),
+                }
+            };
+            self.unless_interrupted(check(run, &mut judged, folder))?;
         }
+        machine.into_iter().for_each(|mut machine| support.stop(&mut *machine));
         if self.check_interruption().is_err() {
             let (status, folder) = (status.text(), folder.display());
             report.failure = Some(format!("the test was interrupted, {status}; its log and recording are in {folder}"));
@@ -147,6 +172,7 @@ impl Runner<'_> {
         result.or_else(|error| if self.check_interruption().is_err() { Ok(T::default()) } else { Err(error) })
     }
 
+    /// Without the addresses of the edges, and so without the user's variables, which may have them.
     fn environment(&self, served: &Served, seed: u64, folder: &Path) -> miette::Result<Environment> {
         let (address, state) = (served.address(), create(&folder.join("state"))?);
         let clients = self.options.security.as_ref().map(|security| std::path::absolute(&security.client_files));
@@ -170,7 +196,7 @@ impl Runner<'_> {
         }
         environment.set("TRIAL_STATE_DIR", state);
         clients.into_iter().for_each(|folder| environment.set("TRIAL_CLIENT_FILES", folder));
-        Ok(environment.with(&self.options.env))
+        Ok(environment)
     }
 
     fn set_up(&self, command: &str, environment: &Environment, folder: &Path) -> miette::Result<Option<Shell>> {
@@ -185,39 +211,37 @@ impl Runner<'_> {
             )),
         }
     }
+}
 
-    fn check(
-        &self,
-        command: &str,
-        judged: &mut Judged,
-        environment: &mut Environment,
-        folder: &Path,
-    ) -> miette::Result<()> {
-        let (Some(audit), Some(logs)) = (&mut judged.audit, &judged.logs) else { return Ok(()) };
-        if audit.traffic.is_cut_short {
-            return Ok(());
-        }
-        let topics = create(&folder.join("topics"))?;
-        for (partition, _) in logs.partitions.iter().filter(|(partition, _)| partition.index == 0) {
-            let path = topics.join(format!("{}.jsonl", partition.topic));
-            let write = || {
-                let mut file = BufWriter::new(std::fs::File::create(&path)?);
-                json_lines::write(logs, &partition.topic, &mut file).and_then(|()| std::io::Write::flush(&mut file))
-            };
-            write().into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
-        }
-        environment.set("TRIAL_TOPICS_DIR", topics);
-        let log = folder.join("check.log");
-        let status = Shell::start(command, environment, &log)?.wait(self.is_interrupted)?;
-        // These are the shell's codes for a command that it cannot find or execute.
-        if matches!(status.code(), Some(126 | 127)) {
-            return Err(miette!("cannot run the check command: {}", last_lines(&log).join("\n")));
-        }
-        if !status.success() {
-            audit.fail_check(format!("the check command ended with {status}"), last_lines(&log));
-        }
-        Ok(())
+/// `run` gets the folder with the topics and the path of its log, and runs the check command.
+fn check(
+    run: impl FnOnce(PathBuf, &Path) -> miette::Result<ExitStatus>,
+    judged: &mut Judged,
+    folder: &Path,
+) -> miette::Result<()> {
+    let (Some(audit), Some(logs)) = (&mut judged.audit, &judged.logs) else { return Ok(()) };
+    if audit.traffic.is_cut_short {
+        return Ok(());
     }
+    let topics = create(&folder.join("topics"))?;
+    for (partition, _) in logs.partitions.iter().filter(|(partition, _)| partition.index == 0) {
+        let path = topics.join(format!("{}.jsonl", partition.topic));
+        let write = || {
+            let mut file = BufWriter::new(std::fs::File::create(&path)?);
+            json_lines::write(logs, &partition.topic, &mut file).and_then(|()| std::io::Write::flush(&mut file))
+        };
+        write().into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
+    }
+    let log = folder.join("check.log");
+    let status = run(topics, &log)?;
+    // These are the shell's codes for a command that it cannot find or execute.
+    if matches!(status.code(), Some(126 | 127)) {
+        return Err(miette!("cannot run the check command: {}", last_lines(&log).join("\n")));
+    }
+    if !status.success() {
+        audit.fail_check(format!("the check command ended with {status}"), last_lines(&log));
+    }
+    Ok(())
 }
 
 /// Returns its absolute path.

@@ -14,10 +14,11 @@ use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
 
 use super::Variable;
 use super::owners::group_members;
+use super::task;
 
 pub(super) const POLL: Duration = Duration::from_millis(10);
 /// How long a command for the setup, a feed or the check may take.
-const COMMAND_TIME_MAX: Duration = Duration::from_secs(600);
+pub(super) const COMMAND_TIME_MAX: Duration = Duration::from_secs(600);
 const LINES_SHOWN: usize = 10;
 const LINE_CHARS_MAX: usize = 200;
 /// Enough for those lines, unless they are very long.
@@ -27,13 +28,19 @@ const TAIL_BYTES: u64 = 64 << 10;
 #[derive(Clone, Default)]
 pub(crate) struct Environment {
     directory: Option<PathBuf>,
-    placeholders: Vec<(&'static str, OsString)>,
+    placeholders: Vec<(String, OsString)>,
     variables: Vec<(String, OsString)>,
 }
 
 impl Environment {
     pub(crate) fn new(directory: Option<PathBuf>, placeholders: Vec<(&'static str, OsString)>) -> Environment {
+        let placeholders = placeholders.into_iter().map(|(name, value)| (name.into(), value)).collect();
         Environment { directory, placeholders, variables: Vec::new() }
+    }
+
+    /// `placeholder` has its braces.
+    pub(super) fn define(&mut self, placeholder: String, value: impl Into<OsString>) {
+        self.placeholders.push((placeholder, value.into()));
     }
 
     pub(super) fn set(&mut self, name: &str, value: impl Into<OsString>) {
@@ -61,7 +68,7 @@ impl Environment {
     pub(crate) fn expand(&self, word: &OsStr) -> OsString {
         let Some(mut rest) = word.to_str() else { return word.into() };
         let mut expanded = OsString::new();
-        let first = |rest: &str| self.placeholders.iter().filter_map(|one| Some((rest.find(one.0)?, one))).min();
+        let first = |rest: &str| self.placeholders.iter().filter_map(|one| Some((rest.find(&one.0)?, one))).min();
         while let Some((at, (name, value))) = first(rest) {
             // `${port}` is a variable of a shell or of Spring.
             let is_variable = rest[..at].ends_with('$');
@@ -113,9 +120,7 @@ pub(super) struct Shell {
 impl Shell {
     /// Its output and its errors go to `log`.
     pub(super) fn start(line: &str, environment: &Environment, log: &Path) -> miette::Result<Shell> {
-        let open = || File::create(log).and_then(|file| Ok((file.try_clone()?, file)));
-        let (output, errors) = open().into_diagnostic().wrap_err_with(|| format!("cannot write {}", log.display()))?;
-        Shell::spawn(line, environment, output.into(), errors.into())
+        Shell::of(task::shell(line, environment, log)?, line)
     }
 
     /// Runs it, and returns at most `bytes_max` bytes of its output. Its errors go to ours.
@@ -140,8 +145,14 @@ impl Shell {
     }
 
     fn spawn(line: &str, environment: &Environment, output: Stdio, errors: Stdio) -> miette::Result<Shell> {
-        let child = environment.command(&["sh", "-c", line]).stdout(output).stderr(errors).spawn();
-        Ok(Shell { group: Group(child.into_diagnostic().wrap_err("cannot run sh")?), line: line.into() })
+        let mut command = environment.command(&["sh", "-c", line]);
+        command.stdout(output).stderr(errors);
+        Shell::of(command, line)
+    }
+
+    /// Starts a command that runs this line.
+    pub(super) fn of(mut command: Command, line: &str) -> miette::Result<Shell> {
+        Ok(Shell { group: Group(command.spawn().into_diagnostic().wrap_err("cannot run sh")?), line: line.into() })
     }
 
     /// None if it has left nothing running. The number of an empty group may soon be that of another.

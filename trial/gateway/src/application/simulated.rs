@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::net::SocketAddr;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -15,12 +16,15 @@ use sim::Knock;
 pub(super) use tracer::Costs;
 use tracer::{Clock, Usage};
 
-use super::machine::Machine;
+use super::diverted::Diversions;
+use super::machine::{Ended, Machine};
 use super::owners::Owners;
 use super::processes::{Application, Report};
 use super::run::Start;
+use super::shell::POLL;
 use super::time::Attempt;
-use crate::serve::{Frontend, Output, Served, Signal, TICK, Turn};
+use crate::serve::edges::Dial;
+use crate::serve::{Frontend, Order, Output, Served, Signal, TICK, Turn};
 
 /// How many ticks may pass before the loop looks for an interruption, and for clients that it does not trace.
 const TICKS_BETWEEN_TURNS_MAX: u64 = 200;
@@ -29,14 +33,15 @@ const TICKS_BETWEEN_TURNS_MAX: u64 = 200;
 const SPEED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const SPEED_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-struct Loop<'a> {
-    application: Application<'a>,
+struct Loop<'a, 'b> {
+    application: Application<'a, 'b>,
+    diversions: Diversions,
     frontend: Frontend,
     clock: Clock,
     owners: Owners,
     /// The cluster's date when the clock started, plus what it has skipped.
     epoch: Timestamp,
-    /// By port: the process groups that have begun to connect, and have not been accepted.
+    /// By port: the numbers of the processes that have begun to connect, and have not been accepted.
     connecting: SortedMap<usize, VecDeque<u32>>,
     has_untraced_client: bool,
     has_connected: bool,
@@ -44,10 +49,10 @@ struct Loop<'a> {
 
 /// Returns when every copy has ended for good. The calling thread must have no other children.
 pub(super) fn run(
-    (application, Start { seed, timer_slack, costs, prepared_since, warn }): (Application<'_>, Start<'_>),
+    (application, Start { seed, timer_slack, costs, prepared_since, diverted, warn }): (Application<'_, '_>, Start<'_>),
     (served, frontend, mut turn): (&Served, Frontend, Turn),
     is_interrupted: &AtomicBool,
-) -> miette::Result<Attempt<Report>> {
+) -> miette::Result<Attempt<Ended>> {
     let (first_tick, owners) = (turn.tick, application.owners());
     let epoch = Timestamp(turn.began.0 + first_tick.cast_signed());
     let mut clock =
@@ -55,6 +60,10 @@ pub(super) fn run(
             Ok(clock) => clock,
             Err(reason) => return Ok(Attempt::NeedsRealTime(reason)),
         };
+    if let Err(error) = application.support.users().try_for_each(|(user, group)| clock.admit_user(user, group)) {
+        return Ok(Attempt::NeedsRealTime(format!("the user of a dependency cannot share the clock ({error})")));
+    }
+    clock.divert(diverted);
     clock.set_timer_slack(timer_slack);
     clock.adopt_files_since(prepared_since);
     costs.into_iter().for_each(|costs| clock.repeat(costs));
@@ -62,6 +71,7 @@ pub(super) fn run(
     let has_untraced_client = frontend.sockets.has_clients();
     let mut state = Loop {
         application,
+        diversions: Diversions::default(),
         frontend,
         clock,
         owners,
@@ -72,7 +82,7 @@ pub(super) fn run(
     };
     loop {
         state.clock.advance_to(Duration::from_millis(turn.tick - first_tick));
-        state.take_turn(served, turn.outputs)?;
+        state.take_turn(served, turn.outputs, &turn.dials)?;
         if let Some(reason) = state.obstacle() {
             return Ok(Attempt::NeedsRealTime(reason.into()));
         }
@@ -96,7 +106,10 @@ pub(super) fn run(
         let Some(next) = state.frontend.next_turn(tick.min(turn.tick + TICKS_BETWEEN_TURNS_MAX)) else { break };
         turn = next;
     }
-    Ok(Attempt::Done(report(state.application.finish(), &state.clock, state.has_connected)))
+    let (has_servers, clock) = (state.application.support.has_servers(), state.clock);
+    let report = report(state.application.finish(), &clock, state.has_connected);
+    // Otherwise the check runs in real time, which needs a thread without a clock.
+    Ok(Attempt::Done((report, has_servers.then(|| Box::new(clock) as Box<dyn Machine>))))
 }
 
 /// None if the `simulated` time has taken no more `real` time than a user would expect.
@@ -139,6 +152,7 @@ fn report(mut report: Report, clock: &Clock, has_connected: bool) -> Report {
     Report {
         simulated_time: Some(clock.now()),
         outside_services: clock.outside_services().clone(),
+        bypassed_services: clock.bypassed_services().clone(),
         costs: Some(clock.costs()),
         paced: usage.paced.values().sum(),
         diverged_at: usage.diverged_at,
@@ -148,8 +162,8 @@ fn report(mut report: Report, clock: &Clock, has_connected: bool) -> Report {
     }
 }
 
-impl Loop<'_> {
-    fn take_turn(&mut self, served: &Served, outputs: Vec<Output>) -> miette::Result<()> {
+impl Loop<'_, '_> {
+    fn take_turn(&mut self, served: &Served, outputs: Vec<Output>, dials: &[Dial]) -> miette::Result<()> {
         for signal in served.signals().try_iter() {
             match signal {
                 Signal::JumpClock { milliseconds } => self.clock.shift_wall_clock(milliseconds),
@@ -162,12 +176,21 @@ impl Loop<'_> {
             }
             self.application.obey(signal, &mut self.clock);
         }
+        for order in served.orders().try_iter() {
+            match order {
+                Order::Refuse(dependencies) => self.clock.refuse(dependencies),
+                order => self.application.support.obey(order, &mut self.clock)?,
+            }
+        }
         let date = Timestamp(self.epoch.0.saturating_add(self.clock.now().as_millis() as i64));
         // A port that is about to close must not lose the clients that have connected since the last turn.
         if outputs.iter().any(|output| matches!(output, Output::Doors(_))) {
             self.poll(date);
         }
         for output in outputs {
+            let Some(output) = self.diversions.send(output, &mut self.clock, &mut self.frontend.sockets) else {
+                continue;
+            };
             match output {
                 // The kernel would repeat an ignored connection attempt in real time. So it is accepted, and waits.
                 Output::Doors(knocks) => {
@@ -182,8 +205,14 @@ impl Loop<'_> {
                 }
             }
         }
+        for dial in dials {
+            self.frontend.sockets.target(dial).into_iter().for_each(|address| self.clock.expect_connection(address));
+            self.frontend.sockets.dial(dial);
+            self.clock.settle_after_io();
+        }
         self.application.tend(&mut self.clock)?;
         self.poll(date);
+        self.diversions.poll(&mut self.clock, &self.owners, &mut self.frontend.sockets);
         Ok(())
     }
 
@@ -193,13 +222,14 @@ impl Loop<'_> {
         loop {
             // A port accepts connections in the order in which they were made.
             for connect in clock.take_connects().into_iter().filter(|one| frontend.sockets.is_listening(one.address)) {
-                connecting.entry(connect.address).or_default().push_back(connect.group);
+                let process = if clock.is_spared(connect.group) { 0 } else { owners.process_in(connect.group) };
+                connecting.entry(connect.address).or_default().push_back(process);
                 *has_connected = true;
             }
             let mut identify = |door: u32, _| {
-                let group = connecting.get_mut(&(door as usize)).and_then(VecDeque::pop_front);
-                *has_untraced_client |= group.is_none();
-                Some(group.map_or(0, |group| owners.process_in(group)))
+                let process = connecting.get_mut(&(door as usize)).and_then(VecDeque::pop_front);
+                *has_untraced_client |= process.is_none();
+                Some(process.unwrap_or(0))
             };
             if !frontend.sockets.poll(&mut identify, date, &mut || clock.settle_after_io()) {
                 return;
@@ -220,6 +250,22 @@ impl Machine for Clock {
 
     fn spawn(&mut self, command: &mut Command) -> io::Result<u32> {
         Clock::spawn(self, command).inspect(|_| self.settle())
+    }
+
+    fn spawn_spared(&mut self, command: &mut Command) -> io::Result<u32> {
+        let group = Clock::spawn(self, command)?;
+        self.spare(group);
+        self.settle();
+        Ok(group)
+    }
+
+    fn is_listening(&self, address: SocketAddr) -> bool {
+        Clock::is_listening(self, address)
+    }
+
+    fn wait(&mut self) {
+        let now = Clock::now(self);
+        self.advance_to(self.next_deadline().unwrap_or(Duration::MAX).clamp(now + TICK, now + POLL));
     }
 
     fn signal(&mut self, group: u32, signal: UnixSignal) {

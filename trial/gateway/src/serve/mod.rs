@@ -15,6 +15,8 @@
 //! A `plan` with a test adds the `director`, with its `feed`, and its scheduled and generated faults. `served` runs all
 //! of this in a thread of the caller.
 //!
+//! The application's sources, sinks and dependencies are its `edges`. Their bytes pass the gateway too.
+//!
 //! The `terminator` handles TLS and SASL on the real side of a connection; `access` has the simulated side's users.
 //!
 //! With `--data`, `persistent` sits between the gateway and `live`. It saves the simulated disks (`folder`, `disks`)
@@ -30,6 +32,7 @@
 
 mod control;
 mod director;
+pub(crate) mod edges;
 mod faults;
 mod feed;
 pub(crate) mod network;
@@ -53,6 +56,8 @@ pub use security::Protocol;
 pub use security::jwt::{Keys, ScopeRules};
 pub use sim::{Knock, Node};
 
+#[doc(hidden)]
+pub use self::edges::Order;
 pub use self::feed::contents::FeedContents;
 pub(crate) use self::feed::contents::Source;
 pub use self::network::frontend::Pace;
@@ -151,6 +156,10 @@ pub trait Outside: Send {
 
     /// Only a session with a [`TestPlan`] needs to act on these.
     fn signal(&mut self, _signal: Signal) {}
+
+    /// The same for what the sources, sinks and dependencies of a test need.
+    #[doc(hidden)]
+    fn order(&mut self, _order: Order) {}
 
     /// Whether the servers start on the disks of an earlier session.
     fn is_resumed(&self) -> bool {

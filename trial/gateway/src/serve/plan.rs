@@ -11,6 +11,7 @@ use scenarios::{ConfigValue, Rate, Scenario, Span, Topic};
 use serde::{Deserialize, Serialize};
 
 use super::FeedContents;
+use super::edges::Edge;
 
 /// More than a simulated cluster takes in real time.
 const FEED_PER_SECOND_MAX: u32 = 10_000;
@@ -51,6 +52,13 @@ pub struct Plan {
     /// The application is a batch job, which exits when it has read what exists.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_batch: bool,
+    /// The application's sources, sinks and declared dependencies.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) edges: Vec<Edge>,
+    /// The test also aims faults at dependencies, quiet outputs and the application's phases. A recording without this
+    /// replays with the faults that it had.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_further_faults: bool,
     /// The servers are real processes, so the session cannot be replayed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
@@ -172,11 +180,20 @@ impl Plan {
         }
         let (fed, checks) = (self.test.iter().flat_map(|test| &test.feeds), self.all_checks());
         for name in fed.map(|feed| feed.topic.as_str()).chain(checks.topics()) {
-            if scenario.topic(name).is_none() {
+            if scenario.topic(name).is_none() && self.edge(name).is_none_or(|edge| !edge.has_records()) {
                 let name = name.to_owned();
                 scenario.topics.push(Topic { name, partitions: PARTITIONS, replicas, min_insync_replicas: in_sync });
             }
         }
+    }
+
+    pub(crate) fn edge(&self, name: &str) -> Option<&Edge> {
+        self.edges.iter().find(|edge| edge.name == name)
+    }
+
+    /// The one that the feed with this name goes to. None if it goes to a topic.
+    pub(crate) fn source(&self, name: &str) -> Option<&Edge> {
+        self.edge(name).filter(|edge| edge.is_source())
     }
 
     /// Whether it has faults that real time cannot give.

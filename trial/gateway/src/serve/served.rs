@@ -7,12 +7,13 @@ use std::sync::mpsc::Receiver;
 use std::thread::{Builder, JoinHandle};
 
 use model::Timestamp;
+use model::sorted::SortedMap;
 use scenarios::{Scenario, Spec};
 
 use super::network::live::{Hand, Live, ServeError, listen, now};
 use super::recording::Recorder;
 use super::session::{Judged, run_on};
-use super::{Command, Frontend, Gate, Header, Pace, Plan, Processes, Signal, Terminator};
+use super::{Command, Frontend, Gate, Header, Order, Pace, Plan, Processes, Signal, Terminator};
 use runner::driver::{Options, quoted};
 use runner::real::RealCluster;
 
@@ -25,6 +26,7 @@ pub struct Served {
     hand: Hand,
     pace: Pace,
     signals: Receiver<Signal>,
+    orders: Receiver<Order>,
     processes: Processes,
     session: Option<JoinHandle<Judged>>,
 }
@@ -36,23 +38,31 @@ pub(crate) struct Site<'a> {
     pub(crate) listen: Option<SocketAddr>,
     pub(crate) terminator: Option<Arc<Terminator>>,
     pub(crate) record: Option<&'a Path>,
-    /// The bootstrap port and those of the brokers, which it uses if all are free.
+    /// The bootstrap port, those of the brokers and those of the doors, which it uses if all are free.
     pub(crate) ports: &'a [u16],
     /// The date of its start, if not now.
     pub(crate) epoch: Option<Timestamp>,
+    /// For each edge that has a door: its address, if that is fixed.
+    pub(crate) doors: Vec<Option<SocketAddr>>,
+    /// Where each of the other edges listens.
+    pub(crate) targets: SortedMap<String, Vec<SocketAddr>>,
+    /// The ports among those that were chosen for this run.
+    pub(crate) reserved: Vec<u16>,
 }
 
 /// What clients see of a session that its seed does not decide.
 #[derive(Clone)]
 pub(crate) struct Venue {
-    /// The bootstrap address, and then those of the brokers.
+    /// The bootstrap address, and then those of the brokers and of the doors of edges.
     pub(crate) addresses: Vec<SocketAddr>,
+    /// As in [`Site`].
+    reserved: Vec<u16>,
     pub(crate) epoch: Timestamp,
 }
 
 impl Venue {
     pub(crate) fn ports(&self) -> Vec<u16> {
-        self.addresses.iter().map(SocketAddr::port).collect()
+        self.addresses.iter().map(SocketAddr::port).chain(self.reserved.iter().copied()).collect()
     }
 }
 
@@ -118,37 +128,45 @@ impl Served {
         site: Site<'_>,
         real_cluster: impl FnOnce(&[SocketAddr]) -> Result<Option<RealCluster>, E>,
     ) -> Result<(Served, Option<Frontend>), E> {
-        let Site { listen: first, terminator, record, ports, epoch } = site;
+        let Site { listen: first, terminator, record, ports, epoch, doors, targets, reserved } = site;
         let first = first.unwrap_or((Ipv4Addr::LOCALHOST, 0).into());
-        let others = std::iter::repeat_n(SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
-        let wanted: Vec<_> = ports.iter().map(|port| SocketAddr::new(first.ip(), *port)).collect();
-        let listeners = match listen(&wanted).ok().filter(|_| !wanted.is_empty()) {
-            Some(listeners) => listeners,
-            None => listen(&[first].into_iter().chain(others).collect::<Vec<_>>())?,
-        };
+        let (free, brokers) = (SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
+        let of_edges = doors.iter().map(|fixed| fixed.unwrap_or(free));
+        let any: Vec<_> = [first].into_iter().chain(std::iter::repeat_n(free, brokers)).chain(of_edges).collect();
+        let mut wanted = any.clone();
+        wanted.iter_mut().zip(ports).filter(|(one, _)| one.port() == 0).for_each(|(one, port)| one.set_port(*port));
+        let listeners = listen(&wanted).or_else(|_| listen(&any))?;
         let addresses: Result<Vec<_>, _> = listeners.iter().map(std::net::TcpListener::local_addr).collect();
         // Timers that follow the wall clock then have the same phase in each run.
         let start = if plan.has_simulated_time { Timestamp(now().0 / 1_000 * 1_000) } else { now() };
         let epoch = epoch.unwrap_or(start);
-        let venue = Venue { addresses: addresses.map_err(ServeError::Door)?, epoch };
-        let (brokers, source) = (venue.addresses[1..].to_vec(), "the cluster".to_owned());
+        let venue = Venue { addresses: addresses.map_err(ServeError::Door)?, reserved, epoch };
+        let (brokers, source) = (venue.addresses[1..=brokers].to_vec(), "the cluster".to_owned());
         let real = real_cluster(&brokers)?;
         let mut header = Header::new(scenario.to_toml(), source.clone(), seed, brokers.clone(), true, epoch);
         header.plan = plan.clone();
         let recorder = record.map(|folder| Recorder::begin(folder, &header)).transpose().map_err(ServeError::from)?;
-        let (mut live, hand, frontend) = Live::with_frontend(listeners, recorder)?;
+        let (mut live, hand, mut frontend) = Live::with_frontend(listeners, recorder)?;
+        (frontend.sockets.edge_ports, frontend.sockets.targets) = (doors.len(), targets);
         let (pace, frontend) = match plan.has_simulated_time {
             true => (Pace::default(), Some(frontend)),
             false => (live.run_in_real_time(frontend)?, None),
         };
         terminator.into_iter().for_each(|terminator| live.secure_with(terminator));
-        let (signals, processes) = (live.signals(), live.processes());
+        let (signals, orders, processes) = (live.signals(), live.orders(), live.processes());
         let gate = Gate { brokers, outside: Box::new(live), is_checked: true, epoch };
         let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
         let (scenario, plan, thread) = (scenario.clone(), plan.clone(), Builder::new().name("session".into()));
         let session = thread.stack_size(8 << 20).spawn(move || run_on(real, &scenario, seed, &options, gate, &plan));
-        let served =
-            Served { venue, hand, pace, signals, processes, session: Some(session.map_err(ServeError::Thread)?) };
+        let served = Served {
+            venue,
+            hand,
+            pace,
+            signals,
+            orders,
+            processes,
+            session: Some(session.map_err(ServeError::Thread)?),
+        };
         // The first response comes when the cluster has formed.
         while frontend.is_none() && served.hand.ask(Command::Status).is_err() && served.is_running() {}
         Ok((served, frontend))
@@ -194,6 +212,10 @@ impl Served {
     /// What a [`TestPlan`](super::TestPlan) asks of the application.
     pub fn signals(&self) -> &Receiver<Signal> {
         &self.signals
+    }
+
+    pub(crate) fn orders(&self) -> &Receiver<Order> {
+        &self.orders
     }
 
     /// Maps connections to the application's processes.

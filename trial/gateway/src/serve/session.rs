@@ -118,7 +118,10 @@ async fn steps(
 
     let (world, addresses, is_checked) = (simulation.world.clone(), gate.brokers.clone(), gate.is_checked);
     let (wire, events) = Wire::new(tap, plan.users.clone());
-    let link = gateway::open(&mut workload.nodes, listeners, gate, wire.clone(), plan);
+    if let Some(traffic) = wire.lock().tap.traffic_mut() {
+        plan.edges.iter().for_each(|edge| edge.declare(traffic));
+    }
+    let (link, edges) = gateway::open(&mut workload.nodes, listeners, gate, wire.clone(), plan);
     let began = world.now();
     let (checks, scenario) = (plan.all_checks(), simulation.scenario.clone());
     let director = plan.test.as_ref().map(|test| {
@@ -127,6 +130,7 @@ async fn steps(
             world,
             wire,
             link,
+            edges,
             context,
             scenario: &scenario,
             plan,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use audit::{Observed, Origin, Trigger, batch_identities, refuse};
+use audit::{Calls, Observed, Origin, Trigger, batch_identities, refuse};
 use bytes::Bytes;
 use model::Time;
 
@@ -41,6 +41,23 @@ pub fn take_due(all: &mut Vec<Armed>, origin: Origin, observed: &Observed, reque
     Some(armed)
 }
 
+/// The same for a call to a dependency, or for the response to it.
+pub fn take_due_call(
+    all: &mut Vec<Armed>,
+    (origin, moment): (Origin, Moment),
+    dependency: &str,
+    (request, is_repeat): (&[u8], bool),
+) -> Option<Armed> {
+    let counted = all.iter_mut().enumerate().filter(|(_, armed)| armed.moment == moment);
+    let due: Vec<usize> = counted
+        .filter_map(|(index, armed)| armed.trigger.count_call(dependency, request, is_repeat).then_some(index))
+        .collect();
+    let needs_http = |index: usize| matches!(all[index].action, Action::Intercept(Interception::Fail(_)));
+    let mut armed = all.remove(due.into_iter().find(|index| !needs_http(*index) || Calls::is_http(request))?);
+    armed.action.aim_at(origin);
+    Some(armed)
+}
+
 impl Action {
     /// How long the message that has triggered it is held, and what then becomes of that message.
     pub fn treatment(&self) -> (Duration, Option<Interception>) {
@@ -49,12 +66,16 @@ impl Action {
             // The process must not see the connection reset, and retry, before it is killed.
             Action::Application(ProcessFault::Kill { .. }, _) => (SIGNAL_TIME, Some(Interception::Drop)),
             Action::HoldAndKill { holds, .. } => (holds + SIGNAL_TIME, Some(Interception::Drop)),
+            Action::HoldAndRestart { holds, .. } => (holds, Some(Interception::Drop)),
             // As if the process had stopped just before it sent or read the message.
             Action::Application(ProcessFault::PauseProcess { lasts, .. }, _) => (lasts, None),
             Action::Application(..) | Action::JumpClock { .. } | Action::Suspend(_) => (SIGNAL_TIME, None),
-            Action::Cluster { .. } | Action::MoveLeader { .. } | Action::Access { .. } | Action::End(_) => {
-                (Duration::ZERO, None)
-            }
+            Action::Cluster { .. }
+            | Action::MoveLeader { .. }
+            | Action::Access { .. }
+            | Action::Dependency(..)
+            | Action::ResetIdle
+            | Action::End(_) => (Duration::ZERO, None),
         }
     }
 }

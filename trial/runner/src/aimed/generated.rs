@@ -12,9 +12,9 @@ use super::timeouts;
 /// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
 const HOLD: Duration = Duration::from_secs(6);
 /// The longer ones outlast the timeouts that services usually put around a send, which the wire does not show.
-const HOLDS: [Duration; 3] = [HOLD, Duration::from_secs(16), Duration::from_secs(36)];
+pub const HOLDS: [Duration; 3] = [HOLD, Duration::from_secs(16), Duration::from_secs(36)];
 /// How long an application is given to react to an error that is not retriable, and for its last auto-commit.
-const REACTION: Duration = HOLD;
+pub const REACTION: Duration = HOLD;
 /// Longer than the default of `delivery.timeout.ms`, which is two minutes in Java and five in librdkafka.
 const OUTAGE: Duration = Duration::from_secs(310);
 /// How much longer than its `max.poll.interval.ms` a consumer sleeps.
@@ -23,7 +23,7 @@ const OVERSLEEP: Duration = Duration::from_secs(10);
 const CLOCK_JUMP: &str = "-10min";
 /// Longer than the default retention of records and of offsets, which is a week.
 const SUSPEND: &str = "192h";
-const CUT: &str = r#"partition { split = "all clients", from = "all brokers" }"#;
+pub const CUT: &str = r#"partition { split = "all clients", from = "all brokers" }"#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -213,7 +213,7 @@ impl Generator<'_> {
             Kind::KillBeforeCommit => armed(format!("kill application before {commit} for {span}")),
             Kind::KillAfterCommit => armed(format!("kill application after {commit} for {span}")),
             Kind::HoldProduceAndKill => {
-                let hold = HOLDS[(self.round.wrapping_sub(1) % HOLDS.len() as u64) as usize];
+                let hold = self.hold();
                 let words = format!("hold {produce} for {}s, then kill application for {span}", hold.as_secs());
                 Planned { lasts: hold + lasts, ..armed(words) }
             }
@@ -249,6 +249,11 @@ impl Generator<'_> {
         })
     }
 
+    /// How long a request is held in this round.
+    pub fn hold(&self) -> Duration {
+        HOLDS[(self.round.wrapping_sub(1) % HOLDS.len() as u64) as usize]
+    }
+
     /// The partitions whose leader such a fault may be aimed at.
     fn partitions<'a>(&self, kind: Kind, usage: &'a Usage) -> Vec<&'a Partition> {
         // An isolated leader matters most to its producers.
@@ -280,7 +285,7 @@ fn coordinators(kind: Kind, usage: &Usage) -> Vec<String> {
 }
 
 /// Skips topics with few records, such as one for dead letters: a fault could wait long for their next request.
-fn busy_topics(partitions: &[(Partition, usize)]) -> Vec<&str> {
+pub fn busy_topics(partitions: &[(Partition, usize)]) -> Vec<&str> {
     let mut records = SortedMap::new();
     partitions.iter().for_each(|(partition, count)| *records.entry(&*partition.topic).or_insert(0) += count);
     let most = records.values().copied().max().unwrap_or(0);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! generated, timeouts   which faults can affect an application, in words
-//! words, access         what the words mean
+//! words                 what the words mean, with those for `access` and for a `dependency`
 //! armed                 which message a fault waits for, and what becomes of that message
 //! random                the generated faults as part of a scenario
 //! ```
@@ -11,10 +11,12 @@
 
 mod access;
 mod armed;
+mod dependency;
 pub mod generated;
 pub(crate) mod random;
 mod timeouts;
 pub mod words;
 
 pub use self::access::AccessFault;
-pub use self::armed::{Armed, FailingBatches, take_due};
+pub use self::armed::{Armed, FailingBatches, take_due, take_due_call};
+pub use self::dependency::DependencyFault;

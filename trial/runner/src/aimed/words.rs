@@ -10,6 +10,8 @@
 //! pause the sender for 50s before the next commit
 //! jump the clock of application by -10min for 5s
 //! suspend application for 192h
+//! drop the response to the next call to db
+//! refuse connections to db for 6s
 //! ```
 
 use std::time::Duration;
@@ -18,10 +20,10 @@ use audit::{Origin, REFUSABLE, Trigger, error_by_name};
 use protocol::wire::Key;
 use scenarios::{ClockOffset, PartitionName, Selector, Span};
 
-use super::AccessFault;
+use super::{AccessFault, DependencyFault};
 
 /// How long a process stays down, unless the fault says.
-const DOWN_DEFAULT: Duration = Duration::from_millis(500);
+pub(super) const DOWN_DEFAULT: Duration = Duration::from_millis(500);
 /// The broker of the request that a fault waits for.
 pub const RECEIVER: &str = "the receiver";
 
@@ -50,6 +52,15 @@ pub enum Action {
         holds: Duration,
         down: Duration,
     },
+    /// Asks the application to stop while its request is held, and then drops the request.
+    HoldAndRestart {
+        holds: Duration,
+        down: Duration,
+    },
+    /// For the dependency with this name.
+    Dependency(String, DependencyFault),
+    /// Resets each connection of the application on which it awaits no response.
+    ResetIdle,
     /// Without a length, the clock stays wrong.
     JumpClock {
         milliseconds: i64,
@@ -109,6 +120,15 @@ impl Action {
         }
     }
 
+    pub fn ends_process(&self) -> bool {
+        matches!(
+            self,
+            Action::Application(ProcessFault::Kill { .. } | ProcessFault::Restart { .. }, _)
+                | Action::HoldAndKill { .. }
+                | Action::HoldAndRestart { .. }
+        )
+    }
+
     pub fn needs_simulated_time(&self) -> bool {
         matches!(self, Action::JumpClock { .. } | Action::Suspend(_))
     }
@@ -122,6 +142,7 @@ pub enum Interception {
     Delay(Duration),
     /// Resets the client's connection at once, and forwards the request after this time all the same.
     Late(Duration),
+    /// With Kafka's error code, or for a call with the HTTP status.
     Fail(i16),
     /// Also fails every retry of the request's batches.
     FailAlways(i16),
@@ -137,6 +158,9 @@ pub enum Moment {
 
 /// `lasts` is the fault's length if `words` do not have it.
 pub fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+    if let Some((held, then)) = words.trim().strip_prefix("hold ").and_then(|rest| rest.split_once(", and ")) {
+        return hold_and_restart(held, then, lasts);
+    }
     if let Some((held, then)) =
         words.trim().strip_prefix("hold ").map(|rest| rest.split_once(", then ").unwrap_or((rest, "")))
     {
@@ -173,9 +197,19 @@ fn hold(held: &str, then: &str, lasts: Option<Span>) -> Result<Order, String> {
     Ok(Order { action, trigger: Some((Moment::Request, request.parse()?)) })
 }
 
+fn hold_and_restart(held: &str, then: &str, lasts: Option<Span>) -> Result<Order, String> {
+    let ((request, holds), (then, down)) = (without_length(held), without_length(then));
+    let Some(Span(holds)) = holds.filter(|_| then == "restart application") else {
+        return Err("write, for example: hold the next Produce for 3s, and restart application".into());
+    };
+    let action = Action::HoldAndRestart { holds, down: down.or(lasts).map_or(DOWN_DEFAULT, |span| span.0) };
+    Ok(Order { action, trigger: Some((Moment::Request, request.parse()?)) })
+}
+
 fn late(words: &str, lasts: Option<Span>) -> Result<Order, String> {
     let parts = words.strip_suffix(" late").and_then(|words| words.rsplit_once(' ')).filter(|_| lasts.is_none());
     let parts = parts.and_then(|(request, delay)| Some((request, delay.parse::<Span>().ok()?)));
+    let parts = parts.filter(|(request, _)| !request.contains(" call to "));
     let (request, delay) = parts.ok_or("write, for example: deliver the next Produce 3s late")?;
     Ok(Order {
         action: Action::Intercept(Interception::Late(delay.0)),
@@ -188,6 +222,9 @@ fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, Strin
         return late(rest, lasts).map(Some);
     }
     let Some((verb @ ("drop" | "delay" | "fail"), rest)) = words.split_once(' ') else { return Ok(None) };
+    if rest.starts_with("all calls ") {
+        return Ok(None);
+    }
     let (moment, request) =
         rest.strip_prefix("the response to ").map_or((Moment::Request, rest), |rest| (Moment::Response, rest));
     let (request, error) =
@@ -196,6 +233,9 @@ fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, Strin
     let interception = match (verb, lasts, error, moment) {
         ("drop", None, None, _) => Interception::Drop,
         ("delay", Some(lasts), None, _) => Interception::Delay(lasts.0),
+        ("fail", None, Some(status), Moment::Request) if trigger.dependency().is_some() => {
+            Interception::Fail(DependencyFault::status(status)?.cast_signed())
+        }
         ("fail", None, Some(error), Moment::Request) => {
             if !trigger.apis().iter().all(|api| REFUSABLE.contains(api)) {
                 return Err(format!("only these requests can be made to fail: {REFUSABLE:?}"));
@@ -232,7 +272,11 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
         Some(fault) => return Ok(Action::Access { fault, lasts }),
         None => {}
     }
+    if let Some((name, fault)) = DependencyFault::parse(&each, lasts).transpose()? {
+        return Ok(Action::Dependency(name, fault));
+    }
     match *each {
+        ["reset", "idle", "connections"] => instant(Action::ResetIdle),
         ["end", id] | ["end", "fault", id] => instant(Action::End(number(id)?)),
         ["move", "leader", "of", partition, ref rest @ ..] => {
             let Ok(Selector::LeaderOf(partition)) = format!("leader of {partition}").parse() else {
@@ -340,6 +384,10 @@ mod tests {
             ("jump the clock of application by +10001h", "to 10000h"),
             ("crash the receiver for 1s", "of which request"),
             ("kill the sender before the next commit", "pause the sender"),
+            ("fail the next call to crm with 200", "400 to 599"),
+            ("drop the next call", "to which dependency"),
+            ("refuse connections to db", "for 6s"),
+            ("deliver the next call to db 3s late", "3s late"),
             ("kill application 0", "not a number from 1"),
         ] {
             let error = parse(words, None).unwrap_err();

@@ -5,6 +5,7 @@
 //! costs        the journal of all that was measured, with which a run repeats
 //! syscalls     the entry and the exit of each `call`: `waits`, `transfers`, `timers`, `file_times` and `sockets`
 //! services     keeps the pace of what runs outside, also over `sleeps`, and delivers its data through a `relay`
+//! diversion    lets the owner stand in the middle of each relay
 //! ```
 
 mod account;
@@ -13,6 +14,7 @@ mod call;
 mod costs;
 mod cpu;
 mod descriptors;
+mod diversion;
 mod file_times;
 mod proc;
 mod relay;
@@ -41,6 +43,7 @@ use rand_core::SeedableRng;
 
 pub use self::costs::Costs;
 use self::cpu::Cpu;
+pub use self::diversion::{Diverted, Piece, Side};
 use self::file_times::FileTimes;
 use self::scheduler::Scheduler;
 pub use self::sockets::Connect;
@@ -162,6 +165,14 @@ impl Clock {
         self.scheduler.syscalls.file_times.include(since);
     }
 
+    /// Lets programs with these ids of a user and a group run on this clock too. Only root can do that.
+    ///
+    /// # Errors
+    /// If no process can be started as that user.
+    pub fn admit_user(&mut self, user: u32, group: u32) -> io::Result<()> {
+        self.scheduler.syscalls.page.share_with(user, group)
+    }
+
     /// Starts the command on this clock, and returns its process id. Call [`Clock::settle`] next.
     ///
     /// # Errors
@@ -172,6 +183,8 @@ impl Clock {
         scheduler.syscalls.random = ChaCha20Rng::seed_from_u64(self.seed);
         scheduler.syscalls.random.set_stream(scheduler.threads.spawned.len() as u64);
         scheduler.threads.spawned.insert(process, None);
+        // The id may have been that of an earlier group.
+        scheduler.syscalls.sockets.services.diversion.spared.remove(&process.as_raw().cast_unsigned());
         let started = start::seize(process).and_then(|()| {
             scheduler.threads.add(process);
             let mut program = NewProgram::after_exec(process)?;
@@ -401,6 +414,7 @@ impl Clock {
 
 impl Drop for Clock {
     fn drop(&mut self) {
+        self.scheduler.syscalls.page.stop_sharing();
         self.kill_all();
     }
 }

@@ -20,6 +20,7 @@ use rustix::net::{
 };
 
 use super::address::Address;
+use super::diversion::{Piece, Side};
 use crate::sys;
 
 /// The clock stands still while the tracer connects. A slower connection is left to the program.
@@ -42,6 +43,21 @@ pub(super) struct Relay {
     pub(super) arrived: VecDeque<(i64, Part)>,
     /// The sum of the lengths in `arrived`.
     pub(super) arrived_bytes: usize,
+    /// None if what one end sends goes straight to the other.
+    pub(super) detour: Option<Detour>,
+}
+
+/// The way through the clock's owner.
+#[derive(Default)]
+pub(super) struct Detour {
+    /// What the owner has yet to be told.
+    pub(super) sent: Vec<(Side, Piece)>,
+    /// What it has been given and has not forwarded.
+    pub(super) held_bytes: usize,
+    /// By the side that they are for. They go with the next bytes.
+    descriptors: [Vec<OwnedFd>; 2],
+    /// The owner sends no more to the service.
+    is_done: bool,
 }
 
 struct End {
@@ -84,7 +100,7 @@ impl Relay {
             Address::Abstract(name) => open_unix(&SocketAddrUnix::new_abstract_name(name)?)?,
         };
         let (near, far, arrived) = (End::new(listener), End::new(far), VecDeque::new());
-        Ok((Relay { local, expected: Some(process), near, far, arrived, arrived_bytes: 0 }, address))
+        Ok((Relay { local, expected: Some(process), near, far, arrived, arrived_bytes: 0, detour: None }, address))
     }
 
     /// Passes on what the program has sent, and what it may see. Returns whether that may have woken it.
@@ -99,17 +115,59 @@ impl Relay {
         }
         let mut has_moved = self.near.flush();
         self.far.flush();
-        while let Some(part) = (self.far.outgoing_bytes < BUFFERED_BYTES_MAX).then(|| self.near.receive()).flatten() {
-            self.far.queue(part);
+        while let Some(part) = self.has_room(self.far.outgoing_bytes).then(|| self.near.receive()).flatten() {
+            self.pass(Side::Program, part);
             self.far.flush();
             has_moved = true;
         }
         // A program that only writes has to learn that its service has gone.
         if self.far.has_read_all && self.arrived.is_empty() && std::mem::take(&mut self.far.is_broken) {
-            self.near.queue(Part { is_reset: true, ..Part::default() });
+            self.pass(Side::Service, Part { is_reset: true, ..Part::default() });
             has_moved |= self.near.flush();
         }
         has_moved
+    }
+
+    fn has_room(&self, buffered: usize) -> bool {
+        buffered + self.detour.as_ref().map_or(0, |detour| detour.held_bytes) < BUFFERED_BYTES_MAX
+    }
+
+    fn pass(&mut self, from: Side, part: Part) {
+        let (end, to) =
+            if from == Side::Program { (&mut self.far, Side::Service) } else { (&mut self.near, Side::Program) };
+        let Some(detour) = &mut self.detour else { return end.queue(part) };
+        let Part { bytes, descriptors, is_reset } = part;
+        detour.descriptors[to as usize].extend(descriptors);
+        detour.held_bytes += if detour.is_done && from == Side::Program { 0 } else { bytes.len() };
+        let piece = match bytes {
+            _ if is_reset => Piece::Reset,
+            bytes if bytes.is_empty() => Piece::End,
+            bytes => Piece::Bytes(bytes),
+        };
+        detour.sent.push((from, piece));
+    }
+
+    /// Takes something from the clock's owner. [`Relay::pump`] writes it.
+    pub(super) fn forward(&mut self, to: Side, piece: Piece) {
+        let Some(detour) = &mut self.detour else { return };
+        detour.is_done |= to == Side::Service && !matches!(piece, Piece::Bytes(_));
+        let part = match piece {
+            Piece::Bytes(bytes) => {
+                detour.held_bytes = detour.held_bytes.saturating_sub(bytes.len());
+                Part { bytes, descriptors: std::mem::take(&mut detour.descriptors[to as usize]), is_reset: false }
+            }
+            Piece::End => Part::default(),
+            Piece::Reset => {
+                detour.held_bytes = 0;
+                Part { is_reset: true, ..Part::default() }
+            }
+        };
+        if to == Side::Program { self.near.queue(part) } else { self.far.queue(part) }
+    }
+
+    /// Whether all that the program has sent before it closed its socket has been dealt with.
+    pub(super) fn is_done(&self) -> bool {
+        !self.is_sending() && (self.expected.is_some() || self.detour.as_ref().is_none_or(|detour| detour.is_done))
     }
 
     /// Whether the service has yet to take something that the program has sent.
@@ -118,7 +176,7 @@ impl Relay {
     }
 
     fn can_collect(&self) -> bool {
-        !self.far.has_read_all && self.arrived_bytes + self.near.outgoing_bytes < BUFFERED_BYTES_MAX
+        !self.far.has_read_all && self.has_room(self.arrived_bytes + self.near.outgoing_bytes)
     }
 
     pub(super) fn interest(&self) -> Option<PollFd<'_>> {
@@ -156,7 +214,7 @@ impl Relay {
             }
             length -= part.bytes.len();
             self.arrived_bytes -= part.bytes.len();
-            self.near.queue(part);
+            self.pass(Side::Service, part);
             if length == 0 {
                 return;
             }

@@ -11,6 +11,7 @@ use rustix::event::{Timespec, poll};
 
 use super::address::Address;
 use super::costs::{Cost, Entry, Journal};
+use super::diversion::{Diversion, Diverted, Piece, Side};
 use super::relay::Relay;
 use super::sleeps::Sleeps;
 use super::threads::PAUSE_MAX;
@@ -23,7 +24,7 @@ const STREAM_PATIENCE: i64 = 60 * SECOND;
 const DATAGRAM_PATIENCE: i64 = SECOND;
 /// How long a service that refuses connections may need to start.
 const START_PATIENCE: i64 = 10 * SECOND;
-const DNS_PORT: u16 = 53;
+pub(super) const DNS_PORT: u16 = 53;
 /// The most skipped time that a service gets back when a program resumes waiting for it.
 pub(super) const CATCH_UP_MAX: i64 = 10 * SECOND;
 /// How long data that has really arrived may hold up the response to a new request.
@@ -46,6 +47,7 @@ pub(super) struct Services {
     /// When the relays were last seen without data.
     looked_at: Option<Instant>,
     pub(super) sleeps: Sleeps,
+    pub(super) diversion: Diversion,
     /// The services that have responded, or were waited for.
     pub(super) names: BTreeSet<String>,
     /// The real time for which each has held the clock back.
@@ -115,9 +117,14 @@ impl Connection {
         match self.is_datagram {
             true => self.wants_data || is_recent(if is_dns { STREAM_PATIENCE } else { DATAGRAM_PATIENCE }),
             false if self.is_refused => is_recent(START_PATIENCE),
-            false if self.has_ended => false,
+            false if self.has_ended || self.is_held() => false,
             false => self.wants_data || self.wants_room || self.is_in_epoll || is_recent(STREAM_PATIENCE),
         }
+    }
+
+    /// Whether the clock's owner has data of it, so that the program waits for the owner and not for the service.
+    fn is_held(&self) -> bool {
+        self.relay.as_ref().and_then(|relay| relay.detour.as_ref()).is_some_and(|detour| 0 < detour.held_bytes)
     }
 
     fn next_due(&self) -> Option<i64> {
@@ -172,12 +179,29 @@ impl Services {
         self.connections.get_mut(&number)
     }
 
+    pub(super) fn forward(&mut self, number: u64, to: Side, piece: Piece, now: i64) {
+        let Some(connection) = self.using(number) else { return };
+        match (to, &piece) {
+            // The service's delays count from here.
+            (Side::Service, _) => connection.sent_at = (Instant::now(), now),
+            (Side::Program, Piece::End | Piece::Reset) => connection.has_ended = true,
+            (Side::Program, Piece::Bytes(_)) => {}
+        }
+        connection.relay.as_mut().into_iter().zip([piece]).for_each(|(relay, piece)| relay.forward(to, piece));
+    }
+
     /// Returns whether that may have woken a thread.
     pub(super) fn pump(&mut self) -> bool {
         self.used.retain(|number| {
             let Some(connection) = self.connections.get_mut(number) else { return false };
             let has_moved = connection.relay.as_mut().is_some_and(Relay::pump);
-            if connection.process.is_none() && !connection.relay.as_ref().is_some_and(Relay::is_sending) {
+            let (events, detour) =
+                (&mut self.diversion.events, connection.relay.as_mut().and_then(|one| one.detour.as_mut()));
+            let is_diverted = detour.is_some();
+            let sent = detour.into_iter().flat_map(|detour| detour.sent.drain(..));
+            events.extend(sent.map(|(side, piece)| Diverted::Sent(*number, side, piece)));
+            if connection.process.is_none() && connection.relay.as_ref().is_none_or(Relay::is_done) {
+                events.extend(is_diverted.then_some(Diverted::Closed(*number)));
                 self.connections.remove(number);
             }
             has_moved
@@ -258,7 +282,7 @@ impl Services {
             return journal.diverge(now);
         };
         connection.relay.iter_mut().for_each(|relay| relay.release(length));
-        connection.has_ended = length == 0;
+        connection.has_ended |= length == 0;
         connection.last_entry = Some(journal.record(Entry(now, number, Cost::Data(length as u32))));
         self.names.insert(connection.name.clone());
         self.used.insert(number);

@@ -43,6 +43,10 @@ impl Sleeps {
         self.0.entry(thread).and_modify(|(_, slept)| *slept = 0);
     }
 
+    pub(super) fn forget(&mut self, thread: Pid) {
+        self.0.remove(&thread);
+    }
+
     /// The real time that has to pass before its next request.
     pub(super) fn owed(&self, thread: Pid) -> Option<Duration> {
         let (at, slept) = self.0.get(&thread)?;

@@ -16,8 +16,9 @@ use super::address::{ADDRESS_BYTES_MAX, Address};
 use super::call::{Action, Call, TIMEVAL, error, is_interrupted};
 use super::costs::Journal;
 use super::descriptors::{Descriptor, Descriptors, Target, open_sockets};
+use super::diversion::Diverted;
 use super::proc::{Status, udp_port};
-use super::relay::Relay;
+use super::relay::{Detour, Relay};
 use super::services::{Connection, Services};
 use super::waits::select_set_bytes;
 use crate::calls::{RECEIVES, SENDS};
@@ -186,6 +187,12 @@ impl Sockets {
             self.socket(inode, descriptor).role = Role::Inside;
             return Ok(Action::Run);
         }
+        let mut diverted = self.services.diversion.applies_to(&peer, call.process).filter(|_| !is_datagram);
+        if diverted.as_ref().is_some_and(|(name, _)| self.services.diversion.refuses(name)) {
+            // The thread's next sleep is a backoff from the owner's fault, and need not pass for the service.
+            self.services.sleeps.forget(call.thread);
+            return Ok(Action::Return(error(libc::ECONNREFUSED)));
+        }
         let mut connection = Connection::new(Some(peer.clone()), call.process, now);
         (connection.is_datagram, connection.wants_room) = (is_datagram, true);
         let mut action = Action::Run;
@@ -196,7 +203,8 @@ impl Sockets {
             }
             let began = Instant::now();
             match Relay::open(&peer, call.process) {
-                Ok((relay, address)) => {
+                Ok((mut relay, address)) => {
+                    relay.detour = diverted.is_some().then(Detour::default);
                     self.services.reached(peer.port());
                     if matches!(peer, Address::Internet(peer) if !peer.ip().to_canonical().is_loopback()) {
                         self.handshake = began.elapsed();
@@ -207,11 +215,19 @@ impl Sockets {
                 }
                 Err(error) if error.kind() == ErrorKind::ConnectionRefused && peer.port() != 0 => {
                     self.services.refused(peer.port(), Connection::new(Some(peer), call.process, now));
+                    diverted = None;
                 }
-                Err(_) => {}
+                Err(error) => diverted = diverted.filter(|_| error.kind() == ErrorKind::TimedOut),
             }
         }
-        self.add(connection, inode, descriptor);
+        let (has_relay, number) = (connection.relay.is_some(), self.add(connection, inode, descriptor));
+        match diverted {
+            Some((name, group)) if has_relay => {
+                self.services.diversion.events.push(Diverted::Connected { number, name, group })
+            }
+            Some((name, _)) => self.services.diversion.bypass(name),
+            None => {}
+        }
         Ok(action)
     }
 
@@ -221,16 +237,31 @@ impl Sockets {
             self.connects.push(Connect { address, group });
             return Some(Role::Cluster);
         }
+        let server = self.connect_inside(peer)?;
+        if let Some((name, _)) = self.services.diversion.applies_to(peer, process)
+            && getpgid(Some(server)) != getpgid(Some(process))
+        {
+            self.services.diversion.bypass(name);
+        }
+        Some(Role::Inside)
+    }
+
+    pub(super) fn has_listener(&self, peer: &Address) -> bool {
+        self.sockets.values().any(|socket| matches!(&socket.role, Role::Listening(Some(own), _) if own.accepts(peer)))
+    }
+
+    /// Returns the traced process that listens at this address, which is to expect a connection in simulated time.
+    pub(super) fn connect_inside(&mut self, peer: &Address) -> Option<Pid> {
         // With SO_REUSEPORT, any of several may get it.
-        let mut role = None;
+        let mut server = None;
         for socket in self.sockets.values_mut() {
             if let Role::Listening(Some(own), waiting) = &mut socket.role
                 && own.accepts(peer)
             {
-                (*waiting, role) = (*waiting + 1, Some(Role::Inside));
+                (*waiting, server) = (*waiting + 1, Some(socket.descriptor.process));
             }
         }
-        role
+        server
     }
 
     fn has_udp_server(&self, peer: &Address) -> bool {
@@ -255,9 +286,11 @@ impl Sockets {
         Ok(())
     }
 
-    fn add(&mut self, mut connection: Connection, inode: u64, descriptor: Descriptor) {
+    fn add(&mut self, mut connection: Connection, inode: u64, descriptor: Descriptor) -> u64 {
         connection.is_in_epoll = self.socket(inode, descriptor).is_in_epoll;
-        self.socket(inode, descriptor).role = Role::Outside(self.services.add(connection));
+        let number = self.services.add(connection);
+        self.socket(inode, descriptor).role = Role::Outside(number);
+        number
     }
 
     /// The call on this socket has returned.

@@ -1,10 +1,12 @@
 //! Compares the output of a declared pipeline with its input, in both directions.
 
 mod order;
+mod sources;
 
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::Time;
 use model::sorted::{SortedMap, SortedSet};
 
 use super::{Finding, Instance, Kind, finding};
@@ -40,6 +42,8 @@ pub(crate) struct Place<'a> {
     offset: i64,
     hash: u64,
     key: Option<&'a Bytes>,
+    /// False for an input that its source has not accepted. It may have outputs or not.
+    is_owed: bool,
 }
 
 /// The places of the records with each id.
@@ -55,8 +59,15 @@ pub(crate) struct Matched<'a> {
 impl<'a> Matched<'a> {
     /// # Errors
     /// If a record has no id.
-    pub(crate) fn new(pipeline: &'a Pipeline, of: &dyn Fn(&str) -> Records<'a>) -> Result<Self, String> {
-        let inputs = by_id(of(&pipeline.input), &pipeline.input_id)?;
+    pub(crate) fn new(
+        pipeline: &'a Pipeline,
+        traffic: &Traffic,
+        of: &dyn Fn(&str) -> Records<'a>,
+    ) -> Result<Self, String> {
+        let mut inputs = by_id(of(&pipeline.input), &pipeline.input_id)?;
+        for place in inputs.values_mut().flatten() {
+            place.is_owed = traffic.external.offer(place.partition, place.offset).is_none_or(|offer| offer.is_owed);
+        }
         let outputs = by_id(pipeline.outputs.iter().flat_map(|topic| of(topic)), &pipeline.output_id)?;
         Ok(Matched { pipeline, inputs, outputs })
     }
@@ -65,7 +76,11 @@ impl<'a> Matched<'a> {
     pub(crate) fn missing(&self) -> impl Iterator<Item = (&Bytes, Place<'a>)> {
         self.inputs.iter().flat_map(|(id, places)| {
             let served = self.outputs.get(id).map_or(0, Vec::len).checked_div(*self.pipeline.times.start());
-            places.iter().skip(served.unwrap_or(usize::MAX)).map(move |place| (id, *place))
+            places
+                .iter()
+                .filter(|place| place.is_owed)
+                .skip(served.unwrap_or(usize::MAX))
+                .map(move |place| (id, *place))
         })
     }
 
@@ -103,7 +118,7 @@ impl<'a> Matched<'a> {
     }
 
     fn label(&self, id: &Bytes, Place { partition, offset, .. }: Place<'_>) -> String {
-        format!("{} {} at offset {offset} of {partition}", self.pipeline.input_id, shown(id))
+        format!("{} {} at {}", self.pipeline.input_id, shown(id), partition.place(offset))
     }
 }
 
@@ -122,12 +137,12 @@ fn by_id<'a>(
     let mut by_id = ById::new();
     for ((partition, offset), one) in records {
         let id = id.of(&one.record).ok_or_else(|| {
-            format!(
-                "the record at offset {offset} of {partition} has no {id}; \
-                     name what input and output share with {HOW_TO_MATCH}"
-            )
+            let at = if partition.is_external() { "" } else { "the record at " };
+            let place = partition.place(offset);
+            format!("{at}{place} has no {id}; name what input and output share with {HOW_TO_MATCH}")
         })?;
-        by_id.entry(id).or_default().push(Place { partition, offset, hash: one.hash, key: one.record.key.as_ref() });
+        let place = Place { partition, offset, hash: one.hash, key: one.record.key.as_ref(), is_owed: true };
+        by_id.entry(id).or_default().push(place);
     }
     Ok(by_id)
 }
@@ -142,8 +157,15 @@ pub(super) fn judge(
     is_under_way: bool,
 ) -> Result<Judged, String> {
     let Pipeline { input, input_id, .. } = pipeline;
-    let matched = Matched::new(pipeline, &|topic| logs.committed_records(traffic, topic))?;
+    if let Some(doubt) = pipeline.outputs.iter().find_map(|name| traffic.external.stream(name)?.doubt.clone()) {
+        return Err(doubt);
+    }
+    let matched = Matched::new(pipeline, traffic, &|topic| logs.committed_records(traffic, topic))?;
     let (inputs, outputs, output) = (&matched.inputs, &matched.outputs, pipeline.outputs.join(" or "));
+    let has_source = traffic.external.stream(input).is_some();
+    if inputs.is_empty() && has_source {
+        return Err(format!("{input} has no records"));
+    }
     if inputs.is_empty() {
         let feed = match traffic.is_in_process() {
             true => format!("`producers = [{{ topic = '{input}' }}]` in the scenario"),
@@ -162,16 +184,20 @@ pub(super) fn judge(
     let mut judged = Judged { note: matched.ambiguity(traffic)?, ..Judged::default() };
     let sends = Sends::new(traffic, pipeline);
     let Lacking { missing, dropped, unprocessed } = lacking(&sends, logs, &matched, is_under_way);
+    let is_working = sources::is_working(&sends, pipeline);
+    let is_slow = has_source && is_working && 0 < unprocessed;
+    judged.missed = is_slow.then(|| sources::too_slow(input, unprocessed));
     let all: usize = inputs.values().map(Vec::len).sum();
-    judged.unprocessed =
-        (unprocessed > 0).then(|| format!("{unprocessed} of the {all} records of {input} were not processed"));
+    judged.unprocessed = (unprocessed > 0 && !is_slow)
+        .then(|| format!("{unprocessed} of the {all} records of {input} were not processed"));
     let (too_few, too_many) = match (*pipeline.times.start(), *pipeline.times.end()) {
         (..=1, 1) => ("without an output".into(), "one output".into()),
         (min, max) => (format!("with fewer than {}", counted(min.max(1), "output")), counted(max, "output")),
     };
     let findings = [
         finding(traffic, Kind::MissingOutput, missing, |count| {
-            format!("offsets were committed past {} of {input} {too_few} in {output}", counted(count, "record"))
+            let how = if has_source { "the source accepted" } else { "offsets were committed past" };
+            format!("{how} {} of {input} {too_few} in {output}", counted(count, "record"))
         }),
         finding(traffic, Kind::UnprocessedJob, dropped, |count| {
             format!("a share group finished {} of {input} {too_few} in {output}", counted(count, "record"))
@@ -195,18 +221,19 @@ pub(super) fn judge(
 /// The attempts to write the outputs of a pipeline, in their order.
 struct Sends<'a> {
     traffic: &'a Traffic,
+    pipeline: &'a Pipeline,
     by_id: SortedMap<Bytes, Vec<&'a Send>>,
 }
 
 impl<'a> Sends<'a> {
-    fn new(traffic: &'a Traffic, pipeline: &Pipeline) -> Sends<'a> {
+    fn new(traffic: &'a Traffic, pipeline: &'a Pipeline) -> Sends<'a> {
         let mut by_id: SortedMap<_, Vec<_>> = SortedMap::new();
         for send in traffic.own_sends().filter(|send| pipeline.writes(&send.partition.topic)) {
             for id in send.records.iter().filter_map(|one| pipeline.output_id.of(&one.record)) {
                 by_id.entry(id).or_default().push(send);
             }
         }
-        Sends { traffic, by_id }
+        Sends { traffic, pipeline, by_id }
     }
 
     /// An id that many inputs share can have any number of sends.
@@ -214,6 +241,7 @@ impl<'a> Sends<'a> {
         let sends = self.of(id);
         Subject::written_by(&sends[sends.len().saturating_sub(SUBJECT_SENDS_MAX)..])
             .read_at(input.partition, input.offset)
+            .known_as(self.pipeline, id)
     }
 
     fn of(&self, id: &Bytes) -> &[&'a Send] {
@@ -242,6 +270,9 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
     let dropped = matched.inputs.iter().filter(|(id, places)| places.len() == 1 && is_dropped(id));
     let mut missing: Vec<_> = matched.missing().chain(dropped.map(|(id, places)| (id, places[0]))).collect();
     missing.sort_by_key(|(_, place)| place.offset);
+    if traffic.external.stream(&matched.pipeline.input).is_some() {
+        return sources::lacking(sends, matched, missing, is_under_way);
+    }
     for (id, place @ Place { partition, offset, .. }) in missing {
         if logs.has_expired_unread(partition, offset) {
             continue;
@@ -297,6 +328,10 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
 }
 
 fn duplicates(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>) -> Vec<Instance> {
+    let reads = sends.traffic.reads.iter().rev().filter(|read| *read.partition.topic == *matched.pipeline.input);
+    let first_reads: SortedMap<(&Partition, i64), Time> = reads
+        .flat_map(|read| read.records.iter().map(move |(offset, _)| ((&read.partition, *offset), read.received)))
+        .collect();
     let describe = |(id, input, outputs): (&Bytes, Place<'_>, &[Place<'_>])| {
         let places = outputs.iter().take(PLACES_MAX).map(|place| format!("{} of {}", place.offset, place.partition));
         let more = (PLACES_MAX < outputs.len()).then(|| format!("{} more", outputs.len() - PLACES_MAX));
@@ -308,11 +343,11 @@ fn duplicates(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>) -> Vec<Inst
         // An attempt that was refused or aborted has left no copy.
         let written: Vec<_> = sends.of(id).iter().filter(|send| sends.traffic.may_be_written(send)).collect();
         let again = written.get(*matched.pipeline.times.end()).or(written.last());
-        let at = again.map_or(logs.at, |send| send.sent);
-        let cause = written.first().map_or(Cause::None, |first| Cause::Interrupted {
-            client: first.client,
-            from: first.sent,
-            to: at,
+        // A sink's writes are not among the sends.
+        let read = first_reads.get(&(input.partition, input.offset));
+        let at = again.map(|send| send.sent).or(read.copied()).unwrap_or(logs.at);
+        let cause = written.first().map_or(read.map_or(Cause::None, |at| Cause::After(*at)), |first| {
+            Cause::Interrupted { client: first.client, from: first.sent, to: at }
         });
         Instance { at, text, cause, subject: sends.subject(id, input) }
     };
@@ -324,7 +359,7 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
     let mut orphans: Vec<_> = matched.outputs.iter().filter(|(id, _)| !matched.inputs.contains_key(*id)).collect();
     for other in checks.pipelines.iter().filter(|other| *other != matched.pipeline) {
         let Ok(Matched { inputs, outputs, .. }) =
-            Matched::new(other, &|topic| logs.committed_records(sends.traffic, topic))
+            Matched::new(other, sends.traffic, &|topic| logs.committed_records(sends.traffic, topic))
         else {
             continue;
         };
@@ -340,9 +375,10 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
         .filter_map(|(record, place)| Some((input_id.of(record)?, place)))
         .collect();
     let describe = |id: &Bytes, &Place { partition, offset, .. }: &Place<'_>| {
-        let text = format!("{} {} at offset {offset} of {partition}", matched.pipeline.output_id, shown(id));
+        let text = format!("{} {} at {}", matched.pipeline.output_id, shown(id), partition.place(offset));
         let at = sends.of(id).first().map_or(logs.at, |send| send.sent);
         let subject = Subject::written_by(sends.of(id).get(..1).unwrap_or_default());
+        let subject = subject.known_as(matched.pipeline, id);
         match hidden.get(id) {
             Some((input, offset)) => {
                 Instance { at, text, cause: Cause::None, subject: subject.read_at(input, *offset) }

@@ -15,7 +15,7 @@ pub(super) fn judge(sends: &Sends<'_>, matched: &Matched<'_>) -> Result<Option<F
         return Err("the records of a key need ids of their own; match them 'by header NAME' or 'by field NAME'");
     }
     let mut inputs: Vec<_> = matched.inputs.iter().map(|(id, places)| (id, places[0])).collect();
-    inputs.retain(|(_, input)| input.key.is_some());
+    inputs.retain(|(_, input)| input.key.is_some() && input.is_owed);
     if inputs.iter().map(|(_, input)| (input.partition, input.key)).collect::<SortedSet<_>>().len() == inputs.len() {
         return Err("no two inputs of a partition have the same key; feed a template or a file whose keys repeat");
     }

@@ -11,15 +11,15 @@ use tokio::sync::oneshot;
 
 use super::Director;
 use super::waiting::PATIENCE_MIN;
-use crate::serve::ScheduledFault;
 use crate::serve::feed::Allowance;
 use crate::serve::traffic::wire::Event;
+use crate::serve::{Feed, ScheduledFault};
 
 const BETWEEN_FAULTS: std::ops::Range<Duration> = Duration::from_millis(300)..Duration::from_millis(900);
 /// The cluster may refuse a fault for a moment, such as while a replica is still out of sync.
 const REFUSED_MAX: Duration = Duration::from_secs(20);
 /// A process that is told to stop is killed after ten seconds, and its successor must start.
-const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
+pub(super) const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
 /// How long a run goes on after a fault of the user that had to wait for its request, or that ended late.
 const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
 /// How long after `--for` a fault of the user may end.
@@ -34,6 +34,16 @@ pub(super) enum Halt {
     /// The wire shows a finding already.
     Duplicate,
     Missed(String),
+}
+
+/// A fault that has ended.
+pub(super) struct Played<'a> {
+    pub(super) words: &'a str,
+    /// How many processes the application had had before it.
+    pub(super) processes: Option<usize>,
+    pub(super) ends_process: bool,
+    /// The client library gives up on a record.
+    pub(super) fails_sends: bool,
 }
 
 impl Director<'_> {
@@ -110,6 +120,7 @@ impl Director<'_> {
             return Ok(());
         }
         *self.state.deck.lock() = deck;
+        self.kill_before_first_commit().await?;
         self.release_input();
         if !self.wait_for_work(Time::ZERO).await {
             return Err(Halt::Missed(
@@ -129,6 +140,7 @@ impl Director<'_> {
             self.state.deck.lock().retain(|other| *other != kind);
         }
         self.state.deck.lock().clear();
+        self.play_further(&generator).await?;
         // A finite feed has had all its shares.
         while self.world.now() < end && self.plan.feed_contents.values().all(|contents| contents.count.is_none()) {
             self.world.sleep(stream.duration(BETWEEN_FAULTS)).await;
@@ -164,44 +176,68 @@ impl Director<'_> {
             self.hold_input(true).await;
         }
         if kind.needs_commit() || must_read_all {
-            self.announce("the application to commit before the next fault");
-            // The successor would process again what an earlier fault has lost, and hide that.
-            let mark = self.mark();
-            let is_committed =
-                |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_committed(traffic, self.world.now()));
-            // Each kill leaves a session timeout of input, which a slow application could not work off in its drain.
-            if !self.wait(CATCHING_UP, is_committed).await {
-                self.wire.allowance.send_modify(|allowance| allowance.is_held = true);
-                self.wait(PATIENCE_MIN, is_committed).await;
-                self.wire.allowance.send_modify(|allowance| allowance.is_held = must_read_all);
-            }
+            self.wait_for_commit().await;
         }
-        if self.with_traffic(|traffic| has_duplicate(traffic, self.checks)) == Some(true) {
-            return Err(Halt::Duplicate);
-        }
+        self.check_for_duplicate()?;
         let processes = self.with_traffic(Traffic::process_count);
-        let has_successor = |traffic: &Traffic| processes < Some(traffic.process_count());
         let Planned { words, lasts, .. } = self.hit(kind, generator, stream).await.map_err(Halt::Missed)?;
         self.announce("the end of a fault");
         match kind {
             Kind::Suspend => self.wait_until_awake().await,
-            _ if kind.waits_for_timeout() => {
-                let end = self.world.now() + lasts;
-                self.hold_input(true).await;
-                self.world.sleep_until(end).await;
-                self.hold_input(false).await;
-            }
+            _ if kind.waits_for_timeout() => self.without_input(self.world.sleep(lasts)).await,
             _ => self.world.sleep(lasts).await,
         }
+        let (ends_process, fails_sends) = (kind.ends_process(), kind.fails_sends());
+        self.wait_for_recovery(Played { words: &words, processes, ends_process, fails_sends }).await
+    }
+
+    /// The successor of a process would work again on what an earlier fault has lost, and hide that.
+    pub(super) async fn wait_for_commit(&self) {
+        self.announce("the application to commit before the next fault");
+        let (mark, was_held) = (self.mark(), self.wire.allowance.borrow().is_held);
+        let is_committed =
+            |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_committed(traffic, self.world.now()));
+        // Each kill leaves a session timeout of input, which a slow application could not work off in its drain.
+        if !self.wait(CATCHING_UP, is_committed).await {
+            self.wire.allowance.send_modify(|allowance| allowance.is_held = true);
+            self.wait(PATIENCE_MIN, is_committed).await;
+            self.wire.allowance.send_modify(|allowance| allowance.is_held = was_held);
+        }
+    }
+
+    pub(super) fn check_for_duplicate(&self) -> Result<(), Halt> {
+        let has_one = self.with_traffic(|traffic| has_duplicate(traffic, self.checks)) == Some(true);
+        if has_one { Err(Halt::Duplicate) } else { Ok(()) }
+    }
+
+    /// Holds the feeds during a long wait.
+    pub(super) async fn without_input(&self, wait: impl Future<Output = ()>) {
+        self.hold_input(true).await;
+        wait.await;
+        self.hold_input(false).await;
+    }
+
+    pub(super) async fn wait_for_recovery(&self, played: Played<'_>) -> Result<(), Halt> {
+        let Played { words, processes, ends_process, fails_sends } = played;
+        let has_successor = |traffic: &Traffic| processes < Some(traffic.process_count());
         self.announce("an output or a commit after the last fault");
-        if kind.ends_process() {
+        if ends_process {
             self.wait(SUCCESSOR_MAX, has_successor).await;
         }
-        let mark = self.mark();
-        let has_recovered =
-            |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.has_progress(traffic, self.world.now()));
-        let has_resumed = |traffic: &Traffic| has_recovered(traffic) || has_successor(traffic);
-        if kind.fails_sends() && !self.wait(PATIENCE_MIN + self.state.startup.get(), has_resumed).await {
+        let (mark, since) = (self.mark(), self.world.now());
+        // No offset shows how far the application has come with a source.
+        let is_endless = |feed: &Feed| self.plan.feed_contents.get(&feed.topic).is_none_or(|one| one.count.is_none());
+        let must_work = self.test.feeds.iter().any(|feed| self.plan.source(&feed.topic).is_some() && is_endless(feed));
+        let has_progress = |traffic: &Traffic| {
+            mark.as_ref().is_none_or(|mark| mark.has_progress(traffic, self.world.now()))
+                && (!must_work || Some(since) <= traffic.last_work())
+        };
+        let has_recovered = || {
+            let is_reachable = self.wire.lock().edges.unreachable.is_empty();
+            is_reachable && self.with_traffic(has_progress) != Some(false)
+        };
+        let has_resumed = |traffic: &Traffic| has_progress(traffic) || has_successor(traffic);
+        if fails_sends && !self.wait(PATIENCE_MIN + self.state.startup.get(), has_resumed).await {
             // To stop on such an error loses nothing, and a liveness probe or an operator would restart the process.
             let _it_stays_stopped = self.inject("restart application").await;
             self.state
@@ -210,7 +246,7 @@ impl Director<'_> {
                 .notes
                 .push(format!("the application stopped without exiting after '{words}', and was restarted"));
         }
-        match self.wait_patiently(self.patience(), || self.with_traffic(has_recovered) != Some(false)).await {
+        match self.wait_patiently(self.patience(), has_recovered).await {
             true => Ok(()),
             false
                 if self
@@ -267,8 +303,8 @@ impl Director<'_> {
     }
 
     /// Lets each finite feed write its share for one fault, and keeps one for after the last.
-    fn release_input(&self) {
-        let shares = self.state.deck.lock().len() + 1;
+    pub(super) fn release_input(&self) {
+        let shares = self.state.deck.lock().len() + self.further_left() + 1;
         self.wire.allowance.send_modify(|allowance| allowance.release_one_of(shares));
     }
 
@@ -279,7 +315,7 @@ impl Director<'_> {
         self.world.sleep(FEEDING).await;
     }
 
-    async fn inject(&self, words: &str) -> Result<u32, String> {
+    pub(super) async fn inject(&self, words: &str) -> Result<u32, String> {
         let (done, id) = oneshot::channel();
         let _the_run_is_over = self.wire.events.send(Event::Inject(words.into(), done));
         id.await.unwrap_or_else(|_| Err("the run has ended".into()))

@@ -8,6 +8,7 @@
 
 mod deck;
 mod faults;
+mod further;
 mod waiting;
 
 use std::cell::Cell;
@@ -21,10 +22,12 @@ use scenarios::Scenario;
 use sim::World;
 
 use self::faults::Halt;
+use super::edges::source::Source;
+use super::edges::{Edge, Edges, Role};
 use super::feed;
 use super::traffic::gateway::Link;
 use super::traffic::wire::Wire;
-use super::{FaultProfile, Plan, ScheduledFault, Signal, TestPlan};
+use super::{FaultProfile, Feed, Order, Plan, ScheduledFault, Signal, TestPlan};
 use runner::aimed::generated::Kind;
 use runner::workload::WorkloadContext;
 
@@ -36,11 +39,14 @@ const POSITIONING_MAX: Duration = Duration::from_secs(10);
 const HEALING: Duration = Duration::from_millis(300);
 /// The check for complete outputs reads all the traffic.
 const COMPLETENESS_POLL: Duration = Duration::from_secs(1);
+/// Each time the user's commands run, and the recording gets all their rows.
+const TABLE_POLL: Duration = Duration::from_secs(3);
 
 pub(super) struct Director<'a> {
     pub(super) world: World,
     pub(super) wire: Wire,
     pub(super) link: Link,
+    pub(super) edges: Edges,
     pub(super) context: WorkloadContext,
     pub(super) scenario: &'a Scenario,
     pub(super) plan: &'a Plan,
@@ -56,6 +62,8 @@ pub(super) struct State {
     startup: Cell<Duration>,
     /// The generated faults that are still to come, the next one first.
     deck: Mutex<Vec<Kind>>,
+    /// How many of the `further` faults are to come. None until they are chosen.
+    further_left: Cell<Option<usize>>,
     remarks: Mutex<Remarks>,
 }
 
@@ -75,12 +83,7 @@ impl Director<'_> {
             let began = self.world.now();
             self.state.startup.set(began.since(started));
             self.change_traffic(|traffic| traffic.began = began);
-            let feeds = self.test.feeds.iter().map(|one| {
-                let contents = self.plan.feed_contents.get(&one.topic).cloned().unwrap_or_default();
-                let (context, wire, allowance) =
-                    (self.context.clone(), self.wire.clone(), self.wire.allowance.subscribe());
-                feed::run(&self.world, feed::Feeder { context, wire, feed: one.clone(), contents, allowance })
-            });
+            let feeds = self.test.feeds.iter().map(|one| self.feed(one));
             let feeds = async {
                 self.state.is_feed_over.set(!join_all(feeds).await.is_empty());
             };
@@ -100,12 +103,34 @@ impl Director<'_> {
         std::future::pending().await
     }
 
+    async fn feed(&self, feed: &Feed) {
+        if let Some(edge) = self.plan.source(&feed.topic) {
+            return self.source(edge, feed).run().await;
+        }
+        let contents = self.plan.feed_contents.get(&feed.topic).cloned().unwrap_or_default();
+        let (context, wire, allowance) = (self.context.clone(), self.wire.clone(), self.wire.allowance.subscribe());
+        feed::run(&self.world, feed::Feeder { context, wire, feed: feed.clone(), contents, allowance }).await;
+    }
+
+    fn source<'a>(&'a self, edge: &'a Edge, feed: &'a Feed) -> Source<'a> {
+        let contents = self.plan.feed_contents.get(&feed.topic).cloned().unwrap_or_default();
+        let is_ordered =
+            self.checks.pipelines.iter().any(|one| one.is_ordered() && one.topics().next() == Some(&edge.name));
+        Source { world: &self.world, edges: &self.edges, edge, feed, contents, is_ordered }
+    }
+
+    fn topic_feeds(&self) -> impl Iterator<Item = &Feed> {
+        self.test.feeds.iter().filter(|feed| self.plan.source(&feed.topic).is_none())
+    }
+
     /// Adds what is missing if the application has ended the session early.
     pub(super) fn finish(self) -> Remarks {
-        let (mut remarks, wire) = (self.state.remarks.into_inner(), self.wire.lock());
+        let (mut remarks, wire) = (std::mem::take(&mut *self.state.remarks.lock()), self.wire.lock());
         let (Some(traffic), missed) = (wire.tap.traffic(), &mut remarks.missed) else { return remarks };
         let ended = format!("the application exited after {}", traffic.clock(self.world.now()));
-        if !traffic.has_clients() {
+        if !traffic.has_clients() && self.topic_feeds().count() < self.test.feeds.len() {
+            missed.push("the application sent no request to the cluster".into());
+        } else if !traffic.has_clients() {
             missed.push(
                 "the application sent no request; it must connect to the address in KAFKA_BOOTSTRAP_SERVERS, or to \
                  {bootstrap} in an argument or in --env"
@@ -138,7 +163,15 @@ impl Director<'_> {
 
     /// Nothing is fed before the application has its positions, since it may begin at the latest offsets.
     async fn wait_for_application(&self) -> bool {
-        let is_fed = |topic: &str| self.test.feeds.iter().any(|feed| feed.topic == topic);
+        if !self.wait_for_sources().await {
+            return false;
+        }
+        if self.topic_feeds().next().is_none() && !self.test.feeds.is_empty() {
+            // It may connect to the cluster only when it has a record to send, or read a topic of its own.
+            self.wait(POSITIONING_MAX, |traffic| !traffic.fetched().is_empty()).await;
+            return true;
+        }
+        let is_fed = |topic: &str| self.topic_feeds().any(|feed| feed.topic == topic);
         let fed = |traffic: &Traffic| traffic.fetched().iter().filter(|partition| is_fed(&partition.topic)).count();
         let has_begun = |traffic: &Traffic| match self.test.feeds.is_empty() {
             true => !(traffic.fetched().is_empty() && traffic.written().is_empty()),
@@ -154,8 +187,23 @@ impl Director<'_> {
             return true;
         }
         self.wait(START_MAX, has_begun).await;
-        let partitions: i32 = self.test.feeds.iter().map(|feed| self.context.partitions(&feed.topic)).sum();
+        let partitions: i32 = self.topic_feeds().map(|feed| self.context.partitions(&feed.topic)).sum();
         self.wait(POSITIONING_MAX, |traffic| partitions as usize <= fed(traffic)).await;
+        true
+    }
+
+    /// False if the application does not listen for an HTTP feed.
+    async fn wait_for_sources(&self) -> bool {
+        for (edge, feed) in self.test.feeds.iter().filter_map(|feed| Some((self.plan.source(&feed.topic)?, feed))) {
+            if edge.role == Role::Inserts {
+                self.wait(START_MAX, |traffic| traffic.has_clients() || !traffic.external.calls.is_empty()).await;
+                continue;
+            }
+            self.announce("the application to listen on the port of its source");
+            if !self.source(edge, feed).wait_until_reachable(self.world.now() + START_MAX).await {
+                return false;
+            }
+        }
         true
     }
 
@@ -163,18 +211,27 @@ impl Director<'_> {
     async fn drain(&self) {
         let Some(healed) = self.mark() else { return };
         self.change_traffic(|traffic| traffic.drain = Some(healed.clone()));
-        let looked = Cell::new(Time::ZERO);
-        let is_over = |traffic: &Traffic| {
+        let (due, has_rows) = (Cell::new(Time::ZERO), Cell::new(false));
+        let tables = self.plan.edges.iter().filter(|edge| edge.role == Role::Table).count();
+        let is_idle = |traffic: &Traffic| {
             let now = self.world.now();
             // Input may pass through topics of the application. Without a feed, it may write to those for ever.
             let mark = if self.test.feeds.is_empty() { healed.clone() } else { Mark::new(traffic, now) };
-            let is_idle =
-                mark.is_fetched(traffic) && mark.is_committed(traffic, now) && is_quiet(traffic, self.checks, now);
-            if !is_idle || now < looked.get() + COMPLETENESS_POLL {
+            mark.is_fetched(traffic) && mark.is_committed(traffic, now) && is_quiet(traffic, self.checks, now)
+        };
+        let is_over = || {
+            let (now, is_reading) = (self.world.now(), 0 < self.wire.lock().edges.unread_tables);
+            if now < due.get() || is_reading || self.with_traffic(is_idle) == Some(false) {
                 return false;
             }
-            looked.set(now);
-            is_complete(traffic, self.checks)
+            if 0 < tables && !has_rows.replace(true) {
+                self.wire.lock().edges.unread_tables = tables;
+                self.link.order(Order::ReadTables);
+                return false;
+            }
+            due.set(now + if 0 < tables { TABLE_POLL } else { COMPLETENESS_POLL });
+            has_rows.set(false);
+            self.with_traffic(|traffic| is_complete(traffic, self.checks)) != Some(false)
         };
         // Without a feed, nothing else shows that a producer has survived.
         let last = self.with_traffic(|traffic| traffic.faults.last().cloned()).flatten();
@@ -187,6 +244,6 @@ impl Director<'_> {
         }
         self.announce("the application to process and commit the rest of its input");
         self.world.sleep(HEALING).await;
-        self.wait_patiently(self.test.drain_max.0, || self.with_traffic(is_over) != Some(false)).await;
+        self.wait_patiently(self.test.drain_max.0, is_over).await;
     }
 }

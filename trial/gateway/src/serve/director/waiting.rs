@@ -46,7 +46,7 @@ impl Director<'_> {
         self.poll(self.world.now() + time, || self.with_traffic(&is_met) == Some(true)).await
     }
 
-    async fn poll(&self, deadline: Time, is_met: impl Fn() -> bool) -> bool {
+    pub(super) async fn poll(&self, deadline: Time, is_met: impl Fn() -> bool) -> bool {
         while !is_met() {
             if deadline <= self.world.now() {
                 return false;

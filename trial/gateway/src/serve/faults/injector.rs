@@ -14,12 +14,13 @@ use sim::World;
 use tokio::sync::oneshot;
 
 use super::suspend;
+use crate::serve::edges::{Edge, Role};
 use crate::serve::traffic::access;
 use crate::serve::traffic::gateway::Link;
 use crate::serve::traffic::wire::{Event, Wire};
-use crate::serve::{Plan, Signal};
+use crate::serve::{Order as OutsideOrder, Plan, Signal};
 use runner::aimed::words::{self, Action, Interception, Order, ProcessFault};
-use runner::aimed::{AccessFault, Armed};
+use runner::aimed::{AccessFault, Armed, DependencyFault};
 use runner::driver::Simulation;
 use runner::driver::drive::Workload;
 use runner::view::ClusterView;
@@ -42,6 +43,7 @@ pub(crate) struct Injector {
     has_simulated_time: bool,
     /// As in [`Plan::services`].
     services: Vec<(String, u32)>,
+    edges: Vec<Edge>,
     /// The index of each fault in the traffic, by id.
     indexes: SortedMap<u32, usize>,
     /// The id that an armed fault got when it began, by the id under which it was armed.
@@ -67,6 +69,7 @@ impl Injector {
             copies,
             has_simulated_time: plan.has_simulated_time,
             services,
+            edges: plan.edges.clone(),
             indexes: SortedMap::new(),
             begun_as: SortedMap::new(),
             missed: Vec::new(),
@@ -84,6 +87,10 @@ impl Injector {
         let (words, now) =
             (lasts.map_or(text.trim().to_owned(), |lasts| format!("{} for {lasts}", text.trim())), self.world.now());
         self.check(&action, &target)?;
+        trigger
+            .iter()
+            .filter_map(|(_, trigger)| trigger.dependency())
+            .try_for_each(|name| self.check_dependency(name))?;
         let Some((moment, trigger)) = trigger else { return self.begin(&action, words, now, &mut target).await };
         let all = &mut self.wire.lock().armed;
         if ARMED_MAX <= all.len() {
@@ -125,6 +132,7 @@ impl Injector {
         }
         self.give_up_armed();
         self.wire.lock().failing.clear();
+        self.wire.lock().edges.end_outages();
         std::mem::take(&mut self.indexes).into_values().for_each(|index| self.note_end(index));
         self.link.signal(Signal::Healed);
     }
@@ -141,7 +149,9 @@ impl Injector {
             _ if action.needs_simulated_time() && !self.has_simulated_time => {
                 Err("only `trial test --time simulated` controls the clock of an application".into())
             }
-            Action::Application(..) | Action::HoldAndKill { .. } if self.copies == 0 => {
+            Action::Application(..) | Action::HoldAndKill { .. } | Action::HoldAndRestart { .. }
+                if self.copies == 0 =>
+            {
                 Err("only `trial test` runs an application that it can stop".into())
             }
             Action::Application(fault, _) if Some(self.copies) < fault.copy() => {
@@ -151,6 +161,11 @@ impl Injector {
                 let names: Vec<&str> = self.services.iter().map(|(name, _)| name.as_str()).collect();
                 Err(format!("there is no service {name:?}; choose from: {}", names.join(", ")))
             }
+            Action::Dependency(name, DependencyFault::Restart(_)) => match self.role(name) {
+                Some(Role::Dependency { restarts: true, .. }) => Ok(()),
+                _ => Err(format!("{name} is no dependency that the test starts and may restart")),
+            },
+            Action::Dependency(name, _) => self.check_dependency(name),
             Action::Cluster { words, lasts } => {
                 cluster_fault(&words.replace(words::RECEIVER, "broker 1"), *lasts, target).map(drop)
             }
@@ -161,6 +176,42 @@ impl Injector {
             },
             _ => Ok(()),
         }
+    }
+
+    fn role(&self, name: &str) -> Option<&Role> {
+        self.edges.iter().find(|edge| edge.name == name).map(|edge| &edge.role)
+    }
+
+    /// The tracer names a dependency that is not declared by its address or its path.
+    fn check_dependency(&self, name: &str) -> Result<(), String> {
+        let declared: Vec<&str> = self.edges.iter().filter(|edge| edge.has_door()).map(|edge| &*edge.name).collect();
+        match declared.contains(&name) || self.has_simulated_time && name.contains([':', '/']) {
+            true => Ok(()),
+            false if declared.is_empty() => {
+                Err(format!("there is no dependency {name:?}; declare it with --dependency"))
+            }
+            false => Err(format!("there is no dependency {name:?}; choose from: {}", declared.join(", "))),
+        }
+    }
+
+    fn disturb(&self, name: &str, fault: DependencyFault) {
+        let (wire, now) = (&mut *self.wire.lock(), self.world.now());
+        let status = if let DependencyFault::Fail(status, _) = fault { Some(status) } else { None };
+        wire.edges.begin_outage(name, now + fault.length(), status);
+        if let Some(traffic) = wire.tap.traffic_mut() {
+            traffic.external.calls.add_outage(name, now..now + fault.length());
+        }
+        if let DependencyFault::Restart(down) = fault {
+            self.link.order(OutsideOrder::Restart { dependency: name.into(), down });
+        }
+    }
+
+    fn reset_idle(&self) {
+        self.wire.idle_reset.notify_waiters();
+        self.wire
+            .lock()
+            .edges
+            .cut_idle(|name| matches!(self.role(name), Some(Role::Dependency { has_faults: false, .. })));
     }
 
     async fn begin(
@@ -182,6 +233,9 @@ impl Injector {
             | Action::MoveLeader { .. }
             | Action::Application(..)
             | Action::HoldAndKill { .. }
+            | Action::HoldAndRestart { .. }
+            | Action::Dependency(..)
+            | Action::ResetIdle
             | Action::JumpClock { .. }
             | Action::Suspend(_) => {
                 match action {
@@ -199,6 +253,9 @@ impl Injector {
                         self.copies_of(service).for_each(|copy| self.link.signal(Signal::of(*fault).to(copy)));
                     }
                     &Action::HoldAndKill { holds, down } => self.signal_later(holds, Signal::Kill { copy: None, down }),
+                    &Action::HoldAndRestart { down, .. } => self.link.signal(Signal::Restart { copy: None, down }),
+                    Action::Dependency(name, fault) => self.disturb(name, *fault),
+                    Action::ResetIdle => self.reset_idle(),
                     _ => {}
                 }
                 let id = target.workload.faults.take_id();
@@ -208,11 +265,7 @@ impl Injector {
             }
         };
         self.link.signal(Signal::Faulted);
-        let ends_process = matches!(
-            action,
-            Action::Application(ProcessFault::Kill { .. } | ProcessFault::Restart { .. }, _)
-                | Action::HoldAndKill { .. }
-        );
+        let ends_process = action.ends_process();
         if let Some(traffic) = self.wire.lock().tap.traffic_mut() {
             let ends = length(action).map(|length| self.world.now() + length);
             self.indexes.insert(id, traffic.add_fault(InjectedFault { words, armed, began, ends_process }, ends));
@@ -337,7 +390,7 @@ impl Injector {
 }
 
 /// None if it lasts until it is ended.
-fn length(action: &Action) -> Option<Duration> {
+pub(crate) fn length(action: &Action) -> Option<Duration> {
     match *action {
         Action::Access { fault: AccessFault::ExpireLogins(_), .. } => Some(MOMENT),
         Action::Cluster { lasts, .. } | Action::Access { lasts, .. } => lasts.map(|span| span.0),
@@ -350,10 +403,11 @@ fn length(action: &Action) -> Option<Duration> {
             | ProcessFault::PauseProcess { lasts: time, .. },
             _,
         ) => Some(time),
-        Action::HoldAndKill { holds, down } => Some(holds + down),
+        Action::HoldAndKill { holds, down } | Action::HoldAndRestart { holds, down } => Some(holds + down),
+        Action::Dependency(_, fault) => Some(fault.length()),
         Action::JumpClock { lasts, .. } => Some(lasts.map_or(MOMENT, |span| span.0)),
         Action::Suspend(lasts) => Some(lasts.min(suspend::SIMULATED_MAX)),
-        Action::Intercept(_) | Action::MoveLeader { .. } | Action::End(_) => Some(MOMENT),
+        Action::Intercept(_) | Action::MoveLeader { .. } | Action::ResetIdle | Action::End(_) => Some(MOMENT),
     }
 }
 

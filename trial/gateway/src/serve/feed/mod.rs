@@ -34,7 +34,7 @@ pub(crate) struct Allowance {
     /// How many shares were released. Each has at least one record.
     shares: u64,
     /// Endless feeds end.
-    is_over: bool,
+    pub(super) is_over: bool,
     /// Finite ones too.
     is_abandoned: bool,
     /// The feeds wait, so that a long fault leaves no backlog of hours.
@@ -61,7 +61,7 @@ impl Allowance {
     }
 
     /// Whether a feed of `count` records, or an endless one, may write another after `written`. None if it has ended.
-    fn allows(self, written: u64, count: Option<u64>) -> Option<bool> {
+    pub(super) fn allows(self, written: u64, count: Option<u64>) -> Option<bool> {
         match count {
             _ if self.is_abandoned => None,
             None => (!self.is_over).then_some(!self.is_held),

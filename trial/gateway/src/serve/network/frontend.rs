@@ -11,6 +11,7 @@ use model::Timestamp;
 
 use super::live::now;
 use super::sockets::{Processes, Sockets};
+use crate::serve::edges::Dial;
 use crate::serve::{Input, Output, TICK};
 
 /// A simulation that is so late has lost the pace.
@@ -25,6 +26,7 @@ pub(crate) struct Turn {
     pub(crate) began: Timestamp,
     /// What it has sent since the last turn.
     pub(crate) outputs: Vec<Output>,
+    pub(crate) dials: Vec<Dial>,
 }
 
 pub(super) struct Reply {
@@ -111,6 +113,7 @@ impl Frontend {
         let (began, first) = (Instant::now(), turn.tick);
         while !is_over() {
             turn.outputs.into_iter().for_each(|output| self.sockets.send(output, now()));
+            turn.dials.iter().for_each(|dial| self.sockets.dial(dial));
             let (due, elapsed) = (TICK * u32::try_from(turn.tick - first).unwrap_or(u32::MAX), began.elapsed());
             std::thread::sleep(due.saturating_sub(elapsed));
             pace.0.store(u64::try_from(elapsed.saturating_sub(due).as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);

@@ -16,8 +16,9 @@ use sim::Knock;
 
 use super::frontend::{Frontend, Pace, Reply, Turn};
 use super::sockets::{Processes, Sockets};
+use crate::serve::edges::{Dial, Notice};
 use crate::serve::recording::{Header, Recorder, RecordingError, Sent};
-use crate::serve::{Command, Input, Output, Outside, Signal, Terminator};
+use crate::serve::{Command, Input, Order, Output, Outside, Signal, Terminator};
 
 /// Why a session cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -48,11 +49,13 @@ pub struct Live {
     next_tick: u64,
     /// For that turn.
     outputs: Vec<Output>,
+    dials: Vec<Dial>,
     /// How the ports were last told to respond.
     knocks: Vec<Knock>,
     terminator: Arc<OnceLock<Arc<Terminator>>>,
     processes: Processes,
     signals: Option<Sender<Signal>>,
+    orders: Option<Sender<Order>>,
     shared: Arc<Shared>,
 }
 
@@ -119,7 +122,7 @@ impl Live {
         });
         let ((inputs, commands), (turns, of_turns), (to_replies, replies)) = (channel(), channel(), channel());
         let hand = Hand { inputs, shared: shared.clone() };
-        let (tick, next_tick, outputs, knocks, terminator, processes, signals) = Default::default();
+        let (tick, next_tick, outputs, dials, knocks, terminator, processes, signals, orders) = Default::default();
         let began = Timestamp(0);
         let live = Live {
             turns,
@@ -129,10 +132,12 @@ impl Live {
             tick,
             next_tick,
             outputs,
+            dials,
             knocks,
             terminator,
             processes,
             signals,
+            orders,
             shared,
         };
         let sockets = Sockets::new(doors, live.terminator.clone()).map_err(ServeError::Door)?;
@@ -188,6 +193,14 @@ impl Outside for Live {
         let _nobody_listens = self.signals.as_ref().map(|signals| signals.send(signal));
     }
 
+    fn order(&mut self, order: Order) {
+        self.next_tick = 0;
+        match order {
+            Order::Dial(dial) => self.dials.push(dial),
+            order => _ = self.orders.as_ref().map(|orders| orders.send(order)),
+        }
+    }
+
     fn send(&mut self, tick: u64, output: Output) {
         // What a client knows is known after a crash, too.
         if Sent::of(&output).is_some_and(|sent| !self.shared.record(|recorder| recorder.sent(tick, sent))) {
@@ -229,6 +242,13 @@ impl Live {
         signals
     }
 
+    /// All but the dials, which the frontend gets.
+    pub(crate) fn orders(&mut self) -> Receiver<Order> {
+        let (sender, orders) = channel();
+        self.orders = Some(sender);
+        orders
+    }
+
     pub(crate) fn processes(&self) -> Processes {
         self.processes.clone()
     }
@@ -254,7 +274,8 @@ impl Live {
     }
 
     fn take_turn(&mut self) -> Vec<Input> {
-        let turn = Turn { tick: self.tick, began: self.began, outputs: std::mem::take(&mut self.outputs) };
+        let (outputs, dials) = (std::mem::take(&mut self.outputs), std::mem::take(&mut self.dials));
+        let turn = Turn { tick: self.tick, began: self.began, outputs, dials };
         let reply = self.turns.send(turn).ok().and_then(|()| self.replies.recv().ok());
         self.next_tick = reply.as_ref().map_or(u64::MAX, |reply| reply.next_tick);
         reply.map(|reply| reply.inputs).unwrap_or_default()
@@ -282,6 +303,10 @@ impl Hand {
         let over = || "no response from the simulation; the run may have ended".to_owned();
         self.inputs.send(Input::Asked { number, command }).map_err(|_| over())?;
         answer.recv_timeout(Duration::from_secs(10)).unwrap_or_else(|_| Err(over()))
+    }
+
+    pub(crate) fn tell(&self, notice: Notice) {
+        let _it_has_ended = self.inputs.send(notice.into());
     }
 
     /// Ends the run, and does not wait for that.

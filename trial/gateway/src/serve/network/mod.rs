@@ -5,5 +5,5 @@ pub(super) mod frontend;
 pub(super) mod live;
 pub(crate) mod port;
 pub(super) mod secure;
-pub(super) mod sockets;
+pub(crate) mod sockets;
 pub(super) mod terminator;

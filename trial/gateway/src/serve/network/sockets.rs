@@ -7,10 +7,13 @@ use std::sync::{Arc, OnceLock};
 use model::Timestamp;
 use model::sorted::SortedMap;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use socket2::{Domain, Socket, Type};
 
 use super::connections::Connection;
 use super::port::Port;
 use super::terminator::Terminator;
+use crate::serve::edges::Dial;
 use crate::serve::{Input, Output, SERIAL_BITS};
 
 /// More than a test has open at once, and fewer than the 1,024 files that a login shell allows.
@@ -21,12 +24,18 @@ const SEND_BUFFER_MIN: usize = 2_048;
 
 pub(crate) struct Sockets {
     ports: Vec<Port>,
+    /// So many of the last ports are those of edges, and not of the cluster.
+    pub(crate) edge_ports: usize,
     connections: SortedMap<u32, Connection>,
+    /// Where each edge listens.
+    pub(crate) targets: SortedMap<String, Vec<SocketAddr>>,
+    /// The connections to those that are not yet established.
+    dialing: SortedMap<u32, TcpStream>,
     serial: u32,
     terminator: Arc<OnceLock<Arc<Terminator>>>,
     buffer: Vec<u8>,
     /// What the simulation has not been given yet.
-    pub(super) inputs: Vec<Input>,
+    pub(crate) inputs: Vec<Input>,
 }
 
 /// Tells the audit which process of the application has opened a connection.
@@ -53,8 +62,18 @@ impl Processes {
 impl Sockets {
     pub(super) fn new(doors: Vec<TcpListener>, terminator: Arc<OnceLock<Arc<Terminator>>>) -> io::Result<Sockets> {
         let ports = doors.into_iter().map(Port::new).collect::<Result<_, _>>()?;
-        let (connections, inputs) = Default::default();
-        Ok(Sockets { ports, connections, serial: 0, terminator, buffer: vec![0; READ_BYTES], inputs })
+        let (connections, targets, dialing, inputs) = Default::default();
+        Ok(Sockets {
+            ports,
+            edge_ports: 0,
+            connections,
+            targets,
+            dialing,
+            serial: 0,
+            terminator,
+            buffer: vec![0; READ_BYTES],
+            inputs,
+        })
     }
 
     /// Whether a client may still send something.
@@ -68,7 +87,9 @@ impl Sockets {
 
     /// Whether something has to be tried again at the next tick.
     pub(super) fn is_waiting(&self) -> bool {
-        self.connections.values().any(Connection::is_throttled) || self.ports.iter().any(Port::has_failed)
+        !self.dialing.is_empty()
+            || self.connections.values().any(Connection::is_throttled)
+            || self.ports.iter().any(Port::has_failed)
     }
 
     /// Does what the simulation says, without waiting. `now` is the cluster's date.
@@ -91,10 +112,42 @@ impl Sockets {
         }
     }
 
+    pub(crate) fn target(&self, dial: &Dial) -> Option<SocketAddr> {
+        self.targets.get(&dial.edge)?.get(dial.address).copied()
+    }
+
+    /// Begins to connect, without waiting.
+    pub(crate) fn dial(&mut self, dial: &Dial) {
+        let connect = |address: SocketAddr| {
+            let socket = Socket::new(Domain::for_address(address), Type::STREAM, None).ok()?;
+            socket.set_nonblocking(true).ok()?;
+            let result = rustix::net::connect(&socket, &address);
+            matches!(result, Ok(()) | Err(Errno::INPROGRESS)).then(|| socket.into())
+        };
+        match self.target(dial).filter(|_| self.connections.len() < CONNECTIONS_MAX).and_then(connect) {
+            Some(stream) => _ = self.dialing.insert(dial.connection, stream),
+            None => self.inputs.push(Input::Gone { connection: dial.connection }),
+        }
+    }
+
+    fn finish_dialing(&mut self) {
+        for (connection, stream) in std::mem::take(&mut self.dialing) {
+            match (stream.take_error(), stream.peer_addr()) {
+                (Ok(None), Err(_)) => _ = self.dialing.insert(connection, stream),
+                (Ok(None), Ok(_)) if let Ok(open) = Connection::new(connection, stream, None) => {
+                    self.connections.insert(connection, open);
+                    self.inputs.push(Input::Opened { connection, door: 0 });
+                }
+                _ => self.inputs.push(Input::Gone { connection }),
+            }
+        }
+    }
+
     /// Accepts, reads and writes what is ready, without waiting. `woke` is called after each step that may have woken a
     /// client. Returns whether there was such a step, or a new connection.
     pub(crate) fn poll(&mut self, identify: Identify<'_>, now: Timestamp, woke: &mut dyn FnMut()) -> bool {
         self.ports.iter_mut().filter(|port| port.has_failed()).for_each(Port::retry);
+        self.finish_dialing();
         let ports = (0..).zip(&self.ports).filter_map(|(door, port)| Some((door, port.interest()?)));
         let (doors, mut sockets): (Vec<u32>, Vec<PollFd<'_>>) = ports.unzip();
         sockets.extend(self.connections.values().map(Connection::interest));
@@ -125,16 +178,22 @@ impl Sockets {
         has_news
     }
 
+    /// For a connection of this process of the application.
+    pub(crate) fn new_number(&mut self, process: Option<u32>) -> u32 {
+        self.serial = self.serial.wrapping_add(1);
+        process.map_or(self.serial, |process| {
+            process.checked_mul(1 << SERIAL_BITS).unwrap_or(0) | (self.serial % (1 << SERIAL_BITS))
+        })
+    }
+
     fn admit(&mut self, stream: TcpStream, door: u32, process: Option<u32>) -> io::Result<()> {
         if CONNECTIONS_MAX <= self.connections.len() {
             eprintln!("limit of {CONNECTIONS_MAX} connections reached; closing a new connection");
             return Ok(());
         }
-        self.serial = self.serial.wrapping_add(1);
-        let connection = process.map_or(self.serial, |process| {
-            process.checked_mul(1 << SERIAL_BITS).unwrap_or(0) | (self.serial % (1 << SERIAL_BITS))
-        });
-        let terminated = self.terminator.get().map(Terminator::accept).transpose()?;
+        let connection = self.new_number(process);
+        let terminator = self.terminator.get().filter(|_| (door as usize) < self.ports.len() - self.edge_ports);
+        let terminated = terminator.map(Terminator::accept).transpose()?;
         self.connections.insert(connection, Connection::new(connection, stream, terminated)?);
         self.inputs.push(Input::Opened { connection, door });
         Ok(())

@@ -15,8 +15,9 @@ use tokio::sync::{Semaphore, mpsc};
 
 use super::proxy::Proxy;
 use super::wire::{Event, Wire};
+use crate::serve::edges::Edges;
 use crate::serve::stored::resume;
-use crate::serve::{Gate, Input, Output, Outside, Plan, SERIAL_BITS, Signal, TICK, WINDOW};
+use crate::serve::{Gate, Input, Order, Output, Outside, Plan, SERIAL_BITS, Signal, TICK, WINDOW};
 use runner::nodes::{ClientStatus, Nodes, Role};
 
 const NODE: &str = "gateway";
@@ -49,6 +50,10 @@ impl Link {
         world.set_time(Timestamp(epoch.0.saturating_add((world.now().0 / 1_000_000) as i64)));
     }
 
+    pub(crate) fn order(&self, order: Order) {
+        self.0.outside.lock().order(order);
+    }
+
     pub(crate) fn signal(&self, signal: Signal) {
         self.0.outside.lock().signal(signal);
     }
@@ -61,6 +66,7 @@ struct Gateway {
     brokers: Arc<Vec<Endpoint>>,
     link: Link,
     wire: Wire,
+    edges: Edges,
     /// The numbers of connections say which process of the application opened them.
     has_processes: bool,
 }
@@ -74,7 +80,7 @@ struct Proxied {
 }
 
 /// Starts the gateway's node.
-pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: Wire, plan: &Plan) -> Link {
+pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: Wire, plan: &Plan) -> (Link, Edges) {
     let resumed = gate.outside.is_resumed().then(|| (nodes.world.clone(), gate.epoch));
     let link = Link(Arc::new(Shared {
         outside: Mutex::new(gate.outside),
@@ -82,7 +88,9 @@ pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: 
         epoch: Mutex::new(gate.epoch),
     }));
     let (network, has_processes) = (nodes.world.network().clone(), plan.test.is_some());
-    let gateway = Gateway { network, brokers: Arc::new(brokers), link: link.clone(), wire, has_processes };
+    let edges = Edges::new(&plan.edges, brokers.len(), link.clone(), wire.clone());
+    let brokers = Arc::new(brokers);
+    let gateway = Gateway { network, brokers, link: link.clone(), wire, edges: edges.clone(), has_processes };
     nodes.start_client(Role::Gateway, NODE, ClientStatus::default(), move |host| {
         let (gateway, resumed) = (gateway.clone(), resumed.clone());
         async move {
@@ -95,7 +103,7 @@ pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate, wire: 
             Ok(())
         }
     });
-    link
+    (link, edges)
 }
 
 impl Gateway {
@@ -106,8 +114,8 @@ impl Gateway {
         loop {
             next = next + TICK;
             host.sleep_until(next).await;
-            self.link.send(Output::Doors(self.doors()));
-            for input in self.link.next() {
+            self.link.send(Output::Doors([self.doors(), self.edges.doors(host.world_time())].concat()));
+            for input in self.link.next().into_iter().filter_map(|input| self.edges.take(host, input)) {
                 match input {
                     Input::Opened { connection, door } => {
                         _ = proxied.insert(connection, self.proxy(host, connection, door))

@@ -145,6 +145,9 @@ impl Proxy {
                 tokio::select! {
                     biased;
                     () = owed.changed.notified() => {}
+                    () = self.wire.idle_reset.notified() => if owed.responses.lock().is_empty() {
+                        return Err(ErrorKind::ConnectionReset.into());
+                    },
                     read = reader.read(&mut buffer) => if read? == 0 { break },
                 }
             }

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use runner::aimed::words::Interception;
 use runner::aimed::{Armed, FailingBatches, take_due};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use super::access::Access;
-use crate::serve::Command;
 use crate::serve::feed::Allowance;
+use crate::serve::{Command, edges};
 
 /// What the session acts on.
 pub(crate) enum Event {
@@ -33,6 +33,8 @@ pub(crate) struct Wire {
     pub(crate) events: mpsc::UnboundedSender<Event>,
     /// How much the feeds may write.
     pub(crate) allowance: watch::Sender<Allowance>,
+    /// Resets the connections to brokers on which no response is awaited.
+    pub(crate) idle_reset: Arc<Notify>,
 }
 
 pub(crate) struct State {
@@ -40,6 +42,7 @@ pub(crate) struct State {
     pub(crate) armed: Vec<Armed>,
     pub(crate) failing: FailingBatches,
     pub(crate) access: Access,
+    pub(crate) edges: edges::State,
     /// The application's machine is asleep.
     pub(crate) is_suspended: bool,
     /// How many feeds are writing, or waiting for their results.
@@ -58,12 +61,14 @@ impl Wire {
                     armed: Vec::new(),
                     failing: FailingBatches::default(),
                     access: Access { users, ..Access::default() },
+                    edges: edges::State::default(),
                     is_suspended: false,
                     running_feeds: 0,
                     before_expiry: Vec::new(),
                 })),
                 events,
                 allowance: watch::Sender::default(),
+                idle_reset: Arc::default(),
             },
             received,
         )
@@ -82,6 +87,11 @@ impl Wire {
         request: Option<&Bytes>,
     ) -> Option<Interception> {
         let armed = take_due(&mut self.lock().armed, origin, observed, request)?;
+        self.begin(armed).await
+    }
+
+    /// The same for a fault that has met its message.
+    pub(crate) async fn begin(&self, armed: Armed) -> Option<Interception> {
         let (done, interception) = oneshot::channel();
         self.events.send(Event::Triggered(armed, done)).ok()?;
         interception.await.ok().flatten()

@@ -14,6 +14,12 @@ pub(crate) fn parse_aimed(words: &str, instances: &[String]) -> Result<Order, St
     let order = words::parse(words, None)?;
     let is_known = |name: &str| instances.iter().any(|one| one == name || one.split('.').next() == Some(name));
     match &order.action {
+        _ if order.trigger.as_ref().is_some_and(|(_, trigger)| trigger.dependency().is_some()) => {
+            Err("only `trial test` has dependencies".into())
+        }
+        Action::HoldAndRestart { .. } | Action::Dependency(..) | Action::ResetIdle => {
+            Err("only `trial test` has it".into())
+        }
         Action::Application(_, Some(name)) if !is_known(name) => {
             Err(format!("there is no application {name:?}; choose from: {}", instances.join(", ")))
         }
