@@ -203,13 +203,22 @@ impl Baseline {
         }
     }
 
+    /// Says so if the comparison allows duplicates of records that are equal.
+    pub(crate) fn ambiguity(&self) -> Option<String> {
+        let equal = self.entries.len() - self.entries.iter().collect::<SortedSet<_>>().len();
+        (self.mode == Mode::AtLeastOnce && 0 < equal).then(|| {
+            format!("{} has {} equal to another, so a duplicate can hide a loss", self.topic, counted(equal, "record"))
+        })
+    }
+
     /// Asks for a mode if records are missing that may have been only intermediate values.
     pub(crate) fn question(&self, records: &Records<'_>) -> Option<String> {
         let entries = (self.mode == Mode::Undecided).then(|| self.entries(records))?;
-        let missing = self.different_counts(&entries, |now, then| now < then);
+        // Among equal records, a duplicate can hide a loss.
+        let missing = self.different_counts(&entries, |now, then| now < then || 1 < then && then < now);
         let first = missing.first().filter(|_| self.different_values(&entries).is_empty())?;
         Some(format!(
-            "{} was not checked: each key has its last value, but it lacks {} of the run without faults ({first}); {WHICH}",
+            "{} was not checked: each key has its last value, but it may lack {} of the run without faults ({first}); {WHICH}",
             self.topic,
             counted(missing.len(), "earlier record")
         ))

@@ -127,8 +127,7 @@ impl Traffic {
     }
 
     pub(crate) fn note_assigned(&mut self, client: usize, group: &Arc<str>, partition: &Partition, now: Time) {
-        // Input that exists already is work too.
-        let end = self.positions.ends.get(partition).filter(|_| !self.positions.fed.contains(partition)).copied();
+        let end = self.positions.ends.get(partition).copied();
         self.note_reader(client, group, partition, now).assigned_end = end.unwrap_or(0);
     }
 

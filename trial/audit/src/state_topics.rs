@@ -1,8 +1,9 @@
 //! Tells a topic in which an application keeps its state from one that carries work.
 //!
 //! The application writes both, and may subscribe to both. But it reads its state only up to where the topic ended
-//! when it was assigned, and commits no further. A retry or repartition topic at which it hangs can look the same, so
-//! a topic whose records contain their input counts as work, unless it is compacted or the pipelines are complete.
+//! when it was assigned, and commits no further. A retry or repartition topic at which it hangs can look the same. So
+//! a topic whose records contain their input, or are fetched as they arrive, counts as work, unless it is compacted or
+//! every input has its outputs.
 
 use std::sync::Arc;
 
@@ -62,7 +63,9 @@ impl Traffic {
     /// Whether a running test need not wait for the group to commit this topic. A first retry may take a while.
     pub(crate) fn looks_like_state(&self, group: &str, topic: &str, now: Time) -> bool {
         let is_old = |own: &OwnTopic| !own.carries_input && own.since + COMMIT_INTERVAL_MAX <= now;
-        self.positions.own_topics.get(topic).is_some_and(is_old) && self.only_restores(group, topic)
+        self.positions.own_topics.get(topic).is_some_and(is_old)
+            && !self.fetches_new_records(group, topic)
+            && self.only_restores(group, topic)
     }
 
     /// The final decision, for the verdict.
@@ -75,9 +78,18 @@ impl Traffic {
             checks.pipelines.iter().any(|one| 0 < *one.times.start()) && checks.pipelines.iter().all(is_complete)
         };
         let Some(own) = self.positions.own_topics.get(topic) else { return false };
+        let may_be_work = own.carries_input || self.fetches_new_records(group, topic);
         checks.pipelines.iter().all(|pipeline| pipeline.input != topic)
             && self.only_restores(group, topic)
-            && (!own.carries_input || logs.of_topic(topic).any(|(_, log)| log.is_compacted) || are_pipelines_complete())
+            && (!may_be_work || logs.of_topic(topic).any(|(_, log)| log.is_compacted) || are_pipelines_complete())
+    }
+
+    fn fetches_new_records(&self, group: &str, topic: &str) -> bool {
+        let mut partitions = self.positions.readers.iter().filter(|(partition, _)| *partition.topic == *topic);
+        partitions.any(|(partition, all)| {
+            all.get(group)
+                .is_some_and(|own| own.assigned_end < self.fetched_by(partition, |one| own.processes.contains(&one)))
+        })
     }
 
     /// Whether the group's own processes write the topic, and it has never worked on what they wrote meanwhile.
@@ -93,13 +105,11 @@ impl Traffic {
             return false;
         }
         if !positions.committing.contains(group) {
-            let has_followed = |(partition, reader): &(&Partition, &Reader)| {
-                reader.assigned_end < self.fetched_by(partition, |process| reader.processes.contains(&process))
-            };
-            return others.is_empty() && !readers.iter().any(has_followed);
+            return others.is_empty() && !self.fetches_new_records(group, topic);
         }
         // A member that hangs commits nothing, so the same member must have worked on another topic.
-        let is_worked_on = |partition: &Partition| others.iter().any(|(other, own)| *other == partition && own.follows);
+        let is_worked_on =
+            |partition: &Partition| others.iter().any(|(other, own)| *other == partition && Some(0) < own.committed);
         self.assignments.iter().filter(|one| *one.group == *group).any(|one| {
             one.partitions.iter().any(|partition| *partition.topic == *topic) && one.partitions.iter().any(is_worked_on)
         })

@@ -92,7 +92,12 @@ fn outputs_are_compared_with_those_of_a_run_without_faults() {
         differences("*", &["a=1", "b=1"], &["a=1", "a=1", "b=1"]),
         ["key a with value 1: 2 records; without faults 1"]
     );
-    assert_eq!(differences("invoices", &["a=1", "a=2", "a=3"], &["a=3"]), NONE);
+    assert_eq!(differences("invoices: last-value", &["a=1", "a=2", "a=3"], &["a=3"]), NONE);
+    assert_eq!(differences("invoices: at-least-once", &["a=1", "a=2"], &["a=1", "a=2", "a=1"]), NONE);
+    assert_eq!(
+        differences("invoices: at-least-once", &["a=1", "a=2"], &["a=2", "a=2", "a=3"]),
+        ["key a with value 1: 0 records; without faults 1", "key a with value 3: 1 record; without faults 0"]
+    );
     assert_eq!(differences("invoices", &["a=1", "a=3"], &["a=1", "a=4"]), ["key a: 4; without faults 3"]);
     assert_eq!(differences("invoices: last-value", &["a=1", "b=2", "b"], &["a=1", "a=1"]), NONE);
     let [then, now] = [[r#"a={"sum":1,"at":{"ms":5}}"#], [r#"a={"at":{"ms":6}, "sum":1}"#]];
@@ -100,6 +105,35 @@ fn outputs_are_compared_with_those_of_a_run_without_faults() {
         [differences("invoices ignoring at.ms", &then, &now).len(), differences("invoices", &then, &now).len()],
         [0, 2]
     );
+}
+
+fn with_baseline(comparison: &str, invoices: &[&str]) -> Checks {
+    let (mut checks, (traffic, logs)) = (Checks::default(), billing(&["a"], invoices).end());
+    checks.comparisons.push(comparison.parse().unwrap());
+    checks.take_baselines(&traffic, &logs).unwrap();
+    checks
+}
+
+#[test]
+fn a_comparison_without_a_mode_asks_for_one_instead_of_passing_over_a_missing_record() {
+    let asks = |reference: &[&str], invoices: &[&str]| {
+        let (traffic, logs) = billing(&["a"], invoices).end();
+        let audit = audit::Audit::with_checks(traffic, Some(&logs), &with_baseline("invoices", reference));
+        assert!(audit.findings.is_empty() && audit.missed.iter().all(|line| Comparison::is_question(line)));
+        !audit.has_passed()
+    };
+    assert!(asks(&["a=1", "a=2"], &["a=2"]) && asks(&["a=1", "a=1"], &["a=1", "a=1", "a=1"]));
+    assert!(!asks(&["a=1", "a=2"], &["a=1", "a=1", "a=2"]));
+}
+
+#[test]
+fn a_comparison_that_does_not_fit_the_records_is_refused() {
+    let unfit = |comparison, invoices| with_baseline(comparison, invoices).unfit_comparison().unwrap_or_default();
+    let values = [r#"a={"sum":1}"#, r#"b={"sum":1,"at":[{"ms":5}]}"#];
+    assert_eq!(unfit("* ignoring at.ms", &values), "");
+    assert!(unfit("* ignoring at.ms, ms", &values).contains("ignores ms, but no value has"));
+    assert!(unfit("invoices ignoring at", &["a=text"]).contains("ignores at"));
+    assert!(unfit("invoices: at-least-once", &["a=1", "a=1"]).contains("a duplicate can hide a loss"));
 }
 
 #[test]
@@ -119,7 +153,7 @@ fn declarations_round_trip() {
     ] {
         assert!(text.parse::<Pipeline>().is_err(), "{text}");
     }
-    for text in ["*", "totals: same-records", "totals: last-value ignoring at, trace.id"] {
+    for text in ["*", "totals: same-records", "lines: at-least-once", "totals: last-value ignoring at, trace.id"] {
         assert_eq!(text.parse::<Comparison>().unwrap().to_string(), text);
     }
     assert!("totals: newest".parse::<Comparison>().is_err());

@@ -1,6 +1,8 @@
 //! Traffic is played through the tap as frames, and judged.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod acceptance;
+mod client_bugs;
 mod consumers;
 mod declared;
 mod explanations;
@@ -9,4 +11,5 @@ mod reports;
 mod session;
 mod share_consumers;
 mod stalls;
+mod state_topics;
 mod transactions;

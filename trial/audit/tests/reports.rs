@@ -74,3 +74,10 @@ fn the_page_has_a_time_axis_fault_durations_and_unique_lane_names() {
         "{page}"
     );
 }
+
+#[test]
+fn a_failed_check_names_the_faults_of_a_short_run() {
+    let (mut audit, _) = Session::new().produce("a", Acknowledged).kill().judge(&[]);
+    audit.fail_check("it failed".into(), Vec::new());
+    assert!(report::page("", &audit, &[]).contains("at 0.0 s: kill application (the only one"));
+}

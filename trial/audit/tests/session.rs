@@ -45,6 +45,8 @@ pub(crate) struct Session {
     pub(crate) generation: i32,
     /// Between its last request and its end.
     pub(crate) idle_seconds: u64,
+    /// Between a request and its response.
+    pub(crate) response_seconds: u64,
     logs: BTreeMap<&'static str, Vec<Record>>,
     pub(crate) committed: Option<i64>,
     /// The topic that it is fed and reads, and what it has committed of earlier ones.
@@ -72,6 +74,7 @@ impl Session {
             input: "orders",
             earlier_inputs: BTreeMap::new(),
             idle_seconds: 2,
+            response_seconds: 0,
         }
     }
 
@@ -133,6 +136,7 @@ impl Session {
         self.tap.request(origin, frame.clone(), self.now).unwrap();
         self.now = self.now + Duration::from_millis(1);
         if let Some(response) = response {
+            self.wait(self.response_seconds);
             let frame = Bytes::from(encode_response(&decode_request(frame).unwrap().0, &response).unwrap().concat());
             self.tap.response(self.process, frame.slice(4..), self.now);
         }
@@ -232,8 +236,13 @@ impl Session {
     }
 
     pub(crate) fn assign(&mut self, partitions: &[i32]) -> &mut Session {
+        self.assign_topics(&["orders"], partitions)
+    }
+
+    pub(crate) fn assign_topics(&mut self, topics: &[&str], partitions: &[i32]) -> &mut Session {
         let request = SyncGroupRequest::default().with_group_id(group_id("billing")).with_member_id(string("member"));
-        let assignment = encode_assignment(&[("orders".to_owned(), partitions.to_vec())].into());
+        let assignment =
+            encode_assignment(&topics.iter().map(|topic| ((*topic).to_owned(), partitions.to_vec())).collect());
         self.exchange(3, &request, Some(Response::SyncGroup(SyncGroupResponse::default().with_assignment(assignment))));
         self
     }

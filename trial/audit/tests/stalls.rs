@@ -37,3 +37,13 @@ fn a_stall_names_the_fault_that_its_next_record_met_and_the_error_that_was_not_r
     let text = text(&mut session).split("stall:").nth(1).unwrap().to_owned();
     assert!(text.contains("fault  at 6.0 s: late") && text.contains("last error was TOPIC_AUTHORIZATION"), "{text}");
 }
+
+#[test]
+fn a_long_wait_gets_a_note_unless_it_ends_with_a_fault() {
+    let has_note = |seconds| {
+        let mut session = Session::new();
+        session.fault("pause broker 1").response_seconds = seconds;
+        text(session.produce("a", Acknowledged)).contains("note: shop in process 1 waited")
+    };
+    assert_eq!([has_note(12), has_note(30)], [false, true]);
+}

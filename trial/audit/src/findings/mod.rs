@@ -221,6 +221,7 @@ impl Audit {
             let records = logs.committed_records(traffic, &baseline.topic);
             let differences = baseline.differences(&records);
             missed.extend(baseline.question(&records));
+            notes.extend(baseline.ambiguity());
             let instances = differences.into_iter().map(|text| Instance::new(logs.at, text, Cause::None));
             notes.push(format!("compared {} with the run without faults", baseline.subject()));
             findings.extend(finding(traffic, Kind::DifferentOutput, instances.collect(), |count| {

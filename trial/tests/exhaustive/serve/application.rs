@@ -260,3 +260,46 @@ fn the_rust_functions_run_a_test_file_and_keep_a_recording() {
     trial::with_recorded_cluster(3, &folder.path().join("own"), &[], |_| {});
     assert_eq!(Recorded::read(&folder.path().join("own")).unwrap().header.seed, 3);
 }
+
+#[test]
+fn an_option_that_can_have_no_effect_is_refused_unless_a_flag_has_switched_it_off() {
+    let accept = "[[accept]]\nkind = 'missing-output'\nreason = 'known'";
+    let narrow = format!("{accept}\ntopic = 'a'");
+    for (file, flags, words) in [
+        ("explore = true\nseeds = 2", &[][..], "t.toml:3:9: an exploration uses one seed"),
+        ("explore = true", &["--seeds", "2"], "an exploration uses one seed"),
+        ("", &["--timer-slack", "5ms"], "needs simulated time"),
+        ("", &["--keep-going", "--shrink-for", "5s"], "nothing is shrunk"),
+        ("", &["--check", " "], "cannot fail"),
+        ("feed = 'a: 1/s'", &["--compare", "b", "--compare", "b: last-value"], "has the same topic"),
+        ("", &["--set", "seed=4"], "use --seed"),
+        ("", &["--fault", "kill application 2"], "has no copy 2"),
+        ("", &["--fault", "kill application shipping"], "there is no service"),
+        ("", &["--fault", "crash broker 4"], "there is no broker 4"),
+        (accept, &[], "t.toml:2:1: the entry would accept every finding"),
+        (&narrow, &[], "can match nothing"),
+    ] {
+        let file = format!("command = 'false'\n{file}");
+        let (code, printed) = test_in(&[("t.toml", file.as_bytes())], &[&["t.toml"], flags].concat());
+        assert!(code == Some(2) && printed.contains(words), "{file} {flags:?}: {printed}");
+    }
+    let file = "command = 'false'\ntime = 'simulated'\ntimer_slack = '5ms'\nshrink_for = '5s'\n\
+                [[accept]]\nkind = 'stall'\ntopic = 'a'\nreason = 'known'";
+    let (code, printed) = test_in(&[("t.toml", file.as_bytes())], &["t.toml", "--time", "real", "--keep-going"]);
+    assert!(code == Some(1) && printed.contains("topic = \"a\" matched nothing"), "{printed}");
+}
+
+#[test]
+fn the_printed_commands_work_from_another_folder() {
+    let (home, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    std::fs::write(home.path().join("app.sh"), "exit 7").unwrap();
+    std::os::unix::fs::symlink(TRIAL, home.path().join("trial")).unwrap();
+    let run = |folder: &tempfile::TempDir, line: &str| {
+        text(&Command::new("sh").args(["-c", line]).current_dir(folder).output().unwrap().stdout)
+    };
+    let printed = run(&home, "./trial test -- sh app.sh");
+    let line = |label| printed.lines().find_map(|line| line.strip_prefix(label)).unwrap().trim();
+    assert!(run(&elsewhere, line("again ")).contains("exit status: 7"), "{printed}");
+    assert!(run(&elsewhere, line("replay ")).contains("the same digest"), "{printed}");
+    assert!(elsewhere.path().join(line("report ")).is_file(), "{printed}");
+}
