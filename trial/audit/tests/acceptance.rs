@@ -104,3 +104,12 @@ fn an_entry_that_is_wide_or_can_match_nothing_is_refused() {
     }
     assert_eq!(entry("missing-output", json!({ "topic": "a" })).lacks(&Checks::default()), Some("--expect"));
 }
+
+#[test]
+fn a_fault_after_an_accepted_stall_has_tested_nothing() {
+    let mut session = Session::new();
+    session.fault("early").feed(&["a", "b"]).fetch(0).commit(1).wait(20).fault("late").wait(5);
+    let (mut audit, _) = session.begin_drain().wait(60).judge(&[]);
+    audit.accept(&[entry("stall", json!({ "fault": "early" }))]);
+    assert_eq!(audit.unjudged, ["the fault 'late' came after the stall"]);
+}

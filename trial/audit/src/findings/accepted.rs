@@ -87,6 +87,11 @@ impl Audit {
             }
             is_same
         });
+        // A fault that waits for no request is injected all the same, and tests nothing.
+        let stopped = self.traffic.positions.last_results.values().max().copied().max(Some(stall.at));
+        let later = self.traffic.faults.iter().skip(stall.fault.map_or(0, |blamed| blamed + 1));
+        let idle = later.filter(|fault| stopped < Some(fault.began));
+        self.unjudged.extend(idle.map(|fault| format!("the fault '{}' came after the stall", fault.words)));
         self.findings.remove(index);
         self.accepted.extend(parts);
         let follows = |line: &mut String| AFTER_STALL.iter().any(|words| line.contains(words));

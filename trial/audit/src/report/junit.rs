@@ -25,7 +25,7 @@ pub fn junit(suite: &str, cases: &[TestCase]) -> String {
 /// The same with further cases that are skipped. Each has its name, and a text whose first line is the message.
 pub fn junit_with_skipped(suite: &str, cases: &[TestCase], skipped: &[(String, String)]) -> String {
     let failures = cases.iter().filter(|case| case.failure.is_some()).count();
-    let seconds: f64 = cases.iter().map(|case| case.time.as_secs_f64()).sum();
+    let seconds = cases.iter().map(|case| case.time).sum::<Duration>().as_secs_f64();
     let suite = escape(suite);
     let mut xml = format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite name=\"{suite}\" tests=\"{}\" \
