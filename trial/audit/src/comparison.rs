@@ -218,7 +218,8 @@ impl Baseline {
         let missing = self.different_counts(&entries, |now, then| now < then || 1 < then && then < now);
         let first = missing.first().filter(|_| self.different_values(&entries).is_empty())?;
         Some(format!(
-            "{} was not checked: each key has its last value, but it may lack {} of the run without faults ({first}); {WHICH}",
+            "{} was not checked: each key has its last value, but it may lack {} of the run without faults \
+             ({first}); {WHICH}",
             self.topic,
             counted(missing.len(), "earlier record")
         ))
