@@ -45,6 +45,8 @@ pub(crate) struct Trail<'a> {
     pub(crate) hops: Vec<(&'a Send, Trail<'a>)>,
     /// Those that have its id.
     pub(crate) calls: Vec<&'a Call>,
+    /// The first that failed on the connection of one of those before the input was committed, such as a COMMIT.
+    pub(crate) later_failure: Option<&'a Call>,
     pub(crate) pipeline: Option<&'a Pipeline>,
 }
 
@@ -114,6 +116,12 @@ impl<'a> Trail<'a> {
             (*send, Trail::at(traffic, send.base_offset.map(|base| (&send.partition, base + *index as i64))))
         }));
         self.calls.extend(traffic.external.calls.all.iter().filter(|call| since <= call.sent && is_in(&call.request)));
+        let end = self.commits.last().map_or(since + PROCESSING_MAX, |commit| commit.sent);
+        let follows =
+            |call: &Call| self.calls.iter().any(|own| own.connection == call.connection && own.sent < call.sent);
+        let mut failed =
+            traffic.external.calls.all.iter().filter(|call| call.sent <= end && call.failed_at().is_some());
+        self.later_failure = failed.find(|call| follows(call) && !is_in(&call.request));
     }
 
     /// When the application first got the input.
@@ -137,7 +145,7 @@ impl<'a> Trail<'a> {
     pub(crate) fn cause_of_loss(&self, traffic: &'a Traffic) -> Option<Cause> {
         let last_read = self.hops.last().and_then(|(_, hop)| hop.reads.last());
         let call = self.calls.last().filter(|call| last_read.is_none_or(|read| read.received <= call.sent));
-        match (call.and_then(|call| call.failed_at()), self.hops.last(), last_read) {
+        match (self.failed_call().filter(|_| call.is_some()).and_then(Call::failed_at), self.hops.last(), last_read) {
             _ if !self.sends.is_empty() => None,
             (_, Some((send, _)), None) if !send.outcome.is_success() => send.outcome.at().map(Cause::At),
             (Some(at), ..) => Some(Cause::At(at)),
@@ -145,6 +153,12 @@ impl<'a> Trail<'a> {
             (.., Some(read)) => Some(Cause::After(read.received)),
             (None, _, None) => None,
         }
+    }
+
+    /// The failure that has ended its last call, or the transaction of that call.
+    pub(crate) fn failed_call(&self) -> Option<&'a Call> {
+        let last = *self.calls.last()?;
+        last.failed_at().map(|_| last).or(self.later_failure.filter(|later| later.connection == last.connection))
     }
 
     /// What came after the first call that may have written a duplicate.

@@ -85,7 +85,8 @@ impl FromStr for Trigger {
         let number = ["st", "nd", "rd", "th"].iter().find_map(|suffix| place.strip_suffix(suffix)?.parse().ok());
         let remaining = if place == "next" { Some(1) } else { number.filter(|number| *number > 0) };
         let remaining = remaining.ok_or_else(|| format!("{place:?} is neither \"next\" nor an ordinal; {EXAMPLE}"))?;
-        if name == "call" {
+        // A request of the feed to a source is selected as a call is.
+        if matches!(name, "call" | "request") && (name == "call" || topic.is_some()) {
             let dependency = topic.ok_or("say to which dependency, for example: the next call to db")?;
             return Ok(Trigger {
                 api: None,

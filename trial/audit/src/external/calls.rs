@@ -8,6 +8,8 @@ use model::Time;
 use model::sorted::SortedMap;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::tap::Origin;
+
 /// What is kept of one request, and of all. They only serve to explain a finding and to aim faults.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
 const KEPT_BYTES_MAX: usize = 256 << 20;
@@ -33,6 +35,7 @@ pub struct Calls {
 pub(crate) struct Call {
     pub(crate) dependency: Arc<str>,
     pub(crate) process: u32,
+    pub(crate) connection: u32,
     pub(crate) sent: Time,
     pub(crate) request: Vec<u8>,
     is_repeat: bool,
@@ -70,12 +73,21 @@ pub struct DependencyUsage {
 
 impl Calls {
     /// Returns the index of the call, and whether it repeats an earlier one byte for byte.
-    pub fn begin(&mut self, dependency: &Arc<str>, process: u32, request: &[u8], now: Time) -> (usize, bool) {
+    pub fn begin(&mut self, dependency: &Arc<str>, origin: Origin, request: &[u8], now: Time) -> (usize, bool) {
         let (index, requests) = (self.all.len(), self.requests.entry(dependency.clone()).or_default());
         let (_, count) = requests.entry(xxh3_64(request)).or_insert((index, 0));
         *count += 1;
         let (dependency, is_repeat) = (dependency.clone(), 1 < *count);
-        self.all.push(Call { dependency, process, sent: now, request: Vec::new(), is_repeat, outcome: None });
+        let Origin { process, connection, .. } = origin;
+        self.all.push(Call {
+            dependency,
+            process,
+            connection,
+            sent: now,
+            request: Vec::new(),
+            is_repeat,
+            outcome: None,
+        });
         self.extend(index, request);
         (index, is_repeat)
     }
@@ -153,13 +165,18 @@ impl Call {
     }
 
     pub(crate) fn result(&self) -> String {
-        match self.outcome.map(|(_, outcome)| outcome) {
-            None => "no response".into(),
-            Some(CallOutcome::Responded(None)) => "it responded".into(),
-            Some(CallOutcome::Responded(Some(status))) => format!("status {status}"),
-            Some(CallOutcome::NotDelivered) => "the connection closed before the call arrived".into(),
-            Some(CallOutcome::NotAnswered) => "the call arrived, and the connection closed without a response".into(),
-        }
+        let wait = self.outcome.map(|(at, _)| at.since(self.sent)).filter(|wait| 1 <= wait.as_secs());
+        let after = wait.map_or(String::new(), |wait| format!("after {:.1} s, ", wait.as_secs_f64()));
+        after
+            + &match self.outcome.map(|(_, outcome)| outcome) {
+                None => "no response".into(),
+                Some(CallOutcome::Responded(None)) => "it responded".into(),
+                Some(CallOutcome::Responded(Some(status))) => format!("status {status}"),
+                Some(CallOutcome::NotDelivered) => "the connection closed before the call arrived".into(),
+                Some(CallOutcome::NotAnswered) => {
+                    "the call arrived, and the connection closed without a response".into()
+                }
+            }
     }
 }
 
@@ -185,7 +202,7 @@ mod tests {
         let (mut calls, name) = (Calls::default(), Arc::from("db"));
         for number in 0..ROUTINE_MIN {
             for request in ["BEGIN transaction", &format!("INSERT {number}"), "COMMIT transaction"] {
-                calls.begin(&name, 1, request.as_bytes(), Time::ZERO);
+                calls.begin(&name, Origin { connection: 1, process: 1, broker: 1 }, request.as_bytes(), Time::ZERO);
             }
         }
         let usage = calls.usage(Time::ZERO).remove(0);

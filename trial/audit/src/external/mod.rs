@@ -11,7 +11,8 @@ use protocol::records::Record;
 
 pub(crate) use self::calls::{Call, mentions};
 pub use self::calls::{CallOutcome, Calls, DependencyUsage};
-use crate::logs::Records;
+use crate::logs::{Log, Logs, Records};
+use crate::names::counted;
 use crate::traffic::{Hashed, Partition};
 
 /// The index of the only partition of a source or a sink.
@@ -104,6 +105,29 @@ impl External {
         self.streams.get_mut(name).into_iter().for_each(|stream| stream.doubt = result.clone().err());
     }
 
+    /// The records of each sink, and those that each source has accepted, as topics with one partition.
+    pub fn logs(&self) -> Logs {
+        let log = |(name, stream): (&Arc<str>, &Stream)| {
+            let is_owed = |offset| self.offer(&stream.partition, offset).is_none_or(|offer| offer.is_owed);
+            let records = (1..).zip(stream.records.iter().cloned()).filter(|(offset, _)| is_owed(*offset));
+            (Partition::new(name.clone(), 0), Log { records: records.collect(), ..Log::new(0..0, []) })
+        };
+        Logs { partitions: self.streams.iter().map(log).collect(), ..Logs::default() }
+    }
+
+    /// Phrases such as "12 calls", and "4 records in rows".
+    pub(crate) fn summary(&self) -> Vec<String> {
+        let accepted = self.sources().map(|(name, offers)| {
+            let owed = offers.iter().filter(|offer| offer.is_owed).count();
+            format!("{owed} of {} accepted by {name}", offers.len())
+        });
+        let calls = (!self.calls.is_empty()).then(|| counted(self.calls.all.len(), "call"));
+        accepted
+            .chain(calls)
+            .chain(self.sinks().map(|(name, sink)| format!("{} in {name}", sink.records.len())))
+            .collect()
+    }
+
     pub(crate) fn stream(&self, name: &str) -> Option<&Stream> {
         self.streams.get(name)
     }
@@ -149,8 +173,8 @@ impl Partition {
         self.index == NO_PARTITION
     }
 
-    /// Such as "offset 3 of orders/0", or "record 4 of web" for a source or a sink.
+    /// Such as "at offset 3 of orders/0", or "in record 4 of web" for a source or a sink.
     pub(crate) fn place(&self, offset: i64) -> String {
-        format!("{} {offset} of {self}", if self.is_external() { "record" } else { "offset" })
+        format!("{} {offset} of {self}", if self.is_external() { "in record" } else { "at offset" })
     }
 }

@@ -18,7 +18,7 @@ fn source(traffic: &Traffic, trail: &Trail<'_>) -> Option<Medium> {
 }
 
 /// A sentence each, with its time.
-pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<(Time, String)> {
+pub(crate) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<(Time, String)> {
     let mut facts = Vec::new();
     if let Some((offer, (source, _))) = trail.offer.zip(trail.input) {
         facts.push((offer.sent, format!("the feed gave it to {source}")));
@@ -28,13 +28,28 @@ pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<(Time, String)>
         let process = if call.process == 0 { "the application".into() } else { format!("process {}", call.process) };
         facts.push((call.sent, format!("{process} called {} with it: {}", call.dependency, call.result())));
     }
+    facts.extend(
+        trail
+            .later_failure
+            .map(|call| (call.sent, format!("a later call on that connection failed: {}", call.result()))),
+    );
     facts.extend(trail.outage(traffic).map(|(name, at)| (at, format!("{name} was unavailable"))));
     facts
 }
 
 /// None if the record has only met Kafka.
 pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail: &Trail<'_>) -> Option<&'static str> {
-    let has_failed_call = trail.calls.last().map_or(trail.outage(traffic).is_some(), |call| call.failed_at().is_some());
+    let has_failed_call = trail.failed_call().is_some()
+        || trail.calls.is_empty() && trail.outage(traffic).is_some()
+        || fault
+            .map(|index| &traffic.faults[index])
+            .is_some_and(|one| !one.ends_process && one.words.contains(" call to "));
+    let is_skipped = trail.reads.last().is_some_and(|again| {
+        let is_before = |sent: Time| sent < again.received;
+        trail.sends.iter().all(|send| is_before(send.sent))
+            && trail.calls.first().is_some_and(|call| is_before(call.sent))
+            && trail.calls.last().is_some_and(|call| !is_before(call.sent) && call.failed_at().is_none())
+    });
     let is_unsent = trail.sends.is_empty() && trail.hops.last().is_none_or(|(send, _)| send.outcome.is_success());
     let is_passed = !trail.commits.is_empty() && fault.is_some() && trail.hops.is_empty();
     Some(match (kind, source(traffic, trail), sink(traffic, trail)) {
@@ -45,6 +60,10 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
         }
         (Kind::MissingOutput, Some(Medium::Rows), _) => {
             "delete a row, mark it as sent or store its position only after its send is acknowledged"
+        }
+        (Kind::MissingOutput, None, None) if is_skipped => {
+            "the record was fetched again, and then got no output: send the output also when a dependency knows the \
+             record already, or write both through an outbox"
         }
         (Kind::MissingOutput, None, _) if has_failed_call && is_unsent => {
             "a call to a dependency has failed, and the record was dropped: repeat the call until it succeeds, or exit \

@@ -4,7 +4,7 @@ mod accepted;
 pub(crate) mod client_bugs;
 mod commits;
 pub(crate) mod explanation;
-mod external;
+pub(crate) mod external;
 pub(crate) mod pipelines;
 mod reads;
 mod rust_client;

@@ -89,7 +89,8 @@ pub fn summary(audit: &Audit) -> String {
     let fetched: usize = traffic.reads.iter().map(|read| read.records.len() + undecided(read)).chain(delivered).sum();
     let clients = traffic.clients.iter().filter(|client| !client.is_feed).count();
     let (clients, faults) = (counted(clients, "client"), counted(traffic.faults.len(), "fault"));
-    format!("{clients}, {} acknowledged, {fetched} fetched, {faults}", counted(acknowledged, "record"))
+    let external: String = traffic.external.summary().iter().map(|phrase| format!("{phrase}, ")).collect();
+    format!("{clients}, {} acknowledged, {fetched} fetched, {external}{faults}", counted(acknowledged, "record"))
 }
 
 /// The audit as a machine-readable report.

@@ -8,7 +8,7 @@ use protocol::wire::Key;
 
 use super::LogLine;
 use super::timeline::row_of;
-use crate::findings::{Finding, Kind};
+use crate::findings::{Finding, Kind, external};
 use crate::names::shown;
 use crate::traffic::Traffic;
 use crate::trail::Trail;
@@ -44,7 +44,8 @@ pub(super) enum Event<'a> {
 impl<'a> Story<'a> {
     pub(super) fn of(traffic: &Traffic, finding: &Finding, log: &'a [LogLine]) -> Story<'a> {
         let is_stuck = matches!(finding.kind, Kind::Stall | Kind::OpenTransaction);
-        let mut own = Trail::of(traffic, &finding.subject).exchanges(traffic);
+        let trail = Trail::of(traffic, &finding.subject);
+        let (mut own, outside) = (trail.exchanges(traffic), external::facts(traffic, &trail));
         if is_stuck {
             own.extend(last_requests(traffic));
         }
@@ -54,7 +55,9 @@ impl<'a> Story<'a> {
         let mut story = Story { decisive, own: SortedSet::new(), events: Vec::new() };
 
         let ended = |index: usize| traffic.exchanges[index].outcome.at().unwrap_or(traffic.exchanges[index].sent);
-        let times = || own.iter().map(|index| ended(*index)).chain([decisive, finding.at]);
+        let times = || {
+            own.iter().map(|index| ended(*index)).chain(outside.iter().map(|(at, _)| *at)).chain([decisive, finding.at])
+        };
         let first = Time(times().min().unwrap_or(decisive).0.saturating_sub(LEAD.as_nanos() as u64));
         let span = Span { first, decisive, last: times().max().unwrap_or(decisive) + TAIL };
         let select = |count, wanted: &dyn Fn(usize) -> bool| {
@@ -71,6 +74,7 @@ impl<'a> Story<'a> {
             story.events.extend(traffic.exchanges[index].outcome.at().map(|at| (at, Event::Response(index))));
         }
         story.add_notes(traffic, &span);
+        story.events.extend(outside.iter().map(|(at, text)| (*at, Event::Note(text.clone()))));
         story.events.extend(span.nearest(LINES_MAX, log.iter().map(|(at, text)| (*at, Event::Log(text)))));
         story.events.sort_by_key(|(at, _)| *at);
         if !traffic.roles.is_empty() {

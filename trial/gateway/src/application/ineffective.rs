@@ -99,7 +99,11 @@ impl Options {
         }
         for fault in &self.faults {
             let Ok(Order { action, trigger }) = words::parse(&fault.words, None) else { continue };
-            let of_call = trigger.and_then(|(_, trigger)| self.lack_of_dependency(trigger.dependency()?));
+            let of_call = trigger.and_then(|(moment, trigger)| {
+                let is_source =
+                    |name: &&str| self.edges().iter().any(|one| one.name == *name && one.can_trigger(moment, &action));
+                self.lack_of_dependency(trigger.dependency().filter(|name| !is_source(name))?)
+            });
             if let Some((lack, help)) = of_call.or_else(|| self.lack_for(&action, scenario)) {
                 miette::bail!(help = help, "the fault '{fault}' cannot be injected: {lack}");
             }

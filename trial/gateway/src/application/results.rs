@@ -197,7 +197,8 @@ impl Run {
 
     /// It has failed only because a check does not fit its records.
     pub(super) fn is_unchecked(&self) -> bool {
-        self.failures.lines().all(|line| line.starts_with("note: ") || line.contains(" was not checked: "))
+        let is_detail = |line: &str| line.starts_with("note: ") || line.starts_with("    ");
+        self.failures.lines().all(|line| is_detail(line) || line.contains(" was not checked: "))
     }
 
     pub(super) fn first_finding(&self) -> Option<&'static str> {

@@ -224,7 +224,10 @@ fn check(
         return Ok(());
     }
     let topics = create(&folder.join("topics"))?;
-    for (partition, _) in logs.partitions.iter().filter(|(partition, _)| partition.index == 0) {
+    let external = audit.traffic.external.logs();
+    let all =
+        [logs, &external].into_iter().flat_map(|logs| logs.partitions.keys().map(move |partition| (logs, partition)));
+    for (logs, partition) in all.filter(|(_, partition)| partition.index == 0) {
         let path = topics.join(format!("{}.jsonl", partition.topic));
         let write = || {
             let mut file = BufWriter::new(std::fs::File::create(&path)?);

@@ -1,6 +1,7 @@
 //! What a test that passes has not tried, each with the option that would try it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use audit::{DependencyUsage, Traffic, Usage};
 use runner::aimed::words::{self, Action, Order};
@@ -13,6 +14,9 @@ pub(super) fn untested(plan: &Plan, traffic: &Traffic, bypassed: &BTreeSet<Strin
     let Some(test) = &plan.test else { return Vec::new() };
     let has_group = !traffic.reading_groups().is_empty();
     let has_aborts = plan.feed_contents.values().any(|contents| contents.has_aborts);
+    let has_topic_feed = test.feeds.iter().any(|feed| plan.source(&feed.topic).is_none());
+    let is_odd = |name: &Arc<str>| audit::topic_name(name).is_err();
+    let has_odd_name = traffic.reading_groups().iter().chain(traffic.transactional_ids()).any(is_odd);
     let pipelines = &plan.checks.pipelines;
     let gaps = [
         (
@@ -24,7 +28,8 @@ pub(super) fn untested(plan: &Plan, traffic: &Traffic, bypassed: &BTreeSet<Strin
             has_group && plan.services.iter().any(|(_, copies)| *copies == 1),
             "a second copy, and so a zombie (--copies 2)",
         ),
-        (!test.feeds.is_empty() && !has_aborts, "aborted input ('with aborts' in --feed)"),
+        (has_topic_feed && !has_aborts, "aborted input ('with aborts' in --feed)"),
+        (has_odd_name, "a crash of each coordinator (use only letters, digits and ._- in group and transactional ids)"),
         (pipelines.iter().any(|one| !one.is_ordered()), "the order within a key ('in order' in --expect)"),
         (!plan.has_long_faults, "timeouts above a minute, and expired offsets (--long-faults, in simulated time)"),
     ];

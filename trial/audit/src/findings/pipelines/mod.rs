@@ -118,7 +118,7 @@ impl<'a> Matched<'a> {
     }
 
     fn label(&self, id: &Bytes, Place { partition, offset, .. }: Place<'_>) -> String {
-        format!("{} {} at {}", self.pipeline.input_id, shown(id), partition.place(offset))
+        format!("{} {} {}", self.pipeline.input_id, shown(id), partition.place(offset))
     }
 }
 
@@ -137,9 +137,8 @@ fn by_id<'a>(
     let mut by_id = ById::new();
     for ((partition, offset), one) in records {
         let id = id.of(&one.record).ok_or_else(|| {
-            let at = if partition.is_external() { "" } else { "the record at " };
-            let place = partition.place(offset);
-            format!("{at}{place} has no {id}; name what input and output share with {HOW_TO_MATCH}")
+            let place = if partition.is_external() { "record" } else { "the record at offset" };
+            format!("{place} {offset} of {partition} has no {id}; name what input and output share with {HOW_TO_MATCH}")
         })?;
         let place = Place { partition, offset, hash: one.hash, key: one.record.key.as_ref(), is_owed: true };
         by_id.entry(id).or_default().push(place);
@@ -264,6 +263,9 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
     let first_sends: SortedMap<(&Partition, i64), &Send> = (matched.inputs.iter())
         .filter_map(|(id, places)| Some(((places[0].partition, places[0].offset), *sends.of(id).first()?)))
         .collect();
+    let inputs = traffic.sends.iter().filter(|send| *send.partition.topic == *matched.pipeline.input);
+    let written: SortedMap<(&Partition, i64), Time> =
+        inputs.filter_map(|send| Some(((&send.partition, send.base_offset?), send.sent))).collect();
     // An attempt to write its output shows that a record has passed the filter.
     let is_filter = *matched.pipeline.times.start() == 0;
     let is_dropped = |id: &Bytes| is_filter && !matched.outputs.contains_key(id) && !sends.of(id).is_empty();
@@ -319,7 +321,7 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
         let cause = match (read, before) {
             (Some(read), _) => interrupted(read.client, read.received),
             (None, Some((_, read))) => Cause::Interrupted { client: read.client, from: read.received, to: logs.at },
-            (None, None) => Cause::None,
+            (None, None) => written.get(&(partition, offset)).map_or(Cause::None, |at| Cause::At(*at)),
         };
         let text = format!("{label}: {when}; group {name} has committed {committed}");
         lacking.missing.push(Instance { at: read.map_or(logs.at, |read| read.received), text, cause, subject });
@@ -336,8 +338,9 @@ fn duplicates(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>) -> Vec<Inst
         let places = outputs.iter().take(PLACES_MAX).map(|place| format!("{} of {}", place.offset, place.partition));
         let more = (PLACES_MAX < outputs.len()).then(|| format!("{} more", outputs.len() - PLACES_MAX));
         let text = format!(
-            "{}: outputs at {}",
+            "{}: outputs {} {}",
             matched.label(id, input),
+            if outputs[0].partition.is_external() { "in records" } else { "at" },
             places.chain(more).collect::<Vec<_>>().join(" and ")
         );
         // An attempt that was refused or aborted has left no copy.
@@ -375,7 +378,7 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
         .filter_map(|(record, place)| Some((input_id.of(record)?, place)))
         .collect();
     let describe = |id: &Bytes, &Place { partition, offset, .. }: &Place<'_>| {
-        let text = format!("{} {} at {}", matched.pipeline.output_id, shown(id), partition.place(offset));
+        let text = format!("{} {} {}", matched.pipeline.output_id, shown(id), partition.place(offset));
         let at = sends.of(id).first().map_or(logs.at, |send| send.sent);
         let subject = Subject::written_by(sends.of(id).get(..1).unwrap_or_default());
         let subject = subject.known_as(matched.pipeline, id);

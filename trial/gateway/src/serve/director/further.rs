@@ -35,7 +35,7 @@ const QUIET: Duration = Duration::from_secs(10);
 
 struct Further {
     words: String,
-    /// The dependency or the topic that it is aimed at. If it meets no request, the others with this aim are left out.
+    /// The kind of call or the topic that it is aimed at. If it meets no request, the others with this aim are left out.
     aim: String,
     moment: Moment,
 }
@@ -150,10 +150,11 @@ impl Director<'_> {
             faults.push(format!("hold {call} for {}, then kill application for 1s", Span(HOLDS[0])));
             faults.push(format!("hold {call} for 3s, and restart application for 1s"));
         }
-        faults
-            .into_iter()
-            .map(|words| Further { words, aim: name.to_string(), moment: Moment::Request(None) })
-            .collect()
+        let further = |words: String| {
+            let aim = calls.iter().rfind(|call| words.contains(*call)).unwrap_or(call).clone();
+            Further { words, aim, moment: Moment::Request(None) }
+        };
+        faults.into_iter().map(further).collect()
     }
 
     /// For each topic in which a check would miss a record: what the deck has not done to it.
@@ -196,6 +197,10 @@ impl Director<'_> {
         }
         if self.has_further(FaultProfile::Application) && !usage.written.is_empty() {
             add("hold the next Produce for 3s, and restart application for 1s".into(), Moment::Request(None));
+        }
+        let sources = self.plan.edges.iter().filter(|edge| matches!(edge.role, Role::HttpSource { .. }));
+        for source in sources.filter(|_| self.has_further(FaultProfile::Application)) {
+            add(format!("kill application after the next request to {} for 1s", source.name), Moment::Request(None));
         }
         if self.plan.has_further_faults && self.test.profile == FaultProfile::Standard {
             add(format!("{CUT} for {}", Span(HOLDS[0])), Moment::Start);

@@ -151,6 +151,10 @@ impl Director<'_> {
                 missed.push(format!("{ended}, before the {which} fault; keep it running, or pass --faults none"));
             }
         }
+        let is_idle_profile = self.test.profile != FaultProfile::None && traffic.faults.is_empty();
+        if is_idle_profile && missed.is_empty() && !traffic.is_truncated() {
+            missed.push("no fault of this profile can affect the application; choose another with --faults".into());
+        }
         if traffic.has_clients() && traffic.ended.is_none() && !self.test.feeds.is_empty() && !self.plan.is_batch {
             let help = "if it is meant to exit when it has read what exists, pass --batch";
             match self.state.is_feed_over.get() {

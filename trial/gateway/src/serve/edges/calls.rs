@@ -153,8 +153,8 @@ impl Proxy {
             self.note(|calls| calls.extend(index, &bytes));
             return self.forward(bytes).await;
         }
-        let (dependency, process, now) = (&self.dependency, self.origin.process, self.host.world_time());
-        let (index, is_repeat) = self.note(|calls| calls.begin(dependency, process, &bytes, now)).unwrap_or_default();
+        let (dependency, origin, now) = (&self.dependency, self.origin, self.host.world_time());
+        let (index, is_repeat) = self.note(|calls| calls.begin(dependency, origin, &bytes, now)).unwrap_or_default();
         self.call = Some(Call { index, request: bytes.clone(), is_repeat, has_arrived: false });
         let interception = self.intercept(Moment::Request).await?;
         let status = match (interception, self.outage()) {

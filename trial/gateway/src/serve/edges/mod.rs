@@ -23,6 +23,7 @@ use bytes::Bytes;
 use host::Host;
 use model::Time;
 use model::sorted::{SortedMap, SortedSet};
+use runner::aimed::words::{Action, Moment};
 use serde::{Deserialize, Serialize};
 use sim::{Knock, SimHost};
 use tokio::sync::oneshot;
@@ -35,7 +36,7 @@ use super::traffic::wire::Wire;
 use super::{Input, SERIAL_BITS};
 
 /// The connections that the simulation opens have the highest number of a process.
-const DIALED: u32 = u32::MAX << SERIAL_BITS;
+pub(super) const DIALED: u32 = u32::MAX << SERIAL_BITS;
 /// The bytes of this connection are one [`Notice`] each, as JSON.
 const NOTICES: u32 = u32::MAX;
 
@@ -159,6 +160,13 @@ impl Edge {
     /// Whether `--feed`, `--expect` and `--compare` take its name for it, and not for a topic.
     pub(crate) fn has_records(&self) -> bool {
         !matches!(self.role, Role::Dependency { .. })
+    }
+
+    /// Whether it is a source, and such a fault can wait for its response. The feed's requests are never disturbed.
+    pub(crate) fn can_trigger(&self, moment: Moment, action: &Action) -> bool {
+        matches!(self.role, Role::HttpSource { .. })
+            && moment == Moment::Response
+            && !matches!(action, Action::Intercept(_))
     }
 
     pub(crate) fn declare(&self, traffic: &mut Traffic) {

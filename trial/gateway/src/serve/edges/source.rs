@@ -5,17 +5,20 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use audit::External;
 use audit::json_lines::InputRecord;
+use audit::{External, Origin};
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use model::{Time, Timestamp};
 use protocol::records::Record;
+use runner::aimed::take_due_call;
+use runner::aimed::words::Moment;
 use sim::World;
 use tokio::sync::oneshot;
 
 use super::pipe::{Piece, Pipe};
 use super::{Edge, Edges, Order, Role, http};
+use crate::serve::traffic::wire::Event;
 use crate::serve::{Feed, FeedContents};
 
 /// As a load balancer has. It is longer than any fault of the standard profile holds a request.
@@ -119,7 +122,7 @@ impl Source<'_> {
 
     async fn await_response(&self, mut pipe: Pipe, offset: i64) {
         let (mut response, deadline) = (Vec::new(), self.world.now() + RESPONSE_TIME_MAX);
-        let mut status = None;
+        let mut status: Option<u16> = None;
         while !is_whole(&response) {
             let piece = tokio::select! {
                 biased;
@@ -131,7 +134,10 @@ impl Source<'_> {
                     pipe.taken(bytes.len());
                     response.extend_from_slice(&bytes[..bytes.len().min(RESPONSE_BYTES_MAX - response.len())]);
                     skip_interim(&mut response);
-                    status = http::status(&response).filter(|status| 200 <= *status);
+                    let earlier = std::mem::replace(&mut status, http::status(&response).filter(|own| 200 <= *own));
+                    if earlier.is_none() && status.is_some_and(|status| status < 300) {
+                        self.trigger();
+                    }
                 }
                 Piece::Finished | Piece::Gone => break,
                 Piece::Opened | Piece::Taken(_) | Piece::Cut | Piece::CutIfIdle => {}
@@ -149,6 +155,13 @@ impl Source<'_> {
             None => Err("no response".into()),
         };
         self.note(|external, now| external.settle(&self.edge.name, offset, result, now));
+    }
+
+    /// Injects the fault that waits for the application to accept a record, if one does.
+    fn trigger(&self) {
+        let (wire, origin) = (&self.edges.wire, Origin { connection: 0, process: 0, broker: 1 });
+        let due = take_due_call(&mut wire.lock().armed, (origin, Moment::Response), &self.edge.name, (&[], false));
+        let _the_run_is_over = due.map(|armed| wire.events.send(Event::Triggered(armed, oneshot::channel().0)));
     }
 
     async fn insert_rows(&self) {

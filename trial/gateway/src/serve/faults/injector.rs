@@ -87,10 +87,12 @@ impl Injector {
         let (words, now) =
             (lasts.map_or(text.trim().to_owned(), |lasts| format!("{} for {lasts}", text.trim())), self.world.now());
         self.check(&action, &target)?;
-        trigger
-            .iter()
-            .filter_map(|(_, trigger)| trigger.dependency())
-            .try_for_each(|name| self.check_dependency(name))?;
+        if let Some((moment, name)) =
+            trigger.as_ref().and_then(|(moment, trigger)| Some((*moment, trigger.dependency()?)))
+            && !self.edges.iter().any(|edge| edge.name == name && edge.can_trigger(moment, &action))
+        {
+            self.check_dependency(name)?;
+        }
         let Some((moment, trigger)) = trigger else { return self.begin(&action, words, now, &mut target).await };
         let all = &mut self.wire.lock().armed;
         if ARMED_MAX <= all.len() {

@@ -21,10 +21,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::Timestamp;
+use model::sorted::SortedSet;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use self::frame::{Frame, Next};
+use super::edges::DIALED;
 use super::{Command, Input, Output, Plan, TICK};
 
 /// The form of this file.
@@ -272,10 +274,33 @@ impl Recorded {
         folder.join(FILE).metadata().is_ok_and(|file| 0 < file.len())
     }
 
-    /// A hash of the whole file in this folder.
-    #[allow(clippy::disallowed_methods, reason = "a recording is a real file")]
+    /// A hash of the recording in this folder. It leaves out the connections of edges, because a dependency's responses
+    /// have its process ids and dates.
     pub(crate) fn hash(folder: &Path) -> Option<u128> {
-        std::fs::read(folder.join(FILE)).ok().map(|content| xxh3_128(&content))
+        let Recorded { header, inputs, sent, digest, .. } = Recorded::read(folder).ok()?;
+        let (mut hasher, mut clients) = (Xxh3::new(), SortedSet::new());
+        hasher.update(&serde_json::to_vec(&(&header, digest)).ok()?);
+        for (tick, input) in &inputs {
+            let (kind, connection, bytes) = match *input {
+                Input::Opened { connection, door } if door as usize <= header.brokers.len() && connection < DIALED => {
+                    clients.insert(connection);
+                    (OPENED, connection, &door.to_le_bytes()[..])
+                }
+                Input::Bytes { connection, ref bytes } => (BYTES, connection, &bytes[..]),
+                Input::Finished { connection } => (FINISHED, connection, &[][..]),
+                Input::Gone { connection } => (GONE, connection, &[][..]),
+                Input::Opened { .. } | Input::Taken { .. } | Input::Asked { .. } => continue,
+            };
+            if clients.contains(&connection) {
+                [&[kind][..], &tick.to_le_bytes(), &connection.to_le_bytes(), bytes]
+                    .iter()
+                    .for_each(|part| hasher.update(part));
+            }
+        }
+        for (tick, Sent { checksum, .. }) in sent.iter().filter(|(_, one)| clients.contains(&one.connection)) {
+            [tick, checksum].iter().for_each(|number| hasher.update(&number.to_le_bytes()));
+        }
+        Some(hasher.digest128())
     }
 
     /// How long clients were served.
