@@ -1,15 +1,13 @@
-"""Writes each order in the topic `orders` to the table `orders`, exactly once."""
+"""Writes each order in the topic `orders` to the table `orders`, exactly once. On an error it exits, and is started again."""
 
 import json
 import os
-import signal
-import sys
-import threading
 
-from confluent_kafka import Consumer, KafkaException
-from database import connect
+import psycopg
+from confluent_kafka import Message
+from kafka_loop import MISTAKE, consume
 
-if os.environ.get("MISTAKE") == "1":
+if MISTAKE:
     # Mistake: plain inserts into a table without a key. After a crash between an insert and the commit of its offset,
     # the order is read again and gets a second row.
     CREATE = "CREATE TABLE IF NOT EXISTS orders (id text NOT NULL, number bigint NOT NULL)"
@@ -20,34 +18,14 @@ else:
 
 
 def main() -> None:
-    stopping = threading.Event()
-    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-    consumer = Consumer(
-        {
-            "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
-            "group.id": "sink",
-            "auto.offset.reset": "earliest",
-            # By default poll() stores the offset, and the auto-commit could pass an order before its insert.
-            "enable.auto.offset.store": False,
-        }
-    )
-    try:
-        with connect() as database:
-            database.execute(CREATE)
-            consumer.subscribe(["orders"])
-            while not stopping.is_set():
-                message = consumer.poll(1.0)
-                if message is None:
-                    continue
-                if error := message.error():
-                    if error.fatal():
-                        raise KafkaException(error)
-                    print(f"the consumer reported an error and will retry: {error}", file=sys.stderr)
-                elif value := message.value():
-                    database.execute(INSERT, json.loads(value))
-                    consumer.store_offsets(message)
-    finally:
-        consumer.close()
+    with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as database:
+        database.execute(CREATE)
+
+        def store(message: Message) -> None:
+            if value := message.value():
+                database.execute(INSERT, json.loads(value))
+
+        consume("orders", {"group.id": "sink", "auto.offset.reset": "earliest"}, store)
 
 
 if __name__ == "__main__":

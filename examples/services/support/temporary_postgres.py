@@ -1,4 +1,4 @@
-"""A temporary PostgreSQL server, for examples/services/run and for checks/time."""
+"""A temporary PostgreSQL server, for checks/time."""
 
 import os
 import shutil
