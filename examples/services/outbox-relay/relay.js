@@ -4,7 +4,10 @@ const { Kafka } = require("kafkajs");
 const { Client, Pool } = require("pg");
 
 const mistake = process.env.MISTAKE === "1";
-const producer = new Kafka({ clientId: "relay", brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(",") }).producer();
+const kafka = new Kafka({ clientId: "relay", brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(",") });
+// When KafkaJS 2.2.4 retries a send to several partitions, it can drop records and report success: see ../README.md.
+// So the loop below repeats the whole send instead.
+const producer = kafka.producer(process.env.NO_WORKAROUND === "1" ? {} : { retry: { retries: 0 } });
 const settings = { connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 5000, query_timeout: 5000 };
 // Mistake: a pool replaces a broken connection, but a single client never reconnects. Every later query fails.
 const database = mistake ? new Client(settings) : new Pool(settings);
