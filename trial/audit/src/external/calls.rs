@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::Time;
 use model::sorted::SortedMap;
@@ -17,6 +18,8 @@ const KEPT_BYTES_MAX: usize = 256 << 20;
 const ROUTINE_MIN: usize = 10;
 /// Enough for a ping, BEGIN, COMMIT and a query for work.
 const REPEATED_MAX: usize = 4;
+/// A call that follows a response this soon belongs to the same piece of work.
+const BURST_GAP: Duration = Duration::from_millis(10);
 /// The words of faults, which a text that selects a call must not be.
 const KEYWORDS: [&str; 6] = ["for", "with", "after", "before", "late", "between"];
 
@@ -65,6 +68,8 @@ pub struct DependencyUsage {
     pub calls: usize,
     /// How many of those were not like an earlier one.
     pub new_calls: usize,
+    /// How many of those usually come in a row, such as a TLS handshake and a request, or an encrypted transaction.
+    pub burst: usize,
     /// It speaks plain HTTP/1.
     pub is_http: bool,
     /// For each request that the application repeats, such as a COMMIT: a word that selects it.
@@ -132,6 +137,7 @@ impl Calls {
                 name: name.clone(),
                 calls: recent().count(),
                 new_calls: recent().filter(|call| !call.is_repeat).count(),
+                burst: usual_burst(&recent().collect::<Vec<_>>()),
                 is_http: own().next().is_some_and(|call| Calls::is_http(&call.request)),
                 repeated: self.selectors(requests),
             }
@@ -139,9 +145,19 @@ impl Calls {
         self.requests.iter().map(of).collect()
     }
 
+    /// Whether the call only opens its connection: it is the first, or follows a question such as that about TLS.
+    fn is_login(&self, index: usize) -> bool {
+        let call = &self.all[index];
+        let mut earlier = self.all[..index].iter().rev().filter(|other| other.connection == call.connection);
+        !Calls::is_http(&call.request) && earlier.all(|other| other.request.len() <= size_of::<u64>())
+    }
+
     /// For the most frequent requests: the longest word that none of the others has, or else their longest.
     fn selectors(&self, requests: &SortedMap<u64, (usize, usize)>) -> Vec<String> {
         let mut routine: Vec<_> = requests.values().filter(|(_, count)| ROUTINE_MIN <= *count).collect();
+        if routine.len() + ROUTINE_MIN <= requests.len() {
+            routine.retain(|(first, _)| !self.is_login(*first));
+        }
         routine.sort_by_key(|(first, count)| (std::cmp::Reverse(*count), *first));
         let routine: Vec<_> = routine.iter().take(REPEATED_MAX).map(|(first, _)| &self.all[*first].request).collect();
         let selector = |request: &&Vec<u8>| {
@@ -180,6 +196,15 @@ impl Call {
     }
 }
 
+/// The median number of new calls in a row.
+fn usual_burst(calls: &[&Call]) -> usize {
+    let bursts = calls.chunk_by(|one, next| one.outcome.is_some_and(|(at, _)| next.sent < at + BURST_GAP));
+    let mut counts: Vec<usize> = bursts.map(|burst| burst.iter().filter(|call| !call.is_repeat).count()).collect();
+    counts.retain(|count| 0 < *count);
+    counts.sort_unstable();
+    counts.get(counts.len() / 2).copied().unwrap_or(0)
+}
+
 fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_'
 }
@@ -201,13 +226,26 @@ mod tests {
     fn each_repeated_request_is_selected_by_a_word_of_its_own() {
         let (mut calls, name) = (Calls::default(), Arc::from("db"));
         for number in 0..ROUTINE_MIN {
-            for request in ["BEGIN transaction", &format!("INSERT {number}"), "COMMIT transaction"] {
+            let insert = format!("INSERT {number}");
+            for request in ["user postgres", "BEGIN transaction", &insert, "COMMIT transaction"] {
                 calls.begin(&name, Origin { connection: 1, process: 1, broker: 1 }, request.as_bytes(), Time::ZERO);
             }
         }
         let usage = calls.usage(Time::ZERO).remove(0);
-        assert_eq!((usage.calls, usage.new_calls), (3 * ROUTINE_MIN, ROUTINE_MIN + 2));
+        assert_eq!((usage.calls, usage.new_calls), (4 * ROUTINE_MIN, ROUTINE_MIN + 3));
         assert_eq!(usage.repeated, ["BEGIN", "COMMIT"]);
+    }
+
+    #[test]
+    fn the_calls_of_an_encrypted_transaction_are_one_burst() {
+        let (mut calls, name, origin) =
+            (Calls::default(), Arc::from("db"), Origin { connection: 1, process: 1, broker: 1 });
+        for number in 0..30u64 {
+            let now = Time::ZERO + Duration::from_millis(number / 3 * 50 + number % 3);
+            let (index, _) = calls.begin(&name, origin, &number.to_le_bytes(), now);
+            calls.end(index, CallOutcome::Responded(None), now);
+        }
+        assert_eq!(calls.usage(Time::ZERO)[0].burst, 3);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use model::Time;
 use super::Kind;
 use super::explanation::few;
 use crate::external::Medium;
-use crate::traffic::Traffic;
+use crate::traffic::{InjectedFault, Traffic};
 use crate::trail::Trail;
 
 /// That of the first output of the record's pipeline that is no topic.
@@ -39,11 +39,13 @@ pub(crate) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<(Time, String)>
 
 /// None if the record has only met Kafka.
 pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail: &Trail<'_>) -> Option<&'static str> {
+    let is_of_dependency = |fault: &InjectedFault| {
+        !fault.ends_process && [" call to ", " connections to "].iter().any(|words| fault.words.contains(words))
+    };
+    let is_after_dependency = fault.is_some_and(|index| is_of_dependency(&traffic.faults[index]));
     let has_failed_call = trail.failed_call().is_some()
         || trail.calls.is_empty() && trail.outage(traffic).is_some()
-        || fault
-            .map(|index| &traffic.faults[index])
-            .is_some_and(|one| !one.ends_process && one.words.contains(" call to "));
+        || is_after_dependency;
     let is_skipped = trail.reads.last().is_some_and(|again| {
         let is_before = |sent: Time| sent < again.received;
         trail.sends.iter().all(|send| is_before(send.sent))
@@ -53,6 +55,9 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
     let is_unsent = trail.sends.is_empty() && trail.hops.last().is_none_or(|(send, _)| send.outcome.is_success());
     let is_passed = !trail.commits.is_empty() && fault.is_some() && trail.hops.is_empty();
     Some(match (kind, source(traffic, trail), sink(traffic, trail)) {
+        (Kind::Stall, ..) if is_after_dependency => {
+            "after an error of a dependency, open a new connection or exit, and give each call a timeout"
+        }
         (Kind::MissingOutput, Some(_), _) if trail.sends.iter().any(|send| send.acks != -1) => Kind::LostAfterAck.fix(),
         (Kind::MissingOutput, Some(Medium::Requests), _) => {
             "respond with 2xx only when the record is safe: after its send is acknowledged, or its row is committed. \

@@ -88,7 +88,7 @@ impl<'a> Server<'a> {
 
     /// Runs in real time.
     pub(super) fn init(&self, is_interrupted: &AtomicBool) -> miette::Result<()> {
-        if self.program.ready.is_none() && std::net::TcpStream::connect_timeout(&self.address, RETRY_BACKOFF).is_ok() {
+        if std::net::TcpStream::connect_timeout(&self.address, RETRY_BACKOFF).is_ok() {
             let help = "stop that program, or leave out `address` to get a free port";
             bail!(help = help, "another program listens at {}, the address of {}", self.address, self.name);
         }

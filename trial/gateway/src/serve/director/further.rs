@@ -286,10 +286,11 @@ impl Director<'_> {
 }
 
 /// The words for each kind of call that the application makes to it, first for those that carry records.
-fn calls_to(DependencyUsage { name, calls, new_calls, repeated, .. }: &DependencyUsage) -> Vec<String> {
-    let new = (CALLS_MIN <= *new_calls).then(|| format!("the next call to {name}"));
+fn calls_to(DependencyUsage { name, calls, new_calls, burst, repeated, .. }: &DependencyUsage) -> Vec<String> {
+    let places = ["next", "2nd", "3rd", "4th"].into_iter().take(if CALLS_MIN <= *new_calls { *burst } else { 0 });
+    let new = places.map(|place| format!("the {place} call to {name}"));
     let repeated = repeated.iter().map(|text| format!("the next call to {name} containing {text}"));
-    new.into_iter().chain(repeated).filter(|_| CALLS_MIN <= *calls).collect()
+    new.chain(repeated).filter(|_| CALLS_MIN <= *calls).collect()
 }
 
 /// Whether it makes calls to a dependency fail, and leaves the application's process alone.
