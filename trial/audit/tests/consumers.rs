@@ -119,3 +119,11 @@ fn a_test_waits_one_session_for_a_dead_member_and_two_if_it_died_in_a_rebalance(
     };
     assert_eq!([seconds(Some(Response::JoinGroup(JoinGroupResponse::default()))), seconds(None)], [45, 90]);
 }
+
+#[test]
+fn a_fetch_session_that_goes_on_over_a_new_connection_skips_no_records() {
+    let mut session = Session::new();
+    session.feed(&["a"]).fetch_in_session(0, true).fetch_in_session(1, true);
+    session.feed(&["b"]).fetch_in_session(1, false);
+    assert_eq!(session.feed(&["c"]).fetch(2).commit(3).findings(&[]), NONE);
+}

@@ -191,13 +191,31 @@ impl Session {
 
     /// Fetches `orders/0` from an offset to its end.
     pub(crate) fn fetch(&mut self, from: i64) -> &mut Session {
+        self.receive(from, 0, PartitionData::default().with_records(self.batch(from)))
+    }
+
+    fn batch(&self, from: i64) -> Option<Bytes> {
         let records = &self.logs[self.input][from as usize..];
-        let batch = (!records.is_empty()).then(|| {
+        (!records.is_empty()).then(|| {
             let mut batch = BytesMut::from(&encode_batch(records, Compression::None, ProducerFields::default())[..]);
             patch_batch(&mut batch, Offset(from), LeaderEpoch(0));
             batch.freeze()
-        });
-        self.receive(from, 0, PartitionData::default().with_records(batch))
+        })
+    }
+
+    /// A fetch in session 5. Without `is_full` it comes on a new connection, and leaves out its unchanged offset.
+    pub(crate) fn fetch_in_session(&mut self, from: i64, is_full: bool) -> &mut Session {
+        let wanted = vec![FetchPartition::default().with_fetch_offset(from)];
+        let topics = is_full.then(|| FetchTopic::default().with_topic(topic_name(self.input)).with_partitions(wanted));
+        if !is_full {
+            self.tap.closed(self.process, self.now);
+        }
+        let data = PartitionData::default().with_records(self.batch(from));
+        let fetched = FetchableTopicResponse::default().with_topic(topic_name(self.input)).with_partitions(vec![data]);
+        let response = Response::Fetch(FetchResponse::default().with_session_id(5).with_responses(vec![fetched]));
+        let request = FetchRequest::default().with_session_id(if is_full { 0 } else { 5 });
+        self.exchange(12, &request.with_topics(topics.into_iter().collect()), Some(response));
+        self
     }
 
     /// Fetches a record of an aborted transaction, which follows all the others.

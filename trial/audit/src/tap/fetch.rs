@@ -9,7 +9,7 @@ use protocol::messages::fetch_response::PartitionData;
 use protocol::records::batch_records;
 use protocol::wire::Request;
 
-use super::{Observed, Pending, Received, Tap, first_error};
+use super::{FetchSession, Observed, Pending, Received, Tap, first_error};
 use crate::traffic::{Hashed, Hidden, Partition, Read};
 
 const READ_COMMITTED: i8 = 1;
@@ -17,6 +17,7 @@ const READ_COMMITTED: i8 = 1;
 impl Tap {
     pub(super) fn fetch(&mut self, connection: u32, pending: &mut Pending) {
         let Request::Fetch(request) = &pending.request else { return };
+        self.continue_session(connection, (pending.client, request.session_id));
         for topic in &request.topics {
             let name = self.topic(&topic.topic, topic.topic_id);
             let positions = &mut self.connections.entry(connection).or_default().positions;
@@ -25,6 +26,19 @@ impl Tap {
             }
             pending.observed.topics.push(name);
         }
+    }
+
+    /// A fetch session outlives its connection (KIP-227), and its next request leaves out the offsets that are unchanged.
+    fn continue_session(&mut self, connection: u32, session: FetchSession) {
+        if session.1 == 0 || self.connections.get(&connection).is_some_and(|own| own.session == Some(session)) {
+            return;
+        }
+        let open = self.connections.values_mut().find(|other| other.session == Some(session));
+        let of_open = open.and_then(|other| other.session.take().map(|_| other.positions.clone()));
+        let positions = of_open.or_else(|| self.detached_sessions.remove(&session));
+        let own = self.connections.entry(connection).or_default();
+        own.session = Some(session);
+        own.positions.extend(positions.into_iter().flatten());
     }
 
     /// Its topics are those that it has records of.
@@ -39,6 +53,9 @@ impl Tap {
     pub(super) fn fetched(&mut self, connection: u32, request: &FetchRequest, received: &Received<'_>) -> Option<i16> {
         self.kept()?;
         let response = received.decode::<FetchRequest>()?;
+        if response.session_id != 0 {
+            self.connections.get_mut(&connection)?.session = Some((received.pending.client, response.session_id));
+        }
         for topic in &response.responses {
             let name = self.topic(&topic.topic, topic.topic_id);
             for data in topic.partitions.iter().filter(|data| data.error_code == 0) {

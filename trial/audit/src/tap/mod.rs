@@ -64,6 +64,8 @@ pub struct Tap {
     clients: SortedMap<(u32, Arc<str>), usize>,
     client_names: SortedSet<String>,
     connections: SortedMap<u32, Connection>,
+    /// The positions of the fetch sessions whose connections have closed.
+    detached_sessions: SortedMap<FetchSession, Positions>,
     topic_names: SortedMap<Uuid, Arc<str>>,
     /// The last offset that was committed, by group and partition.
     committed: SortedMap<(Arc<str>, Partition), i64>,
@@ -81,9 +83,14 @@ struct Connection {
     /// The process that it is counted for in the traffic.
     process: Option<u32>,
     pending: VecDeque<Pending>,
-    /// The fetch offset of each partition, which an incremental fetch leaves out, and whether it has been reported.
-    positions: SortedMap<Partition, (i64, bool)>,
+    positions: Positions,
+    session: Option<FetchSession>,
 }
+
+/// The fetch offset of each partition, which an incremental fetch leaves out, and whether it has been reported.
+type Positions = SortedMap<Partition, (i64, bool)>;
+/// The index of a client, and the id of its session.
+type FetchSession = (usize, i32);
 
 /// A request that waits for its response.
 struct Pending {
@@ -239,7 +246,10 @@ impl Tap {
 
     /// No further response reaches the client on this connection.
     pub fn closed(&mut self, connection: u32, now: Time) {
-        let Some(Connection { pending, process, .. }) = self.connections.remove(&connection) else { return };
+        let Some(Connection { pending, process, positions, session }) = self.connections.remove(&connection) else {
+            return;
+        };
+        self.detached_sessions.extend(session.map(|session| (session, positions)));
         let Some(traffic) = self.kept() else { return };
         if let Some(process) = process.and_then(|process| traffic.processes.get_mut(&process)) {
             (process.connections, process.last_closed) = (process.connections - 1, now);
