@@ -25,7 +25,7 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "checks/parsers",
         "model protocol roles host storage client security tls config conform evidence scenarios invariants \
-         reports campaigns trial",
+         reports campaigns schemas trial",
     ),
     ("evidence", "model"),
     ("examples/mistakes", "campaigns"),
@@ -41,23 +41,24 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "trial",
         "allocator sim-server runner campaigns gateway audit conform model protocol roles host storage client \
-         security server tls figures page evidence sim scenarios invariants reports tracer version driver",
+         security server tls figures page evidence sim scenarios invariants reports tracer version driver schemas",
     ),
     ("trial/allocator", "sim"),
-    ("trial/audit", "model protocol evidence invariants page"),
+    ("trial/audit", "model protocol evidence invariants page schemas"),
     ("trial/campaigns", "model host client server evidence sim scenarios invariants reports runner"),
     ("trial/conform", "model compression host"),
     ("trial/driver", ""),
     (
         "trial/gateway",
         "model compression protocol host client security server tls-core evidence sim scenarios invariants reports \
-         audit runner tracer",
+         audit runner tracer schemas",
     ),
     (
         "trial/runner",
         "model protocol host client security server storage evidence sim sim-server scenarios invariants reports \
          audit conform",
     ),
+    ("trial/schemas", "model"),
     ("trial/sim-server", "server sim"),
     ("trial/tracer", ""),
 ];
@@ -201,7 +202,8 @@ fn nothing_inside_a_broker_brings_its_own_randomness_clock_or_threads() {
 }
 
 /// Crates that only the `trial` binary needs.
-const CLI_ONLY: &[&str] = &["clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "signal-hook"];
+const CLI_ONLY: &[&str] =
+    &["apache-avro", "boon", "clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "protox", "signal-hook"];
 
 #[test]
 fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser() {

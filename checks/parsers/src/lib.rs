@@ -12,6 +12,7 @@ mod conform;
 #[allow(dead_code, clippy::unwrap_used, clippy::expect_used, reason = "the storage tests own it, and inject faults")]
 #[path = "../../../broker/storage/tests/log/disk.rs"]
 mod disk;
+mod schemas;
 mod security;
 mod trial;
 mod wire;
@@ -47,6 +48,7 @@ pub const PARSERS: &[Parser] = &[
     parser("settings", "checks/parsers/seeds/settings", trial::settings),
     parser("words", "checks/parsers/seeds/words", trial::words),
     parser("test_files", "checks/parsers/seeds/test_files", trial::test_files),
+    parser("schemas", "checks/parsers/seeds/schemas", schemas::schemas),
     parser("imports", "examples/cluster", trial::imports),
     parser("histories", "invariants/tests/histories", trial::histories),
     parser("runs", "checks/parsers/seeds/runs", trial::runs),
