@@ -31,6 +31,10 @@ impl Parsed {
         match *self {}
     }
 
+    pub(crate) fn has_message(&self, _: &[usize]) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn single_object_header(&self) -> Option<[u8; 10]> {
         match *self {}
     }

@@ -97,6 +97,8 @@ fn message_indexes_select_the_message() {
     let name = |indexes: &[u8]| registry.decode(&[&[0, 0, 0, 0, 1], indexes].concat(), None).map(|one| one.type_name);
     assert_eq!(name(&[0]).unwrap(), "shop.Order");
     assert_eq!(name(&[2, 2]).unwrap(), "shop.Other");
+    // KafkaJS writes no indexes before the first field.
+    assert_eq!(name(&[10, 1, b'a']).unwrap(), "shop.Order");
     // With and without the map's entry.
     assert_eq!([name(&[4, 0, 2]).unwrap(), name(&[4, 0, 0]).unwrap()], ["shop.Order.Line"; 2]);
     assert_eq!(name(&[2, 4]).unwrap_err(), "with schema 1, the schema has no message with the indexes [2]");

@@ -66,6 +66,10 @@ impl Parsed {
         }
     }
 
+    pub(crate) fn has_message(&self, indexes: &[usize]) -> bool {
+        matches!(self, Parsed::Protobuf(protobuf) if protobuf.message(indexes).is_ok())
+    }
+
     pub(crate) fn single_object_header(&self) -> Option<[u8; 10]> {
         if let Parsed::Avro(avro) = self { avro.single_object_header } else { None }
     }

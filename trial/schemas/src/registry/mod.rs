@@ -81,6 +81,12 @@ struct Compiled {
     size: usize,
 }
 
+impl Compiled {
+    fn has_message_at(&self, mut bytes: &[u8]) -> bool {
+        framing::read_indexes(&mut bytes).is_some_and(|indexes| self.parsed.has_message(&indexes))
+    }
+}
+
 /// An error response.
 struct Refusal {
     /// Starts with the HTTP status.
@@ -148,6 +154,10 @@ impl Registry {
         };
         let (definition, compiled) = self.schema(id).map_err(|refusal| refusal.message)?;
         let indexes = match definition.format {
+            // KafkaJS writes no indexes. A message starts with a byte from 8, which would mean four or more of them.
+            Format::Protobuf if rest.first().is_none_or(|first| 8 <= *first) && !compiled.has_message_at(rest) => {
+                vec![0]
+            }
             Format::Protobuf => framing::read_indexes(&mut rest).ok_or("its message indexes are damaged")?,
             Format::Avro | Format::Json => Vec::new(),
         };

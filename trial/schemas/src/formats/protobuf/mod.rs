@@ -72,7 +72,7 @@ impl Protobuf {
         Ok(found.path().iter().skip(1).step_by(2).map(|index| *index as usize).collect())
     }
 
-    fn message(&self, indexes: &[usize]) -> Result<MessageDescriptor, String> {
+    pub(super) fn message(&self, indexes: &[usize]) -> Result<MessageDescriptor, String> {
         let find = |counts: fn(&MessageDescriptor) -> bool| {
             let (first, rest) = indexes.split_first()?;
             let outer = self.file.messages().nth(*first)?;
