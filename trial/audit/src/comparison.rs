@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checks::Checks;
+use crate::decoding::Part;
 use crate::expectation::topic_name;
 use crate::logs::{Logs, Records};
 use crate::names::{counted, shown};
@@ -250,7 +251,10 @@ impl Baseline {
 
     fn entries(&self, records: &Records<'_>) -> Vec<Entry> {
         let entries = records.values().map(|one| {
-            (one.record.key.as_ref().map(as_text), one.record.value.as_ref().map(|value| self.normalized(value)))
+            // Two types of events can have the same fields.
+            let of = one.decoded(Part::Value).and_then(Result::ok).filter(|name| !name.is_empty());
+            let typed = |text: String| of.map(|name| format!("{name} {text}")).unwrap_or(text);
+            (one.record.key.as_ref().map(as_text), one.record.value.as_ref().map(|value| typed(self.normalized(value))))
         });
         match self.mode {
             Mode::SameRecords | Mode::AtLeastOnce | Mode::Undecided => entries.collect(),

@@ -264,7 +264,7 @@ impl<'a> Values<'a> {
         let add = |(place, record): (i64, &traffic::Hashed)| {
             let value = FIRST_VALUE + self.aliases.len() as i64;
             let offset = base_offset.map(|base| base.saturating_add(place));
-            self.aliases.push(Alias { key: key.clone(), offset, record: record.record.clone(), value });
+            self.aliases.push(Alias { key: key.clone(), offset, record: record.raw().clone(), value });
             match offset {
                 Some(offset) => _ = self.placed.insert((&send.partition, offset, record.hash), value),
                 None => self.in_doubt.entry((&send.partition, record.hash)).or_default().push_back(value),

@@ -9,11 +9,12 @@ use protocol::records::RecordHeader;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
+use crate::decoding::Part;
 use crate::logs::Logs;
 
 const BASE64: &str = "_base64";
-/// `topic` and `offset` are ignored, so that a topic's file can be fed as it was written.
-const FIELDS: [&str; 10] = [
+/// The last four are ignored, so that a topic's file can be fed as it was written.
+const FIELDS: [&str; 12] = [
     "key",
     "key_base64",
     "value",
@@ -24,6 +25,8 @@ const FIELDS: [&str; 10] = [
     "timestamp",
     "topic",
     "offset",
+    "key_decoded",
+    "value_decoded",
 ];
 
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
@@ -42,6 +45,8 @@ pub struct InputRecord {
     pub partition: Option<i32>,
     /// Milliseconds since 1970.
     pub timestamp: Option<i64>,
+    /// Whether the key, and the value, were given in base64, so that no schema encodes them.
+    pub(crate) is_binary: [bool; 2],
 }
 
 /// Reads a sequence of JSON values, usually one on each line, or one array of them.
@@ -100,7 +105,8 @@ fn record(json: &RawValue) -> Result<InputRecord, String> {
     }
     let partition = number("partition")?.map(|index| i32::try_from(index).unwrap_or(i32::MAX));
     let (key, value) = (part(&fields, "key")?, part(&fields, "value")?);
-    Ok(InputRecord { key, value, headers, partition, timestamp: number("timestamp")? })
+    let is_binary = ["key", "value"].map(|name| !fields.contains_key(name));
+    Ok(InputRecord { key, value, headers, partition, timestamp: number("timestamp")?, is_binary })
 }
 
 fn part(fields: &Fields<'_>, name: &str) -> Result<Option<Bytes>, String> {
@@ -138,13 +144,19 @@ pub fn write(logs: &Logs, topic: &str, out: &mut impl Write) -> io::Result<()> {
         Some((bytes, Err(_))) => (BASE64, json!(BASE64_STANDARD.encode(bytes))),
         other => ("", json!(other.and_then(|(_, text)| text.ok()))),
     };
-    for (partition, offset, record) in logs.records(topic) {
+    let records = logs.of_topic(topic).flat_map(|(partition, log)| log.records.iter().map(move |one| (partition, one)));
+    for (partition, (offset, hashed)) in records {
+        let record = hashed.raw();
         let mut line = json!({
             "topic": topic, "partition": partition.index, "offset": offset, "timestamp": record.timestamp.0,
             "headers": Map::new(),
         });
         for (name, (suffix, value)) in [("key", as_json(&record.key)), ("value", as_json(&record.value))] {
             line[format!("{name}{suffix}")] = value;
+        }
+        for part in Part::ALL.into_iter().filter(|part| matches!(hashed.decoded(*part), Some(Ok(_)))) {
+            line[format!("{}_decoded", part.name())] =
+                json!(part.of(&hashed.record).map(|text| String::from_utf8_lossy(text)));
         }
         for header in &record.headers {
             let (suffix, value): (_, Value) = as_json(&header.value);

@@ -50,12 +50,12 @@ impl Traffic {
     }
 
     fn contains_input(&self, send: &Send) -> bool {
-        let Some(value) = send.records.first().and_then(|one| one.record.value.as_ref()) else { return false };
+        let Some(value) = send.records.first().and_then(|one| one.raw().value.as_ref()) else { return false };
         let is_read = |other: &&Send| {
             other.partition.topic != send.partition.topic && self.positions.fetched.contains_key(&other.partition)
         };
         let inputs = self.sends.iter().rev().filter(is_read).flat_map(|other| &other.records);
-        inputs.filter_map(|one| one.record.value.as_ref()).any(|input| {
+        inputs.filter_map(|one| one.raw().value.as_ref()).any(|input| {
             input == value || CONTAINED_BYTES_MIN <= input.len() && value.windows(input.len()).any(|part| part == input)
         })
     }

@@ -12,6 +12,7 @@ use protocol::records::Record;
 use protocol::wire::Key;
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::decoding::{Decoding, Schemas};
 use crate::external::External;
 use crate::logs::Records;
 use crate::names::shown;
@@ -57,6 +58,8 @@ pub struct Traffic {
     pub(crate) finished: SortedSet<u32>,
     /// What the application has exchanged with systems other than Kafka.
     pub external: External,
+    /// By these its records are decoded.
+    pub schemas: Schemas,
     /// The session's faults. Findings refer to them by index.
     pub faults: Vec<InjectedFault>,
     /// By the index of a fault; none while it lasts. A fault without an entry took no time.
@@ -163,7 +166,9 @@ pub(crate) struct Send {
 #[derive(Clone, Debug)]
 pub(crate) struct Hashed {
     pub(crate) hash: u64,
+    /// With JSON in the place of what has a schema.
     pub(crate) record: Record,
+    pub(crate) decoding: Option<Box<Decoding>>,
 }
 
 /// What one fetch returned from one partition.
@@ -456,7 +461,7 @@ impl Hashed {
             hasher.update(&part.map_or(u64::MAX, |bytes| bytes.len() as u64).to_le_bytes());
             hasher.update(part.map_or(&[][..], |bytes| bytes));
         }
-        Hashed { hash: hasher.digest(), record }
+        Hashed { hash: hasher.digest(), record, decoding: None }
     }
 
     /// How a finding names the record.

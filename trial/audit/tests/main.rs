@@ -5,6 +5,7 @@ mod acceptance;
 mod client_bugs;
 mod consumers;
 mod declared;
+mod decoding;
 mod explanations;
 mod producers;
 mod reports;

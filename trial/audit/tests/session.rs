@@ -124,6 +124,10 @@ impl Session {
         self
     }
 
+    pub(crate) fn schemas(&mut self) -> &mut audit::Schemas {
+        &mut self.tap.traffic_mut().unwrap().schemas
+    }
+
     pub(crate) fn traffic(&self) -> (&Traffic, Time) {
         (self.tap.traffic().unwrap(), self.now)
     }
@@ -281,6 +285,7 @@ impl Session {
         logs.committed
             .extend((!self.earlier_inputs.is_empty()).then(|| ("billing".into(), self.earlier_inputs.clone())));
         let mut traffic = self.tap.take_traffic().unwrap();
+        logs.decode(&traffic.schemas);
         traffic.ended = Some(self.now);
         (traffic, logs)
     }

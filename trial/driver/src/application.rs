@@ -105,6 +105,11 @@ impl Test {
         self.add("--dependency", dependency)
     }
 
+    /// Declares the schema of a topic, such as `orders: order.avsc` or `orders: order.proto shop.Order in the registry`.
+    pub fn schema(self, schema: &str) -> Test {
+        self.add("--schema", schema)
+    }
+
     /// Checks a pipeline, such as `orders -> invoices: at-least-once`.
     pub fn expect(self, pipeline: &str) -> Test {
         self.add("--expect", pipeline)

@@ -3,17 +3,19 @@
 use std::fmt;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::formats::Parsed;
 use crate::framing;
 use crate::schema::{Format, Schema};
 
-/// Converts between JSON and the bytes of one schema.
-#[derive(Clone)]
+/// Converts between JSON and the bytes of one schema. It is serialized as that schema.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(try_from = "Schema", into = "Schema")]
 pub struct Codec {
-    pub(crate) format: Format,
-    pub(crate) parsed: Arc<Parsed>,
+    schema: Arc<Schema>,
+    parsed: Arc<Parsed>,
     /// Where the Protobuf message is in its file.
     indexes: Vec<usize>,
 }
@@ -33,7 +35,7 @@ impl Codec {
     /// Why the schema is invalid, or which limit it exceeds.
     pub fn new(schema: &Schema) -> Result<Codec, String> {
         let parsed = Codec::parse(schema)?;
-        Ok(Codec { format: schema.format, indexes: parsed.message_indexes(schema.message.as_deref())?, parsed })
+        Ok(Codec { schema: schema.clone().into(), indexes: parsed.message_indexes(schema.message.as_deref())?, parsed })
     }
 
     pub(crate) fn parse(schema: &Schema) -> Result<Arc<Parsed>, String> {
@@ -67,7 +69,7 @@ impl Codec {
 
     /// What precedes an encoded value if the registry has this schema under `id`.
     pub fn registry_header(&self, id: u32) -> Vec<u8> {
-        framing::header(id, (self.format == Format::Protobuf).then_some(&self.indexes))
+        framing::header(id, (self.schema.format == Format::Protobuf).then_some(&self.indexes))
     }
 
     /// What precedes an encoded value in Avro's single-object encoding. None for other formats.
@@ -84,8 +86,30 @@ impl Decoded {
     }
 }
 
+impl TryFrom<Schema> for Codec {
+    type Error = String;
+
+    fn try_from(schema: Schema) -> Result<Codec, String> {
+        Codec::new(&schema)
+    }
+}
+
+impl From<Codec> for Schema {
+    fn from(codec: Codec) -> Schema {
+        Arc::unwrap_or_clone(codec.schema)
+    }
+}
+
+impl PartialEq for Codec {
+    fn eq(&self, other: &Codec) -> bool {
+        self.schema == other.schema
+    }
+}
+
+impl Eq for Codec {}
+
 impl fmt::Debug for Codec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Codec").field("format", &self.format).finish_non_exhaustive()
+        self.schema.fmt(f)
     }
 }

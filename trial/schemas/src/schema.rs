@@ -69,11 +69,6 @@ impl Schema {
         Ok(schema)
     }
 
-    /// Its language.
-    pub fn format(&self) -> Format {
-        self.format
-    }
-
     pub(crate) fn size(&self) -> usize {
         self.imported.iter().chain([&self.root]).map(|file| file.name.len() + file.text.len()).sum()
     }

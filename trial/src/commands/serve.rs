@@ -52,6 +52,9 @@ pub(crate) struct Serve {
     /// The address for `trial fault`, `trial heal` and `trial status`
     #[arg(long, value_name = "ADDRESS", default_value = control::ADDRESS)]
     control: SocketAddr,
+    /// The address of the Schema Registry, such as 127.0.0.1:8081. Port 0 picks a free one
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
+    registry: SocketAddr,
     /// The seed [default: the scenario's own, or 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
@@ -69,7 +72,8 @@ pub(crate) struct Serve {
     /// Write the bootstrap address to this file when the cluster is ready
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
-    /// Print {"bootstrap": ADDRESS, "control": ADDRESS} as the first line of standard output when the cluster is ready
+    /// Print {"bootstrap": ADDRESS, "control": ADDRESS, "registry": URL} as the first line of standard output when the
+    /// cluster is ready
     #[arg(long)]
     ready_json: bool,
     /// Stop after this time, such as 60s [default: on ctrl-c]
@@ -124,10 +128,11 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     }
     let first = arguments.listen.or(bootstrap_address(&header.brokers)).unwrap_or(ADDRESS);
     let addresses: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
-    let listeners = listen(&addresses).map_err(in_use)?;
+    let mut listeners = listen(&addresses).map_err(in_use)?;
     header.brokers = listeners.iter().map(TcpListener::local_addr).collect::<Result<_, _>>().into_diagnostic()?;
     let first = header.brokers.remove(0);
     let mut plan = Plan::default();
+    plan.serve_registry();
     (plan.advertised_host, plan.is_audited) = (arguments.advertise.clone(), arguments.audit);
     plan.checks.pipelines.clone_from(&arguments.expectations);
     let host = arguments.advertise.clone().unwrap_or_else(|| first.ip().to_string());
@@ -142,8 +147,12 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         ));
     }
     plan.users = users.unwrap_or_default();
-    header.plan = plan.clone();
+    header.plan = plan;
     let control = Control::listen(arguments.control)?;
+    // It comes last, so that a free port is none of those that were asked for.
+    let help = "stop the process that uses this port, or choose another one with --registry";
+    listeners.extend(listen(&[arguments.registry]).map_err(|error| miette!(help = help, "{error}"))?);
+    let registry = listeners[listeners.len() - 1].local_addr().into_diagnostic()?;
     arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
     let (outside, hand, pace): (Box<dyn Outside>, _, _) = match data {
         Some(mut data) => {
@@ -154,8 +163,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
             (Box::new(kept), hand, pace)
         }
         None => {
-            let record = arguments.record.as_deref().map(|folder| (folder, &header));
-            let (live, hand, pace) = Live::begin(listeners, record).map_err(in_use)?;
+            let (live, hand, pace) = Live::serve(listeners, &header, arguments.record.as_deref()).map_err(in_use)?;
             terminator.into_iter().for_each(|terminator| live.secure(terminator));
             (Box::new(live), hand, pace)
         }
@@ -163,8 +171,8 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     if let Some(folder) = arguments.data.as_ref().filter(|_| outside.is_resumed()) {
         print_stderr(&format!("resuming  the cluster in {}", folder.display()));
     }
-    let Header { source, seed, brokers, epoch, .. } = header;
-    supervise(arguments, [first, control.address()?], &hand, &pace)?;
+    let Header { source, seed, brokers, epoch, plan, .. } = header;
+    supervise(arguments, [first, control.address()?, registry], &hand, &pace)?;
     control.start(hand.clone(), pace.clone());
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
@@ -273,7 +281,12 @@ fn remove_stale(file: &Path) -> miette::Result<()> {
 
 /// Says when the cluster is ready and when it is late, and ends it.
 #[allow(clippy::disallowed_methods, reason = "a served world lasts in the real one")]
-fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand, pace: &Pace) -> miette::Result<()> {
+fn supervise(
+    arguments: &Serve,
+    [listen, control, registry]: [SocketAddr; 3],
+    hand: &Hand,
+    pace: &Pace,
+) -> miette::Result<()> {
     // Until the cluster is ready it has no clients or data to lose: a signal ends the process. So does a second one.
     let (ends_at_once, is_signalled) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
     for signal in [SIGINT, SIGTERM] {
@@ -286,9 +299,14 @@ fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand,
         // The first answer comes when the cluster has formed.
         while hand.ask(Command::Status).is_err() {}
         ends_at_once.store(false, Ordering::SeqCst);
+        let registry = format!("http://{registry}");
+        print_stderr(&format!("registry  the Schema Registry is at {registry}"));
         print_stderr(&format!("ready     clients connect to {listen}"));
         if prints_json {
-            print(&format!("{}\n", serde_json::json!({ "bootstrap": listen, "control": control })));
+            print(&format!(
+                "{}\n",
+                serde_json::json!({ "bootstrap": listen, "control": control, "registry": registry })
+            ));
         }
         if let Some(file) = ready
             && let Err(error) = write_file(&file, format!("{listen}\n").as_bytes())

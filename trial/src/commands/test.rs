@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use scenarios::{Setting, Span};
 use trial::application::{
     COPIES_MAX, Date, Dependency, FeedSpec, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Sink, Source, Test,
-    TimeMode, Variable,
+    TimeMode, TopicSchema, Variable,
 };
 use trial::quoted;
 use trial::serve::{FaultProfile, ScheduledFault};
@@ -51,6 +51,13 @@ pub(crate) struct Arguments {
     /// Simulated time finds such services by itself
     #[arg(long = "dependency", value_name = "NAME: ADDRESS")]
     dependencies: Vec<Dependency>,
+    /// The schema of a topic's values, such as 'orders: order.avsc' or 'orders: order.proto shop.Order in the
+    /// registry'. The feed encodes its JSON with it, and the checks see JSON
+    #[arg(long = "schema", value_name = "TOPIC: FILE")]
+    schemas: Vec<TopicSchema>,
+    /// The address of the Schema Registry, whose URL is in SCHEMA_REGISTRY_URL and {registry} [default: a free port]
+    #[arg(long, value_name = "ADDRESS")]
+    registry: Option<SocketAddr>,
     /// Check a pipeline, such as 'orders -> invoices: exactly-once' or 'orders -> invoices | rejected: at-least-once'.
     /// Records are matched by key, unless 'by header NAME', 'by field NAME' or 'by value' follows
     #[arg(long = "expect", value_name = "PIPELINE")]
@@ -228,6 +235,8 @@ impl Arguments {
         options.sources.extend_from_slice(&self.sources);
         options.sinks.extend_from_slice(&self.sinks);
         options.dependencies.extend_from_slice(&self.dependencies);
+        options.schemas.extend_from_slice(&self.schemas);
+        options.registry = self.registry.or(options.registry);
         options.expectations.extend_from_slice(&self.expectations);
         options.comparisons.extend_from_slice(&self.comparisons);
         options.env.extend_from_slice(&self.env);

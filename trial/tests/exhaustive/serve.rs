@@ -5,6 +5,7 @@ mod application;
 mod directed;
 mod kept;
 mod misbehaving;
+mod registry;
 mod scripted;
 mod secured;
 mod simulated_time;

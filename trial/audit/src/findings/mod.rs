@@ -14,6 +14,7 @@ mod shares;
 pub(crate) mod stalls;
 mod standstill;
 mod transactions;
+mod undecodable;
 
 use model::Time;
 use serde::Serialize;
@@ -73,6 +74,8 @@ pub enum Kind {
     ReorderedOutput,
     /// A member kept moving back the offset of a partition that another member owned.
     StaleCommit,
+    /// A key or a value that the application has written does not fit its schema.
+    UndecodableValue,
 }
 
 /// A problem in the application, with examples and a suggested fix.
@@ -182,6 +185,8 @@ impl Audit {
     fn judge_logs(&mut self, logs: &Logs, checks: &Checks, backlog: &mut stalls::Backlog) {
         let Audit { traffic, findings, missed, notes, skipped_for_backlog, .. } = self;
         findings.extend(sends::judge(traffic, logs, checks, notes));
+        findings.extend(undecodable::judge(traffic, logs, checks));
+        missed.extend(undecodable::missed(traffic, logs));
         for pipeline in &checks.pipelines {
             match pipelines::judge((traffic, logs, checks), pipeline, backlog.has_own_records) {
                 Ok(judged) => {
@@ -282,6 +287,7 @@ impl Kind {
         Kind::ReusedSequence,
         Kind::ReorderedOutput,
         Kind::StaleCommit,
+        Kind::UndecodableValue,
     ];
 
     /// How reports name it.
@@ -305,6 +311,7 @@ impl Kind {
             Kind::ReusedSequence => "reused-sequence",
             Kind::ReorderedOutput => "reordered-output",
             Kind::StaleCommit => "stale-commit",
+            Kind::UndecodableValue => "undecodable-value",
         }
     }
 
@@ -367,6 +374,9 @@ impl Kind {
             Kind::ReorderedOutput => {
                 "process the records of a key one after another, keep that key, set enable.idempotence=true, and write \
                  nothing more after a send has failed"
+            }
+            Kind::UndecodableValue => {
+                "serialize each record with the topic's schema, also on error paths, and take schema ids from the registry"
             }
             Kind::StaleCommit => {
                 "commit only the partitions that the member owns: forget the offset of a partition when it is revoked \

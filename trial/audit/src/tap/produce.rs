@@ -26,7 +26,8 @@ impl Tap {
         offset.into_iter().for_each(|offset| traffic.note_end(&partition, offset + 1));
         let outcome =
             if offset.is_some() { Outcome::Responded { at: now, error: 0 } } else { Outcome::Disconnected { at: now } };
-        let records = vec![Hashed::new(record)];
+        let mut records = vec![Hashed::new(record)];
+        traffic.schemas.decode(&partition.topic, &mut records[0]);
         traffic.sends.push(Send {
             exchange: None,
             client,
@@ -56,7 +57,7 @@ impl Tap {
                 let (Ok(header), Ok(records)) = (BatchHeader::parse(&bytes), decode_batches(bytes)) else { continue };
                 let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
                 let producer = id.map(|id| (id.as_str().into(), header.producer_id, header.producer_epoch));
-                let send = Send {
+                let mut send = Send {
                     exchange: Some(pending.exchange),
                     client,
                     partition: Partition { topic: topic.clone(), index: data.index },
@@ -84,6 +85,7 @@ impl Tap {
                         positions.last_work = Some(sent);
                         traffic.note_result(client, sent);
                     }
+                    send.records.iter_mut().for_each(|one| traffic.schemas.decode(&topic, one));
                     traffic.note_own_topic(&send);
                     traffic.sends.push(send);
                 }

@@ -83,7 +83,8 @@ impl Options {
             let restarts = program.as_ref().is_some_and(|program| program.restarts);
             (name, Role::Dependency { restarts: restarts && *has_faults, has_faults: *has_faults })
         });
-        sources.chain(sinks).chain(dependencies).map(|(name, role)| Edge { name: name.clone(), role }).collect()
+        let declared = sources.chain(sinks).chain(dependencies).map(|(name, role)| Edge { name: name.clone(), role });
+        declared.chain([Edge::registry()]).collect()
     }
 
     pub(super) fn check_edges(&self) -> Result<(), Mistake> {

@@ -10,7 +10,7 @@ use scenarios::Scenario;
 
 use super::Options;
 use super::shell::{Environment, Shell};
-use crate::serve::{Feed, FeedContents, Source, now};
+use crate::serve::{Feed, FeedContents, Plan, Source, TRIED, now};
 use runner::files;
 
 /// A feed is kept in memory, and in each recording.
@@ -97,6 +97,27 @@ impl FeedSpec {
                 bail!(
                     help = "make it smaller",
                     "{name}: record {number} has {bytes} bytes; the limit is {RECORD_BYTES_MAX}"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses the records that do not fit the schemas of their topic.
+    pub(super) fn check_encoding(&self, plan: &Plan) -> miette::Result<()> {
+        let (topic, contents) = (self.topic(), &plan.feed_contents[self.topic()]);
+        let (name, help) = match contents.source {
+            Source::Numbered => (format!("the feed of {topic}"), "give it records of the schema with 'like' or 'from'"),
+            _ => (self.name(), "correct the record; to feed one that does not fit, give it in base64"),
+        };
+        let count = if matches!(contents.source, Source::Lines(_)) { u64::MAX } else { TRIED };
+        for (number, record) in (1..=count).zip(contents.records(topic)) {
+            let encoded = plan.schemas.encode(topic, record);
+            let encoded = encoded.map_err(|cause| miette!(help = help, "{name}: record {number}: {cause}"))?;
+            if RECORD_BYTES_MAX < encoded.key.iter().chain(&encoded.value).map(|part| part.len()).sum() {
+                bail!(
+                    help = "make it smaller",
+                    "{name}: record {number} is encoded in more than {RECORD_BYTES_MAX} bytes"
                 );
             }
         }

@@ -36,6 +36,8 @@ struct File {
     dependency: Texts,
     #[serde(default)]
     dependencies: Vec<DependencyTable>,
+    schema: Texts,
+    registry: Text,
     expect: Texts,
     compare: Texts,
     #[serde(default)]
@@ -144,6 +146,8 @@ impl Options {
             sources: reader.all(&file.source, FromStr::from_str)?,
             sinks: reader.all(&file.sink, FromStr::from_str)?,
             dependencies: reader.dependencies(&file)?,
+            schemas: reader.all(&file.schema, FromStr::from_str)?,
+            registry: reader.one(&file.registry, edges::address)?,
             expectations: reader.all(&file.expect, FromStr::from_str)?,
             comparisons: reader.all(&file.compare, FromStr::from_str)?,
             accepted: file.accept.iter().map(|entry| reader.acceptance(entry)).collect::<Result<_, _>>()?,

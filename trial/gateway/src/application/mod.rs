@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! options, file, feeds   what to run, from flags or from a TOML file
+//! topic_schemas          the schema files of topics
 //! ineffective            the options that can have no effect
 //! run                    one seed: the cluster of `serve`, the `processes`, and the user's `shell` commands
 //! edges, wiring          the sources, sinks and dependencies, and their addresses in one run
@@ -39,6 +40,7 @@ mod status;
 mod support;
 mod task;
 mod time;
+mod topic_schemas;
 mod untested;
 mod wiring;
 
@@ -74,6 +76,7 @@ use self::repeat::{Given, SavedCosts};
 pub use self::results::Results;
 use self::results::Run;
 pub use self::time::TimeMode;
+pub use self::topic_schemas::TopicSchema;
 use crate::real::Broker;
 pub use crate::released::application::*;
 use crate::serve::{FaultProfile, Plan, Terminator};
@@ -178,6 +181,7 @@ impl<'a> Runner<'a> {
         for feed in &options.feeds {
             plan.feed_contents.insert(feed.topic().into(), feed.load(options, is_interrupted)?);
         }
+        options.load_schemas(&mut plan)?;
         let mut named = files::served_scenario(options.scenario.as_deref(), &options.settings)?;
         plan.complete(&mut named.scenario);
         let scenario = Spec::parse_ground(&named.source, &named.scenario.to_toml())?;
@@ -198,8 +202,8 @@ impl<'a> Runner<'a> {
         plan.users = users.unwrap_or_default();
         let (terminator, has_simulated_time) = (terminator.map(Arc::new), (options.time == TimeMode::Simulated).into());
         let (ports, needed) = (options.ports.len(), scenario.cluster.brokers as usize + 1);
-        // Those of the edges may follow.
-        if ports != 0 && (ports < needed || needed < ports && plan.edges.is_empty()) {
+        // That of the registry may follow, and those of other edges.
+        if ports != 0 && (ports < needed || needed + 1 < ports && plan.edges.len() == 1) {
             bail!(
                 help = "give the bootstrap port and one for each broker",
                 "the cluster needs {needed} ports, not {ports}"

@@ -11,7 +11,7 @@ use audit::{Acceptance, Comparison, Pipeline};
 use model::sorted::SortedSet;
 use scenarios::{Setting, Span};
 
-use super::{Date, Dependency, FeedSpec, Sink, Source, TimeMode};
+use super::{Date, Dependency, FeedSpec, Sink, Source, TimeMode, TopicSchema};
 use crate::real::On;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 use runner::driver::quoted;
@@ -41,6 +41,10 @@ pub struct Options {
     pub sinks: Vec<Sink>,
     /// The other services that the application calls.
     pub dependencies: Vec<Dependency>,
+    /// The schemas of topics.
+    pub schemas: Vec<TopicSchema>,
+    /// A fixed address of the Schema Registry. Default: a free port.
+    pub registry: Option<SocketAddr>,
     /// Expected relations between input and output topics.
     pub expectations: Vec<Pipeline>,
     /// Outputs to compare with a run without faults.
@@ -145,6 +149,8 @@ impl Default for Options {
             sources: Vec::new(),
             sinks: Vec::new(),
             dependencies: Vec::new(),
+            schemas: Vec::new(),
+            registry: None,
             expectations: Vec::new(),
             comparisons: Vec::new(),
             accepted: Vec::new(),
@@ -281,6 +287,7 @@ impl Options {
             );
         }
         self.check_edges()?;
+        self.check_schemas()?;
         self.check_effects()
     }
 
@@ -368,6 +375,8 @@ impl Options {
             all("--source", &self.sources),
             all("--sink", &self.sinks),
             all("--dependency", self.dependencies.iter().filter(|one| one.program.is_none())),
+            all("--schema", &self.schemas),
+            all("--registry", self.registry),
             all("--expect", &self.expectations),
             all("--compare", &self.comparisons),
             all("--setup", &self.setup),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use audit::{DependencyUsage, Traffic, Usage};
 use runner::aimed::words::{self, Action, Order};
 
+use crate::serve::edges::registry::NAME as REGISTRY;
 use crate::serve::edges::{Edge, Role};
 use crate::serve::{FaultProfile, Plan};
 
@@ -46,18 +47,24 @@ fn dependencies(plan: &Plan, traffic: &Traffic, bypassed: &BTreeSet<String>) -> 
         let is_generated = plan.test.as_ref().is_some_and(|test| test.faults.is_empty());
         orders.iter().any(|order| is_aimed(order) && !order.action.ends_process() || is_own(order) && !is_generated)
     };
-    let called = traffic.external.calls.usage(traffic.began);
+    let mut called = traffic.external.calls.usage(traffic.began);
+    // An outage at the start is all that the registry gets.
+    let has_outage = orders.iter().any(|order| matches!(&order.action, Action::Dependency(own, _) if own == REGISTRY));
+    called.retain(|one| *one.name != *REGISTRY || !has_outage);
     let mut gaps = Vec::new();
     for DependencyUsage { name, .. } in called.iter().filter(|one| !is_disturbed(&one.name)) {
         let why = match plan.edge(name).map(|edge| &edge.role) {
             Some(Role::Dependency { has_faults: false, .. }) => "it has faults = false",
             _ if plan.checks.is_empty() => "they need --expect, --compare or --check",
-            _ if !has_requests(plan) => "--faults standard",
+            _ if !has_requests(plan) || **name == *REGISTRY => "--faults standard",
             _ => "the application hardly called it during the feed",
         };
         gaps.push(format!("failures of {name} ({why})"));
     }
-    let unused = plan.edges.iter().filter(|edge| edge.has_door() && called.iter().all(|one| *one.name != edge.name));
+    let unused = plan
+        .edges
+        .iter()
+        .filter(|edge| edge.has_door() && edge.name != REGISTRY && called.iter().all(|one| *one.name != edge.name));
     gaps.extend(
         unused.map(|Edge { name, .. }| format!("failures of {name} (the application did not call {{{name}}})")),
     );

@@ -9,11 +9,12 @@ use model::sorted::SortedMap;
 use super::Options;
 use super::edges::{SinkKind, SourceKind};
 use super::shell::Environment;
-use crate::serve::edges::Edge;
+use crate::serve::edges::{Edge, Role, registry};
 use crate::serve::{Plan, Site};
 
 /// Below the ports that systems give to clients, one of which could take a port while its server restarts.
 const PORTS: std::ops::Range<u32> = 12_000..32_000;
+const REGISTRY_VARIABLE: &str = "SCHEMA_REGISTRY_URL";
 
 pub(super) struct Wiring {
     /// Where each dependency listens, and each copy of the application for each HTTP source.
@@ -28,7 +29,10 @@ pub(super) struct Wiring {
 impl Wiring {
     /// `wanted` are the ports of an earlier run that follow those of the cluster.
     pub(super) fn new(options: &Options, plan: &Plan, wanted: &[u16]) -> miette::Result<Wiring> {
-        let door = |Edge { name, .. }: &Edge| {
+        let door = |Edge { name, role }: &Edge| {
+            if *role == Role::Registry {
+                return (name.clone(), options.registry);
+            }
             let kind = options.sinks.iter().find(|sink| sink.name == *name).map(|sink| &sink.kind);
             (name.clone(), if let Some(SinkKind::Http { address, .. }) = kind { *address } else { None })
         };
@@ -94,7 +98,11 @@ impl Wiring {
 fn with_addresses(environment: &Environment, addresses: SortedMap<&String, SocketAddr>) -> Environment {
     let mut environment = environment.clone();
     for (name, address) in addresses {
-        environment.define(format!("{{{name}}}"), address.to_string());
+        let whole = if name == registry::NAME { format!("http://{address}") } else { address.to_string() };
+        if name == registry::NAME && std::env::var_os(REGISTRY_VARIABLE).is_none() {
+            environment.set(REGISTRY_VARIABLE, &whole);
+        }
+        environment.define(format!("{{{name}}}"), whole);
         environment.define(format!("{{{name}.host}}"), address.ip().to_string());
         environment.define(format!("{{{name}.port}}"), address.port().to_string());
     }

@@ -28,7 +28,7 @@
 //! | `traffic` | `gateway`, `proxy`, `wire`, `access` |
 //! | `faults` | `injector`, `suspend` |
 //! | `recording` | `replay`, `frame` |
-//! | `stored` | `persistent`, `folder`, `disks`, `resume`, `migration` |
+//! | `stored` | `persistent`, `folder`, `disks`, `registry`, `resume`, `migration` |
 
 mod control;
 mod director;
@@ -59,7 +59,7 @@ pub use sim::{Knock, Node};
 #[doc(hidden)]
 pub use self::edges::Order;
 pub use self::feed::contents::FeedContents;
-pub(crate) use self::feed::contents::Source;
+pub(crate) use self::feed::contents::{Source, TRIED};
 pub use self::network::frontend::Pace;
 pub(crate) use self::network::frontend::{Frontend, Turn};
 pub use self::network::live::{Hand, Live, ServeError, listen, now};
@@ -160,6 +160,10 @@ pub trait Outside: Send {
     /// The same for what the sources, sinks and dependencies of a test need.
     #[doc(hidden)]
     fn order(&mut self, _order: Order) {}
+
+    /// The registry has changed. A cluster that is kept saves it, before the response is sent.
+    #[doc(hidden)]
+    fn keep_registry(&mut self, _registry: &schemas::Registry) {}
 
     /// Whether the servers start on the disks of an earlier session.
     fn is_resumed(&self) -> bool {

@@ -5,7 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use audit::{Checks, Expectation};
+use audit::{Checks, Expectation, Schemas};
 use runner::aimed::words::{self, ProcessFault};
 use scenarios::{ConfigValue, Rate, Scenario, Span, Topic};
 use serde::{Deserialize, Serialize};
@@ -55,6 +55,9 @@ pub struct Plan {
     /// The application's sources, sinks and declared dependencies.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) edges: Vec<Edge>,
+    /// The declared schemas, and the registry at the start.
+    #[serde(skip_serializing_if = "Schemas::is_empty")]
+    pub(crate) schemas: Schemas,
     /// The test also aims faults at dependencies, quiet outputs and the application's phases. A recording without this
     /// replays with the faults that it had.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -185,6 +188,17 @@ impl Plan {
                 scenario.topics.push(Topic { name, partitions: PARTITIONS, replicas, min_insync_replicas: in_sync });
             }
         }
+    }
+
+    /// The session serves a Schema Registry, on a listener after those of the brokers.
+    #[doc(hidden)]
+    pub fn serve_registry(&mut self) {
+        self.edges.push(Edge::registry());
+    }
+
+    /// How many listeners follow those of the brokers.
+    pub(crate) fn edge_ports(&self) -> usize {
+        self.edges.iter().filter(|edge| edge.has_door()).count()
     }
 
     pub(crate) fn edge(&self, name: &str) -> Option<&Edge> {

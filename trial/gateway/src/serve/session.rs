@@ -57,6 +57,7 @@ pub(super) fn run_on(
     gate: Gate,
     plan: &Plan,
 ) -> Judged {
+    schemas::initialize();
     let is_resumed = gate.outside.is_resumed();
     let scenario = until_stopped(if is_resumed { resume::cluster_only(scenario).into() } else { scenario.clone() });
     let clients = Clients::External { epoch: gate.epoch };
@@ -120,7 +121,9 @@ async fn steps(
     let (wire, events) = Wire::new(tap, plan.users.clone());
     if let Some(traffic) = wire.lock().tap.traffic_mut() {
         plan.edges.iter().for_each(|edge| edge.declare(traffic));
+        traffic.schemas.clone_from(&plan.schemas);
     }
+    wire.lock().edges.registry.clone_from(&plan.schemas.registry);
     let (link, edges) = gateway::open(&mut workload.nodes, listeners, gate, wire.clone(), plan);
     let began = world.now();
     let (checks, scenario) = (plan.all_checks(), simulation.scenario.clone());
@@ -214,6 +217,7 @@ async fn judge(
     simulation.add_traffic(&traffic, logs.as_ref(), &is_shared, &topics);
     if let Some(logs) = &mut logs {
         before_expiry.into_iter().rev().for_each(|earlier| logs.restore_expired(earlier));
+        logs.decode(&traffic.schemas);
     }
     (Audit::with_checks(traffic, logs.as_ref(), checks), logs)
 }

@@ -12,7 +12,7 @@ use model::sorted::{SortedMap, SortedSet};
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::checks::Checks;
-use crate::expectation::{Guarantee, Id, Pipeline};
+use crate::expectation::{Guarantee, Id, Matching, Pipeline};
 use crate::logs::{Logs, Records};
 use crate::names::{counted, shown};
 use crate::shares::SharedRecord;
@@ -138,7 +138,9 @@ fn by_id<'a>(
     for ((partition, offset), one) in records {
         let id = id.of(&one.record).ok_or_else(|| {
             let place = if partition.is_external() { "record" } else { "the record at offset" };
-            format!("{place} {offset} of {partition} has no {id}; name what input and output share with {HOW_TO_MATCH}")
+            let obstacle = one.obstacle_to_json().filter(|_| matches!(id, Id::Part(Matching::Field(_))));
+            let remedy = obstacle.unwrap_or_else(|| format!("name what input and output share with {HOW_TO_MATCH}"));
+            format!("{place} {offset} of {partition} has no {id}; {remedy}")
         })?;
         let place = Place { partition, offset, hash: one.hash, key: one.record.key.as_ref(), is_owed: true };
         by_id.entry(id).or_default().push(place);
@@ -375,7 +377,7 @@ fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched
     let reads = sends.traffic.reads.iter().rev().filter(|read| *read.partition.topic == **input);
     let hidden: SortedMap<_, _> = reads
         .flat_map(|read| read.hidden.iter().map(move |(offset, record, _)| (record, (&read.partition, *offset))))
-        .filter_map(|(record, place)| Some((input_id.of(record)?, place)))
+        .filter_map(|(record, place)| Some((input_id.of(&sends.traffic.schemas.decoded(input, record))?, place)))
         .collect();
     let describe = |id: &Bytes, &Place { partition, offset, .. }: &Place<'_>| {
         let text = format!("{} {} {}", matched.pipeline.output_id, shown(id), partition.place(offset));

@@ -58,7 +58,12 @@ impl Director<'_> {
     /// How many are still to come, or an estimate.
     pub(super) fn further_left(&self) -> usize {
         self.state.further_left.get().unwrap_or_else(|| match self.plan.has_further_faults {
-            true => PHASE_FAULTS + DEPENDENCY_FAULTS * self.dependencies().len(),
+            true => {
+                let count = |one: &DependencyUsage| {
+                    if self.role(&one.name) == Some(&Role::Registry) { 1 } else { DEPENDENCY_FAULTS }
+                };
+                PHASE_FAULTS + self.dependencies().iter().map(count).sum::<usize>()
+            }
             false => 0,
         })
     }
@@ -130,7 +135,8 @@ impl Director<'_> {
     fn faults_of_dependency(&self, dependency: &DependencyUsage, generator: &Generator<'_>) -> Vec<Further> {
         let (name, mut faults) = (&dependency.name, Vec::new());
         let calls = calls_to(dependency);
-        let Some(call) = calls.first() else { return Vec::new() };
+        // Serializers call the registry only until they have cached a schema, so only an outage at the start meets them.
+        let Some(call) = calls.first().filter(|_| self.role(name) != Some(&Role::Registry)) else { return Vec::new() };
         let (hold, longest) = (Span(generator.hold()), Span(HOLDS[HOLDS.len() - 1]));
         if self.has_further(FaultProfile::Requests) {
             faults.extend(calls.iter().flat_map(|one| [format!("drop {one}"), format!("drop the response to {one}")]));

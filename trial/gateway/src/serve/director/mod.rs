@@ -109,7 +109,8 @@ impl Director<'_> {
         }
         let contents = self.plan.feed_contents.get(&feed.topic).cloned().unwrap_or_default();
         let (context, wire, allowance) = (self.context.clone(), self.wire.clone(), self.wire.allowance.subscribe());
-        feed::run(&self.world, feed::Feeder { context, wire, feed: feed.clone(), contents, allowance }).await;
+        let (feed, schemas) = (feed.clone(), self.plan.schemas.clone());
+        feed::run(&self.world, feed::Feeder { context, wire, feed, contents, schemas, allowance }).await;
     }
 
     fn source<'a>(&'a self, edge: &'a Edge, feed: &'a Feed) -> Source<'a> {

@@ -1,7 +1,7 @@
 //! The edges of an application that are not Kafka: its sources, its sinks and its dependencies.
 //!
 //! ```text
-//! application ──▶ door ──▶ calls ──▶ a dependency, or the `http` server of a `sink`
+//! application ──▶ door ──▶ calls ──▶ a dependency, or the `http` server of a `sink` or the `registry`
 //! feed ──▶ source ──▶ the application's port, or a command that inserts rows
 //! ```
 //! Their bytes pass through the simulation as those of Kafka clients do, each connection in a `pipe`. So the same
@@ -11,6 +11,7 @@
 mod calls;
 mod http;
 mod pipe;
+pub(crate) mod registry;
 mod sink;
 pub(super) mod source;
 
@@ -66,6 +67,7 @@ pub(crate) enum Role {
         ports: u32,
     },
     Inserts,
+    Registry,
 }
 
 /// What the simulation asks of the outside, besides [`Output`](super::Output) and [`Signal`](super::Signal).
@@ -130,6 +132,7 @@ pub(crate) struct State {
     /// The `Idempotency-Key` of each request that an HTTP sink has counted.
     idempotency_keys: SortedSet<(Arc<str>, Bytes)>,
     inserts: SortedMap<String, oneshot::Sender<Result<(), String>>>,
+    pub(crate) registry: schemas::Registry,
     /// The calls that a fault is holding.
     pub(crate) held_calls: usize,
     /// How many tables have yet to be read for the last [`Order::ReadTables`].
@@ -150,7 +153,7 @@ pub(crate) struct Edges {
 impl Edge {
     /// Whether the application connects to a port of the gateway for it.
     pub(crate) fn has_door(&self) -> bool {
-        matches!(self.role, Role::Dependency { .. } | Role::HttpSink { .. })
+        matches!(self.role, Role::Dependency { .. } | Role::HttpSink { .. } | Role::Registry)
     }
 
     pub(crate) fn is_source(&self) -> bool {
@@ -159,7 +162,7 @@ impl Edge {
 
     /// Whether `--feed`, `--expect` and `--compare` take its name for it, and not for a topic.
     pub(crate) fn has_records(&self) -> bool {
-        !matches!(self.role, Role::Dependency { .. })
+        !matches!(self.role, Role::Dependency { .. } | Role::Registry)
     }
 
     /// Whether it is a source, and such a fault can wait for its response. The feed's requests are never disturbed.
@@ -171,7 +174,7 @@ impl Edge {
 
     pub(crate) fn declare(&self, traffic: &mut Traffic) {
         match self.role {
-            Role::Dependency { .. } => {}
+            Role::Dependency { .. } | Role::Registry => {}
             Role::HttpSink { .. } => traffic.external.add_sink(&self.name, Medium::Requests),
             Role::Table => traffic.external.add_sink(&self.name, Medium::Rows),
             Role::HttpSource { .. } => traffic.external.add_source(&self.name, Medium::Requests),
@@ -246,6 +249,9 @@ impl Edges {
                 let far = match &edge.role {
                     Role::HttpSink { status, body } => {
                         Far::local(Sink::new(host, &self.wire, &edge.name, (*status, body)))
+                    }
+                    Role::Registry => {
+                        Far::local(registry::Registry { link: self.link.clone(), wire: self.wire.clone() })
                     }
                     _ => Far::Remote(self.dial(&edge.name, 0)),
                 };

@@ -14,7 +14,7 @@ use sim::World;
 use tokio::sync::oneshot;
 
 use super::suspend;
-use crate::serve::edges::{Edge, Role};
+use crate::serve::edges::{Edge, Role, registry};
 use crate::serve::traffic::access;
 use crate::serve::traffic::gateway::Link;
 use crate::serve::traffic::wire::{Event, Wire};
@@ -189,7 +189,7 @@ impl Injector {
         let declared: Vec<&str> = self.edges.iter().filter(|edge| edge.has_door()).map(|edge| &*edge.name).collect();
         match declared.contains(&name) || self.has_simulated_time && name.contains([':', '/']) {
             true => Ok(()),
-            false if declared.is_empty() => {
+            false if declared.iter().all(|one| *one == registry::NAME) => {
                 Err(format!("there is no dependency {name:?}; declare it with --dependency"))
             }
             false => Err(format!("there is no dependency {name:?}; choose from: {}", declared.join(", "))),

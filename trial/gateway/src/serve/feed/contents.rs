@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const PLACEHOLDERS: &str = "write {{number}}, {{number % 10}} or {{random 1..100}}";
 /// The records of a template that are tried before a run.
-const TRIED: u64 = 1_000;
+pub(crate) const TRIED: u64 = 1_000;
 
 /// What a feed writes: numbered records, or those of a template or a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ pub(super) mod contents;
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::Partition;
+use audit::{Partition, Schemas};
 use client::{Message, Producer, ProducerConfig, Record, TransactionalProducer};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use host::Host;
@@ -79,6 +79,7 @@ pub(super) struct Feeder {
     pub(super) wire: Wire,
     pub(super) feed: Feed,
     pub(super) contents: FeedContents,
+    pub(super) schemas: Schemas,
     pub(super) allowance: watch::Receiver<Allowance>,
 }
 
@@ -100,7 +101,7 @@ pub(super) async fn stop(world: &World, wire: &Wire) {
 
 impl Feeder {
     async fn write(self, host: SimHost) {
-        let Feeder { context, wire, feed, contents, mut allowance } = self;
+        let Feeder { context, wire, feed, contents, schemas, mut allowance } = self;
         let config = ProducerConfig { linger: Duration::ZERO, ..ProducerConfig::new(context.client(&host)) };
         let (producer, topic) = (Producer::new(host.clone(), config.clone()), Arc::<str>::from(feed.topic.as_str()));
         let (partitions, mut records) = (context.partitions(&topic).max(1), contents.records(&feed.topic));
@@ -117,6 +118,19 @@ impl Feeder {
                 () = host.sleep_until(next), if is_allowed => {}
             }
             let Some(input) = records.next() else { break };
+            let input = match schemas.encode(&topic, input) {
+                Ok(input) => input,
+                // Only the first records of a template were tried before the run.
+                Err(cause) => {
+                    let error = format!("the feed of {topic} ended at record {}: {cause}", number + 1);
+                    wire.lock()
+                        .tap
+                        .traffic_mut()
+                        .into_iter()
+                        .for_each(|one| one.schemas.feed_error = Some(error.clone()));
+                    break;
+                }
+            };
             let elapsed = feed.rate.interval().as_nanos() * u128::from(number) / 1_000_000;
             let timestamp = input.timestamp.or(contents.first_timestamp.map(|first| first + elapsed as i64));
             let timestamp = timestamp.map_or_else(|| host.wall_clock(), Timestamp);

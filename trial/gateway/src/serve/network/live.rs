@@ -100,11 +100,30 @@ impl Live {
     /// If a thread cannot be started, or the recording cannot be written.
     pub fn begin(doors: Vec<TcpListener>, record: Option<(&Path, &Header)>) -> Result<(Live, Hand, Pace), ServeError> {
         let recorder = record.map(|(folder, header)| Recorder::begin(folder, header)).transpose()?;
-        Live::open(doors, recorder)
+        Live::open(doors, 0, recorder)
     }
 
-    pub(crate) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
-        let (live, hand, frontend) = Live::with_frontend(doors, recorder)?;
+    /// The same for a session whose plan may have a registry.
+    ///
+    /// # Errors
+    /// As [`Live::begin`].
+    #[doc(hidden)]
+    pub fn serve(
+        doors: Vec<TcpListener>,
+        header: &Header,
+        record: Option<&Path>,
+    ) -> Result<(Live, Hand, Pace), ServeError> {
+        let recorder = record.map(|folder| Recorder::begin(folder, header)).transpose()?;
+        Live::open(doors, header.plan.edge_ports(), recorder)
+    }
+
+    pub(crate) fn open(
+        doors: Vec<TcpListener>,
+        edge_ports: usize,
+        recorder: Option<Recorder>,
+    ) -> Result<(Live, Hand, Pace), ServeError> {
+        let (live, hand, mut frontend) = Live::with_frontend(doors, recorder)?;
+        frontend.sockets.edge_ports = edge_ports;
         let pace = live.run_in_real_time(frontend)?;
         Ok((live, hand, pace))
     }

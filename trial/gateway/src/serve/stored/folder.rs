@@ -5,10 +5,11 @@ use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
+use schemas::Registry;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::disks::{self, Cluster, Exports, Images, Stored};
-use super::migration;
+use super::{migration, registry};
 use crate::serve::network::live::now;
 use crate::serve::recording::{self, Header, Recorded, Recorder, RecordingError, own};
 
@@ -31,6 +32,7 @@ pub struct Folder {
     lock: File,
     header: Option<Header>,
     stored: Option<Stored>,
+    registry: Registry,
     /// The cluster as an earlier release kept it, and the lock which that release takes.
     old: Option<(Recorded, File)>,
 }
@@ -54,7 +56,8 @@ impl Folder {
     pub fn open(path: &Path) -> Result<Folder, RecordingError> {
         std::fs::create_dir_all(path).map_err(at(path))?;
         let lock = own(&path.join(LOCK))?;
-        let mut folder = Folder { path: path.into(), lock, header: None, stored: None, old: None };
+        let registry = registry::read(path)?;
+        let mut folder = Folder { path: path.into(), lock, header: None, stored: None, registry, old: None };
         if path.join(DISKS).try_exists().map_err(at(path))? {
             let stored = read_disks(path.join(DISKS), None)?;
             let Cluster { scenario, source, seed, brokers, .. } = stored.cluster.clone();
@@ -123,7 +126,7 @@ impl Folder {
         asked: &Header,
         record: Option<&Path>,
     ) -> Result<(Store, Images, Header, Recorder), RecordingError> {
-        let Folder { path, lock, stored, old, .. } = self;
+        let Folder { path, lock, stored, registry, old, .. } = self;
         assert!(old.is_none(), "the folder must be migrated first");
         let Stored { mut cluster, images, mut length } = match stored {
             Some(stored) => stored,
@@ -143,6 +146,8 @@ impl Folder {
         let disks = path.join(DISKS);
         let mut session =
             Header::new(asked.scenario.clone(), asked.source.clone(), seed, asked.brokers.clone(), false, now());
+        session.plan = asked.plan.clone();
+        session.plan.schemas.registry = registry;
         session.disks_bytes = Some(length).filter(|_| !images.is_empty());
         let mut recorder = Recorder::begin(record.unwrap_or(&path.join(LAST_SESSION)), &session)?;
         match record {
@@ -167,6 +172,10 @@ impl Store {
         self.length +=
             disks::write_changes(&mut self.file, exports).map_err(|error| at(&self.path.join(DISKS))(error))?;
         Ok(())
+    }
+
+    pub(crate) fn save_registry(&self, registry: &Registry) -> Result<(), RecordingError> {
+        registry::write(&self.path, registry)
     }
 
     /// Rewrites the file if most of it is outdated. Call it right after [`Store::save`]. True if it did: the last

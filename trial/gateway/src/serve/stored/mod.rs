@@ -4,4 +4,5 @@ pub(super) mod disks;
 pub(super) mod folder;
 pub(super) mod migration;
 pub(super) mod persistent;
+mod registry;
 pub(super) mod resume;

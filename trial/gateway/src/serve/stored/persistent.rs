@@ -44,7 +44,7 @@ impl Kept {
         record: Option<&Path>,
     ) -> Result<(Kept, Hand, Pace), ServeError> {
         let (store, images, session, recorder) = folder.begin(asked, record)?;
-        let (live, hand, pace) = Live::open(doors, Some(recorder))?;
+        let (live, hand, pace) = Live::open(doors, session.plan.edge_ports(), Some(recorder))?;
         let kept = Kept {
             live,
             session,
@@ -121,6 +121,13 @@ impl Outside for Kept {
         self.held.push((tick, output));
         if self.is_stopping {
             self.release();
+        }
+    }
+
+    fn keep_registry(&mut self, registry: &schemas::Registry) {
+        if let Some(Err(error)) = self.store.as_ref().map(|store| store.save_registry(registry)) {
+            self.store = None;
+            self.live.fail(error);
         }
     }
 

@@ -54,6 +54,10 @@ impl Link {
         self.0.outside.lock().order(order);
     }
 
+    pub(crate) fn keep_registry(&self, registry: &schemas::Registry) {
+        self.0.outside.lock().keep_registry(registry);
+    }
+
     pub(crate) fn signal(&self, signal: Signal) {
         self.0.outside.lock().signal(signal);
     }
