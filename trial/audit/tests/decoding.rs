@@ -47,7 +47,8 @@ fn a_field_matches_between_declared_protobuf_and_framed_avro() {
     };
     assert!(judge(&['b', 'a']).has_passed());
     let [lost] = &judge(&['a']).findings[..] else { panic!("expected one finding") };
-    assert!(lost.kind.name() == "missing-output" && lost.examples[0].starts_with("field id b at offset 1 of orders"), "{lost:?}");
+    assert_eq!(lost.kind.name(), "missing-output");
+    assert!(lost.examples[0].starts_with("field id b at offset 1 of orders"), "{lost:?}");
 }
 
 #[test]

@@ -105,7 +105,7 @@ impl Test {
         self.add("--dependency", dependency)
     }
 
-    /// Declares the schema of a topic, such as `orders: order.avsc` or `orders: order.proto shop.Order in the registry`.
+    /// Declares a topic's schema, such as `orders: order.avsc` or `orders: order.proto shop.Order in the registry`.
     pub fn schema(self, schema: &str) -> Test {
         self.add("--schema", schema)
     }

@@ -376,7 +376,8 @@ impl Kind {
                  nothing more after a send has failed"
             }
             Kind::UndecodableValue => {
-                "serialize each record with the topic's schema, also on error paths, and take schema ids from the registry"
+                "serialize each record with the topic's schema, also on error paths, and take schema ids from the \
+                 registry"
             }
             Kind::StaleCommit => {
                 "commit only the partitions that the member owns: forget the offset of a partition when it is revoked \

@@ -15,6 +15,7 @@ use super::explore::Exploration;
 use super::processes::Report;
 use super::repeat::{COSTS_FILE, Date, Repeated, SavedCosts, other_name};
 use super::simulated::Costs;
+use super::topic_schemas::with_stack_for_schemas;
 use super::untested::untested;
 use super::{Options, TimeMode};
 use crate::serve::{Judged, Plan, Recorded, ScheduledFault, Venue};
@@ -152,7 +153,7 @@ impl Run {
             venue,
             recording: plan
                 .has_simulated_time
-                .then(|| Recorded::hash(folder))
+                .then(|| with_stack_for_schemas(|| Recorded::hash(folder)).ok().flatten())
                 .flatten()
                 .map(|hash| format!("{hash:032x}")),
             costs: application.costs,

@@ -57,12 +57,16 @@ impl Options {
             let feeds = self.feeds.iter().filter(|feed| self.schemas.iter().any(|one| one.topic == feed.topic()));
             feeds.into_iter().try_for_each(|feed| feed.check_encoding(plan))
         };
-        // The caller's stack may be too small for a deep schema.
-        std::thread::scope(|scope| {
-            let thread = std::thread::Builder::new().stack_size(STACK_BYTES_MAX).spawn_scoped(scope, load);
-            thread.into_diagnostic()?.join().unwrap_or_else(|panic| resume_unwind(panic))
-        })
+        with_stack_for_schemas(load).into_diagnostic()?
     }
+}
+
+/// The caller's stack may be too small to parse a deep schema.
+pub(super) fn with_stack_for_schemas<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(STACK_BYTES_MAX).spawn_scoped(scope, work)?;
+        Ok(thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
 }
 
 impl TopicSchema {

@@ -135,7 +135,7 @@ impl Director<'_> {
     fn faults_of_dependency(&self, dependency: &DependencyUsage, generator: &Generator<'_>) -> Vec<Further> {
         let (name, mut faults) = (&dependency.name, Vec::new());
         let calls = calls_to(dependency);
-        // Serializers call the registry only until they have cached a schema, so only an outage at the start meets them.
+        // Serializers cache their schemas, so only an outage at the start meets a call to the registry.
         let Some(call) = calls.first().filter(|_| self.role(name) != Some(&Role::Registry)) else { return Vec::new() };
         let (hold, longest) = (Span(generator.hold()), Span(HOLDS[HOLDS.len() - 1]));
         if self.has_further(FaultProfile::Requests) {

@@ -57,14 +57,15 @@ impl JsonSchema {
         compiler.use_loader(Box::new(Imported(imported.clone())));
         FORMATS.split(' ').for_each(|name| compiler.register_format(boon::Format { name, func: |_| Ok(()) }));
         let (mut compiled, location) = (Schemas::new(), format!("{BASE}trial-root.json"));
-        let added = compiler.add_resource(&location, root.clone());
-        let index = added.and_then(|()| compiler.compile(&location, &mut compiled)).map_err(|error| {
+        let invalid = |error: boon::CompileError| {
             let cause = match &error {
                 boon::CompileError::ValidationError { src, .. } => describe(src),
                 other => format!("{other:#}").replace(&location, "").replace(BASE, ""),
             };
             format!("invalid JSON Schema: {cause}")
-        })?;
+        };
+        compiler.add_resource(&location, root.clone()).map_err(invalid)?;
+        let index = compiler.compile(&location, &mut compiled).map_err(invalid)?;
         Ok(JsonSchema { root, imported, compiled, index, chain })
     }
 
