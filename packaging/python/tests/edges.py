@@ -64,7 +64,8 @@ def store():
 
 def post():
     def call(record):
-        headers = {"Idempotency-Key": record.key().decode()} if MISTAKE != "no key" else {}
+        key = str(record.offset()) if MISTAKE == "offset as key" else record.key().decode()
+        headers = {"Idempotency-Key": key} if MISTAKE != "no key" else {}
         while True:
             try:
                 return urllib.request.urlopen(urllib.request.Request(os.environ["URL"], record.value(), headers), timeout=10).close()

@@ -81,6 +81,11 @@ def test_a_lost_response_is_a_duplicate_only_without_an_idempotency_key(run):
     assert (duplicate["count"], duplicate["fault"]) == (1, "drop the response to the next call to crm")
 
 
+def test_records_that_share_an_idempotency_key_are_lost_without_a_fault(run):
+    lost = finding(run("post", *SIMULATED, *TO_CRM, "--fault", "move leader of orders/0", mistake="offset as key"), "missing-output")
+    assert lost["fault"] is None and any("had its Idempotency-Key" in line for line in lost["wire"])
+
+
 def test_in_real_time_a_declared_dependency_gets_a_proxy_and_is_there_for_the_check(run):
     check = "python3 -c \"import socket; socket.create_connection(('{store.host}', {store.port}))\" && test -s $TRIAL_TOPICS_DIR/rows.jsonl"
     options = ["store.toml", *TO_ROWS, "--check", check, "--fault", "at 1s: restart dependency store for 1s before the next call to store"]

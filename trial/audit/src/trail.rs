@@ -47,6 +47,8 @@ pub(crate) struct Trail<'a> {
     pub(crate) calls: Vec<&'a Call>,
     /// The first that failed on the connection of one of those before the input was committed, such as a COMMIT.
     pub(crate) later_failure: Option<&'a Call>,
+    /// When an HTTP sink first took its output for a repeat.
+    pub(crate) ignored: Option<Time>,
     pub(crate) pipeline: Option<&'a Pipeline>,
 }
 
@@ -116,6 +118,10 @@ impl<'a> Trail<'a> {
             (*send, Trail::at(traffic, send.base_offset.map(|base| (&send.partition, base + *index as i64))))
         }));
         self.calls.extend(traffic.external.calls.all.iter().filter(|call| since <= call.sent && is_in(&call.request)));
+        let mut ignored =
+            pipeline.outputs.iter().flat_map(|name| traffic.external.stream(name)).flat_map(|sink| &sink.ignored);
+        self.ignored =
+            ignored.find(|(_, record)| pipeline.output_id.of(record).as_ref() == Some(id)).map(|(at, _)| *at);
         let end = self.commits.last().map_or(since + PROCESSING_MAX, |commit| commit.sent);
         let follows =
             |call: &Call| self.calls.iter().any(|own| own.connection == call.connection && own.sent < call.sent);
@@ -147,12 +153,24 @@ impl<'a> Trail<'a> {
         let call = self.calls.last().filter(|call| last_read.is_none_or(|read| read.received <= call.sent));
         match (self.failed_call().filter(|_| call.is_some()).and_then(Call::failed_at), self.hops.last(), last_read) {
             _ if !self.sends.is_empty() => None,
+            _ if self.ignored.is_some() => Some(Cause::None),
             (_, Some((send, _)), None) if !send.outcome.is_success() => send.outcome.at().map(Cause::At),
             (Some(at), ..) => Some(Cause::At(at)),
             _ if let Some((_, at)) = self.outage(traffic).filter(|_| call.is_none()) => Some(Cause::At(at)),
             (.., Some(read)) => Some(Cause::After(read.received)),
-            (None, _, None) => None,
+            (None, _, None) => self.calls.first().filter(|_| self.is_skipped()).map(|first| Cause::After(first.sent)),
         }
+    }
+
+    /// Whether it was fetched again after it had reached a dependency, and nothing failed or was sent that time.
+    pub(crate) fn is_skipped(&self) -> bool {
+        self.reads.last().is_some_and(|again| {
+            let is_before = |sent: Time| sent < again.received;
+            self.sends.iter().all(|send| is_before(send.sent))
+                && self.calls.first().is_some_and(|call| is_before(call.sent))
+                && self.calls.last().is_some_and(|call| !is_before(call.sent))
+                && self.failed_call().is_none()
+        })
     }
 
     /// The failure that has ended its last call, or the transaction of that call.

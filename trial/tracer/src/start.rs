@@ -102,7 +102,7 @@ impl NewProgram {
             tracee::write(self.process, path, format!("{name}\0").as_bytes())?;
             self.call(libc::SYS_open, [path, libc::O_RDWR as u64, 0, 0, 0, 0])
         };
-        let file = page.paths().fold(Err(Errno::ENOENT), |file, name| file.or_else(|_| open(name)))?;
+        let file = page.paths().find_map(|name| open(name).ok()).ok_or(Errno::EACCES)?;
         let [code, data] = [libc::PROT_EXEC, libc::PROT_WRITE].map(|access| (libc::PROT_READ | access) as u64);
         let vdso = self.call(libc::SYS_mmap, [0, 2 * length, code, libc::MAP_SHARED as u64, file, 0])?;
         self.call(libc::SYS_mprotect, [vdso + length, length, data, 0, 0, 0])?;

@@ -44,6 +44,8 @@ pub(crate) struct Stream {
     records: Vec<Hashed>,
     /// One for each record. None for a sink.
     offers: Option<Vec<Offer>>,
+    /// What a sink has not counted, because it had the idempotency key of an earlier request.
+    pub(crate) ignored: Vec<(Time, Record)>,
     /// When the number of records last changed.
     pub(crate) changed: Time,
     /// Why the records of a table are not those that the application has left.
@@ -71,8 +73,17 @@ impl External {
     }
 
     fn add(&mut self, name: &str, medium: Medium) -> &mut Stream {
-        let (partition, (records, offers, changed, doubt)) = (Partition::new(name, NO_PARTITION), Default::default());
-        self.streams.entry(name.into()).or_insert(Stream { partition, medium, records, offers, changed, doubt })
+        let (partition, (records, offers, ignored, changed, doubt)) =
+            (Partition::new(name, NO_PARTITION), Default::default());
+        self.streams.entry(name.into()).or_insert(Stream {
+            partition,
+            medium,
+            records,
+            offers,
+            ignored,
+            changed,
+            doubt,
+        })
     }
 
     /// The feed has given a record to a source, or a sink has received one. Returns its offset.
@@ -82,6 +93,11 @@ impl External {
         stream.records.push(Hashed::new(record));
         stream.changed = now;
         stream.records.len() as i64
+    }
+
+    /// A sink has taken a request with this record for the repeat of an earlier one.
+    pub fn ignore(&mut self, name: &str, record: Record, now: Time) {
+        self.streams.get_mut(name).into_iter().for_each(|stream| stream.ignored.push((now, record.clone())));
     }
 
     /// A source has accepted the record at this offset if `result` is `Ok`. Its text says how.

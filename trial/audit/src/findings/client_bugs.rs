@@ -142,6 +142,14 @@ const BUGS: &[Bug] = &[
         what: "concurrent sends are all acknowledged, and one is written",
     },
     Bug {
+        name: "kafkajs-retry",
+        library: Library::KafkaJs,
+        releases: None,
+        kinds: &[Kind::LostSend],
+        signature: &[&["failed with NOT_LEADER_OR_FOLLOWER"]],
+        what: "the retry of a send to several partitions skips a broker that has responded, and the send succeeds",
+    },
+    Bug {
         name: "librdkafka 3020",
         library: Library::Librdkafka,
         releases: Some((ANY, [1, 6, 1])),

@@ -33,6 +33,8 @@ pub(crate) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<(Time, String)>
             .later_failure
             .map(|call| (call.sent, format!("a later call on that connection failed: {}", call.result()))),
     );
+    facts
+        .extend(trail.ignored.map(|at| (at, "the sink ignored it: an earlier request had its Idempotency-Key".into())));
     facts.extend(trail.outage(traffic).map(|(name, at)| (at, format!("{name} was unavailable"))));
     facts
 }
@@ -46,17 +48,14 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
     let has_failed_call = trail.failed_call().is_some()
         || trail.calls.is_empty() && trail.outage(traffic).is_some()
         || is_after_dependency;
-    let is_skipped = trail.reads.last().is_some_and(|again| {
-        let is_before = |sent: Time| sent < again.received;
-        trail.sends.iter().all(|send| is_before(send.sent))
-            && trail.calls.first().is_some_and(|call| is_before(call.sent))
-            && trail.calls.last().is_some_and(|call| !is_before(call.sent) && call.failed_at().is_none())
-    });
     let is_unsent = trail.sends.is_empty() && trail.hops.last().is_none_or(|(send, _)| send.outcome.is_success());
     let is_passed = !trail.commits.is_empty() && fault.is_some() && trail.hops.is_empty();
     Some(match (kind, source(traffic, trail), sink(traffic, trail)) {
         (Kind::Stall, ..) if is_after_dependency => {
             "after an error of a dependency, open a new connection or exit, and give each call a timeout"
+        }
+        (Kind::MissingOutput, ..) if trail.ignored.is_some() => {
+            "give each record an Idempotency-Key of its own, such as its id, or its topic, partition and offset"
         }
         (Kind::MissingOutput, Some(_), _) if trail.sends.iter().any(|send| send.acks != -1) => Kind::LostAfterAck.fix(),
         (Kind::MissingOutput, Some(Medium::Requests), _) => {
@@ -66,9 +65,9 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
         (Kind::MissingOutput, Some(Medium::Rows), _) => {
             "delete a row, mark it as sent or store its position only after its send is acknowledged"
         }
-        (Kind::MissingOutput, None, None) if is_skipped => {
-            "the record was fetched again, and then got no output: send the output also when a dependency knows the \
-             record already, or write both through an outbox"
+        (Kind::MissingOutput, None, _) if trail.is_skipped() => {
+            "the record was fetched again, and then got no output: do not skip a record because its first step was \
+             done, or do all steps in one transaction, with an outbox for a send"
         }
         (Kind::MissingOutput, None, _) if has_failed_call && is_unsent => {
             "a call to a dependency has failed, and the record was dropped: repeat the call until it succeeds, or exit \

@@ -253,7 +253,7 @@ impl Commands {
                     continue;
                 }
                 Some(Event::Triggered(armed, done)) => {
-                    self.injector.trigger(armed, done, target).await;
+                    self.injector.trigger(*armed, done, target).await;
                     continue;
                 }
                 Some(Event::Heal) => {

@@ -39,9 +39,7 @@ impl Handler for Sink {
             return Response { status: 415, content_type: "text/plain", body: "send it plain, or with gzip\n".into() };
         };
         let (wire, key) = (&mut *self.wire.lock(), request.header("idempotency-key"));
-        if key.is_some_and(|key| !wire.edges.idempotency_keys.insert((self.name.clone(), key.clone()))) {
-            return response;
-        }
+        let is_repeat = key.is_some_and(|key| !wire.edges.idempotency_keys.insert((self.name.clone(), key.clone())));
         let path = request.target.split('?').next().unwrap_or_default().trim_end_matches('/');
         let key = path.rsplit('/').next().map(percent_decoded);
         let headers = request.headers.iter().cloned();
@@ -51,7 +49,10 @@ impl Handler for Sink {
             for value in values {
                 let record =
                     Record { timestamp: Timestamp(0), key: key.clone(), value: Some(value), headers: headers.clone() };
-                traffic.external.append(&self.name, record, self.host.world_time());
+                match is_repeat {
+                    true => traffic.external.ignore(&self.name, record, self.host.world_time()),
+                    false => _ = traffic.external.append(&self.name, record, self.host.world_time()),
+                }
             }
         }
         response

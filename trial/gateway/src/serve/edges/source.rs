@@ -161,7 +161,7 @@ impl Source<'_> {
     fn trigger(&self) {
         let (wire, origin) = (&self.edges.wire, Origin { connection: 0, process: 0, broker: 1 });
         let due = take_due_call(&mut wire.lock().armed, (origin, Moment::Response), &self.edge.name, (&[], false));
-        let _the_run_is_over = due.map(|armed| wire.events.send(Event::Triggered(armed, oneshot::channel().0)));
+        let _the_run_is_over = due.map(|armed| wire.events.send(Event::Triggered(armed.into(), oneshot::channel().0)));
     }
 
     async fn insert_rows(&self) {

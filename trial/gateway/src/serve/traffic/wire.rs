@@ -24,7 +24,7 @@ pub(crate) enum Event {
     /// The time of the fault with this id, which concerns a user, is over.
     Expired(u32),
     /// An armed fault has met its request. The gateway holds that until it is told what to do with it.
-    Triggered(Armed, oneshot::Sender<Option<Interception>>),
+    Triggered(Box<Armed>, oneshot::Sender<Option<Interception>>),
 }
 
 #[derive(Clone)]
@@ -93,7 +93,7 @@ impl Wire {
     /// The same for a fault that has met its message.
     pub(crate) async fn begin(&self, armed: Armed) -> Option<Interception> {
         let (done, interception) = oneshot::channel();
-        self.events.send(Event::Triggered(armed, done)).ok()?;
+        self.events.send(Event::Triggered(armed.into(), done)).ok()?;
         interception.await.ok().flatten()
     }
 }
