@@ -5,10 +5,10 @@ import os
 import sys
 from typing import Any
 
-from client import deserializers, registry
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
+from serializers import deserializers, registry
 
 INVOICE = {"type": "record", "name": "Invoice", "fields": [{"name": "order", "type": "string"}]}
 
@@ -16,6 +16,7 @@ config: dict[str, Any] = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVE
 group = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
 consumer, producer = Consumer(config | group), Producer(config | {"enable.idempotence": True})
 deserialize, serialize = deserializers()[sys.argv[1]], AvroSerializer(registry, json.dumps(INVOICE))
+errors: list[object] = []
 consumer.subscribe(["orders"])
 while True:
     message = consumer.poll(1)
@@ -26,8 +27,7 @@ while True:
     value = serialize(invoice, SerializationContext("invoices", MessageField.VALUE))
     if "--plain" in sys.argv and message.offset() == 5:
         value = json.dumps(invoice).encode()
-    errors: list[object] = []
-    producer.produce("invoices", value, on_delivery=lambda error, _, errors=errors: errors.append(error))
-    if producer.flush() or any(errors):
+    producer.produce("invoices", value, on_delivery=lambda error, _: errors.extend([error] if error else []))
+    if producer.flush() or errors:
         sys.exit(f"the invoice was not written: {errors}")
-    consumer.commit(message, asynchronous=False)
+    consumer.commit(message=message, asynchronous=False)

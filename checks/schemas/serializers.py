@@ -5,19 +5,20 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from order_pb2 import Order  # type: ignore[import-not-found]
+from order_pb2 import Order
 
 registry = SchemaRegistryClient({"url": os.environ["SCHEMA_REGISTRY_URL"]})
 
 
 def schema(kind: str, extension: str, money: str) -> Schema:
-    registry.register_schema(money, Schema(Path(f"money.{extension}").read_text(), kind))
-    return Schema(Path(f"order.{extension}").read_text(), kind, [SchemaReference(money, money, 1)])
+    registry.register_schema(money, Schema.from_dict({"schemaType": kind, "schema": Path(f"money.{extension}").read_text()}))
+    references = [{"name": money, "subject": money, "version": 1}]
+    return Schema.from_dict({"schemaType": kind, "schema": Path(f"order.{extension}").read_text(), "references": references})
 
 
 def write() -> None:
