@@ -1,5 +1,6 @@
 """Services with an edge that is not Kafka, for test_services.py: `edges.py SHAPE`. MISTAKE names the mistake to make."""
 
+import contextlib
 import json
 import os
 import signal
@@ -99,6 +100,34 @@ def outbox():
                 pass
             done += 1
         time.sleep(0.2)
+
+
+def dead_letters():
+    """Gives up on a call after two attempts, so that only an outage leads to the dead-letter topic."""
+    producer = Producer(CLUSTER | {"enable.idempotence": True})
+
+    def call(record):
+        for _ in range(2):
+            with contextlib.suppress(OSError):
+                return urllib.request.urlopen(os.environ["URL"], record.value(), timeout=3).close()
+        if not send(producer, "orders-dlt", record.key(), record.value()) and not MISTAKE:
+            os._exit(1)
+        return None
+
+    consume(call)
+
+
+def lookup():
+    """Asks for a token once, when it has its first record."""
+    producer, tokens = Producer(CLUSTER | {"enable.idempotence": True}), []
+
+    def copy(record):
+        with contextlib.suppress(OSError):
+            tokens.extend([] if tokens else [urllib.request.urlopen(os.environ["URL"], timeout=3).read()])
+        if tokens and not send(producer, "invoices", record.key(), record.value()):
+            os._exit(1)
+
+    consume(copy)
 
 
 def retry():

@@ -137,6 +137,22 @@ def test_a_quiet_retry_topic_gets_a_refused_send_and_is_in_the_trail(run):
     assert any("sent it on to orders-retry/" in line for line in lost["wire"])
 
 
+def test_an_outage_is_repeated_to_reach_the_dead_letter_topic(run):
+    options = [*SIMULATED, *TO_CRM[:-1], "orders -> crm | orders-dlt: at-least-once by field id", "--faults", "requests"]
+    lost = finding(run("dead_letters", *options, mistake="unchecked"), "missing-output")
+    assert lost["fault"] == "fail the next Produce to orders-dlt with UNKNOWN_SERVER_ERROR"
+
+
+def test_a_record_in_a_topic_that_nothing_reads_is_found_there(run):
+    options = [*SIMULATED, *TO_CRM, "--fault", "at 1s: refuse connections to crm for 500ms"]
+    assert any("to orders-dlt/" in line for line in finding(run("dead_letters", *options), "missing-output")["wire"])
+
+
+def test_a_call_that_is_made_only_once_fails_for_a_new_process(run):
+    outcome = run("lookup", *SIMULATED, *TO_CRM[:-1], "orders -> invoices: at-least-once")
+    assert finding(outcome, "missing-output")["fault"].endswith("before the next call to crm containing GET")
+
+
 def test_a_kill_before_the_first_commit_finds_a_consumer_that_starts_at_the_end(run):
     outcome = run("post", *SIMULATED, *TO_CRM, "--faults", "application", "--seed", "2", mistake="latest")
     assert finding(outcome, "missing-output")["fault"] == "kill application before the next commit for 1s"

@@ -22,6 +22,8 @@ pub(crate) enum Cause {
     Passed { client: usize, from: Time, passed: Time, to: Time },
     /// The fault that was active at this time, or else the next one.
     After(Time),
+    /// The first fault that was active in this span.
+    Between(Time, Time),
     /// No fault is needed for it.
     None,
 }
@@ -87,6 +89,7 @@ impl Traffic {
                 self.fault_of_error(client, from, passed).or_else(|| self.interruption(client, from, to))
             }
             Cause::After(time) => (0..self.faults.len()).find(|index| time <= self.fault_end(*index)),
+            Cause::Between(from, to) => self.blame(Cause::After(from)).filter(|index| self.faults[*index].began <= to),
             Cause::None => None,
         }
     }

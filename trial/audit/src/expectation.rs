@@ -108,6 +108,11 @@ impl Pipeline {
         self.is_ordered
     }
 
+    /// Whether it finds the id of an output in a header.
+    pub fn needs_output_header(&self) -> bool {
+        matches!(self.output_id, Id::Part(Matching::Header(_)))
+    }
+
     pub(crate) fn writes(&self, topic: &str) -> bool {
         self.outputs.iter().any(|output| output == topic)
     }

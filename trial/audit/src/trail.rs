@@ -43,6 +43,8 @@ pub(crate) struct Trail<'a> {
     pub(crate) offer: Option<&'a Offer>,
     /// Each attempt to write it to a topic that is no output, such as a retry topic, and what became of it there.
     pub(crate) hops: Vec<(&'a Send, Trail<'a>)>,
+    /// Its last send to a topic that is no output, that nothing has fetched, and that gets only some of the records.
+    pub(crate) dead_end: Option<&'a Send>,
     /// Those that have its id.
     pub(crate) calls: Vec<&'a Call>,
     /// The first that failed on the connection of one of those before the input was committed, such as a COMMIT.
@@ -107,13 +109,16 @@ impl<'a> Trail<'a> {
             [&pipeline.input_id, &pipeline.output_id].iter().any(|part| part.of(record).as_ref() == Some(id))
                 || record.value.as_deref().is_some_and(is_in)
         };
+        let others = traffic.own_sends().filter(|send| since <= send.sent && !pipeline.writes(&send.partition.topic));
+        let with_id = others.filter_map(|send| Some((send, send.records.iter().position(has_id)?)));
         // A topic that nobody reads cannot lead to the output.
-        let is_on_the_way = |send: &&Send| {
-            let mut read = traffic.positions.fetched.keys();
-            !pipeline.writes(&send.partition.topic) && read.any(|partition| partition.topic == send.partition.topic)
-        };
-        let others = traffic.own_sends().filter(|send| since <= send.sent).filter(is_on_the_way);
-        let hops: Vec<_> = others.filter_map(|send| Some((send, send.records.iter().position(has_id)?))).collect();
+        let is_read = |send: &Send| traffic.positions.fetched.keys().any(|one| one.topic == send.partition.topic);
+        let (hops, unread): (Vec<_>, Vec<_>) = with_id.partition(|(send, _)| is_read(send));
+        let count = |topic: &str| traffic.confirmed_records(topic).len();
+        self.dead_end = unread
+            .last()
+            .map(|(send, _)| *send)
+            .filter(|send| send.outcome.is_success() && 2 * count(&send.partition.topic) < count(&pipeline.input));
         self.hops.extend(hops[hops.len().saturating_sub(HOPS_MAX)..].iter().map(|(send, index)| {
             (*send, Trail::at(traffic, send.base_offset.map(|base| (&send.partition, base + *index as i64))))
         }));

@@ -100,7 +100,7 @@ impl Test {
         self.add("--sink", sink)
     }
 
-    /// Declares another service that is to fail too, such as `db: 127.0.0.1:5432`. The application must connect to `{db}`.
+    /// Declares a service that is to fail too, such as `db: 127.0.0.1:5432`. The application must connect to `{db}`.
     pub fn dependency(self, dependency: &str) -> Test {
         self.add("--dependency", dependency)
     }

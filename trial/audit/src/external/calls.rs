@@ -20,6 +20,7 @@ const ROUTINE_MIN: usize = 10;
 const REPEATED_MAX: usize = 4;
 /// A call that follows a response this soon belongs to the same piece of work.
 const BURST_GAP: Duration = Duration::from_millis(10);
+const METHODS: [&str; 3] = ["GET", "POST", "PUT"];
 /// The words of faults, which a text that selects a call must not be.
 const KEYWORDS: [&str; 6] = ["for", "with", "after", "before", "late", "between"];
 
@@ -72,6 +73,8 @@ pub struct DependencyUsage {
     pub burst: usize,
     /// It speaks plain HTTP/1.
     pub is_http: bool,
+    /// The HTTP methods of its calls.
+    pub methods: Vec<&'static str>,
     /// For each request that the application repeats, such as a COMMIT: a word that selects it.
     pub repeated: Vec<String>,
 }
@@ -139,6 +142,10 @@ impl Calls {
                 new_calls: recent().filter(|call| !call.is_repeat).count(),
                 burst: usual_burst(&recent().collect::<Vec<_>>()),
                 is_http: own().next().is_some_and(|call| Calls::is_http(&call.request)),
+                methods: METHODS
+                    .into_iter()
+                    .filter(|method| own().any(|call| call.request.starts_with(method.as_bytes())))
+                    .collect(),
                 repeated: self.selectors(requests),
             }
         };

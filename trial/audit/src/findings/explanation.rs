@@ -59,6 +59,9 @@ pub(super) fn facts(traffic: &Traffic, trail: &Trail<'_>) -> Vec<String> {
             (commit.sent, commit.client, format!("committed past it in {topic}: {committed}"))
         }));
     }
+    let unread =
+        |send: &Send| (send.sent, send.client, format!("sent it to {}, which nothing fetched", send.partition));
+    facts.extend(trail.dead_end.map(unread));
     let of_clients = facts.into_iter().map(|(at, client, text)| (at, format!("{} {text}", traffic.clients[client])));
     let mut facts: Vec<_> = external::facts(traffic, trail).into_iter().chain(of_clients).collect();
     facts.sort_by_key(|(at, _)| *at);
@@ -110,6 +113,12 @@ pub(super) fn advice(
     fault: Option<usize>,
     trail @ Trail { reads, sends, commits, .. }: &Trail<'_>,
 ) -> Option<&'static str> {
+    if kind == Kind::MissingOutput && sends.is_empty() && trail.dead_end.is_some() {
+        return Some(
+            "the record is in a topic that no consumer has read. If that is a retry topic, create it in a --scenario, \
+             since consumers find a new topic only after minutes; if it is a result, name it after '|' in --expect",
+        );
+    }
     if let Some(advice) = external::advice(traffic, kind, fault, trail) {
         return Some(advice);
     }

@@ -51,6 +51,11 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
     let is_unsent = trail.sends.is_empty() && trail.hops.last().is_none_or(|(send, _)| send.outcome.is_success());
     let is_passed = !trail.commits.is_empty() && fault.is_some() && trail.hops.is_empty();
     Some(match (kind, source(traffic, trail), sink(traffic, trail)) {
+        (Kind::DifferentOutput, ..) if traffic.external.calls.all.iter().any(|call| call.failed_at().is_some()) => {
+            "repeat a call that has failed, and use no default in its place; write the output, the state and the \
+             offsets in one transaction; if a field may differ between runs, add 'ignoring FIELD', and if duplicates \
+             are harmless, compare with 'at-least-once'"
+        }
         (Kind::Stall, ..) if is_after_dependency => {
             "after an error of a dependency, open a new connection or exit, and give each call a timeout"
         }
@@ -63,7 +68,8 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
              Remove a row from an outbox only after its send is acknowledged"
         }
         (Kind::MissingOutput, Some(Medium::Rows), _) => {
-            "delete a row, mark it as sent or store its position only after its send is acknowledged"
+            "delete a row, mark it as sent or store its position only after its own send is acknowledged, and not \
+             together with rows that were read earlier"
         }
         (Kind::MissingOutput, None, _) if trail.is_skipped() => {
             "the record was fetched again, and then got no output: do not skip a record because its first step was \

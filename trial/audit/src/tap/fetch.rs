@@ -28,7 +28,7 @@ impl Tap {
         }
     }
 
-    /// A fetch session outlives its connection (KIP-227), and its next request leaves out the offsets that are unchanged.
+    /// A fetch session outlives its connection (KIP-227), and its next request leaves out the unchanged offsets.
     fn continue_session(&mut self, connection: u32, session: FetchSession) {
         if session.1 == 0 || self.connections.get(&connection).is_some_and(|own| own.session == Some(session)) {
             return;

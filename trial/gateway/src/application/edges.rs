@@ -7,11 +7,11 @@ use std::str::FromStr;
 
 use super::Options;
 use super::options::{Mistake, Variable};
-use crate::serve::edges::{Edge, Role};
+use crate::serve::edges::{Edge, HttpSink, Role};
 
 const SOURCE_EXAMPLE: &str = "write 'web: POST /orders', or 'outbox: run COMMAND'";
-const SINK_EXAMPLE: &str = "write 'rows: run COMMAND', or 'crm: http', optionally followed by 'at ADDRESS' and by \
-                            'responding STATUS BODY'";
+const SINK_EXAMPLE: &str = "write 'rows: run COMMAND', or 'crm: http', optionally followed by 'at ADDRESS', 'for /PATH', \
+                            'each FIELD' and 'responding STATUS BODY'";
 const DEPENDENCY_EXAMPLE: &str = "write a name and an address, such as 'db: 127.0.0.1:5432'";
 /// The names of other placeholders.
 const RESERVED: [&str; 7] = ["bootstrap", "host", "port", "state_dir", "client_files", "registry", "key"];
@@ -40,7 +40,7 @@ pub struct Sink {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum SinkKind {
-    Http { address: Option<SocketAddr>, status: u16, body: String },
+    Http { address: Option<SocketAddr>, settings: HttpSink },
     Command(String),
 }
 
@@ -76,7 +76,7 @@ impl Options {
             SourceKind::Command(_) => (name, Role::Inserts),
         });
         let sinks = self.sinks.iter().map(|Sink { name, kind }| match kind.clone() {
-            SinkKind::Http { status, body, .. } => (name, Role::HttpSink { status, body }),
+            SinkKind::Http { settings, .. } => (name, Role::HttpSink(settings)),
             SinkKind::Command(_) => (name, Role::Table),
         });
         let dependencies = self.dependencies.iter().map(|Dependency { name, has_faults, program, .. }| {
@@ -125,6 +125,14 @@ impl Options {
                 }
                 Role::HttpSink { .. } | Role::Table if is_fed || is_input => {
                     ("is a sink, and cannot be an input", "declare a source")
+                }
+                Role::Table
+                    if self
+                        .expectations
+                        .iter()
+                        .any(|one| one.needs_output_header() && one.topics().any(|own| own == name)) =>
+                {
+                    ("has rows, and so no headers", "match them 'by key', 'by value' or 'by field NAME'")
                 }
                 Role::Table if !is_output && !self.plan().checks.judges(name) => {
                     ("is judged by nothing", "name it in --expect or --compare")
@@ -246,6 +254,14 @@ impl FromStr for Sink {
             ("at", rest) => (Some(address(first_word(rest).0)?), first_word(rest).1),
             _ => (None, rest),
         };
+        let (path, rest) = match first_word(rest) {
+            ("for", rest) if rest.starts_with('/') => (Some(first_word(rest).0.into()), first_word(rest).1),
+            _ => (None, rest),
+        };
+        let (field, rest) = match first_word(rest) {
+            ("each", rest) if !rest.is_empty() => (Some(first_word(rest).0.into()), first_word(rest).1),
+            _ => (None, rest),
+        };
         let (status, body) = match first_word(rest) {
             ("", _) => ("200", "{}"),
             ("responding", rest) => first_word(rest),
@@ -253,7 +269,10 @@ impl FromStr for Sink {
         };
         let status = status.parse().ok().filter(|status| (200..300).contains(status));
         let status = status.ok_or("a sink accepts each request; give it a status from 200 to 299")?;
-        Ok(Sink { name, kind: SinkKind::Http { address, status, body: body.into() } })
+        Ok(Sink {
+            name,
+            kind: SinkKind::Http { address, settings: HttpSink { path, field, status, body: body.into() } },
+        })
     }
 }
 
@@ -279,13 +298,15 @@ impl fmt::Display for Source {
 
 impl fmt::Display for Sink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (address, status, body) = match &self.kind {
-            SinkKind::Http { address, status, body } => (address, *status, body.as_str()),
+        let (address, HttpSink { path, field, status, body }) = match &self.kind {
+            SinkKind::Http { address, settings } => (address, settings),
             SinkKind::Command(line) => return write!(f, "{}: run {line}", self.name),
         };
         write!(f, "{}: http", self.name)?;
         address.iter().try_for_each(|address| write!(f, " at {address}"))?;
-        if (status, body) == (200, "{}") { Ok(()) } else { write!(f, " responding {status} {body}") }
+        path.iter().try_for_each(|path| write!(f, " for {path}"))?;
+        field.iter().try_for_each(|field| write!(f, " each {field}"))?;
+        if (*status, body.as_str()) == (200, "{}") { Ok(()) } else { write!(f, " responding {status} {body}") }
     }
 }
 
@@ -305,7 +326,9 @@ mod tests {
         for text in ["web: POST /orders", "web: PUT http://127.0.0.1:8080/a/{key}", "outbox: run psql -c 'a: b'"] {
             assert_eq!(text.parse::<Source>().unwrap().to_string(), text);
         }
-        for text in ["crm: http", r#"crm: http at 127.0.0.1:81 responding 201 {"a": 1}"#, "rows: run cat rows"] {
+        for text in
+            ["crm: http", r#"crm: http at 127.0.0.1:81 for /a each b responding 201 {"a": 1}"#, "rows: run cat rows"]
+        {
             assert_eq!(text.parse::<Sink>().unwrap().to_string(), text);
         }
     }

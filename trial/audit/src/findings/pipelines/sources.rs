@@ -1,13 +1,20 @@
 //! The records of a source that have no output. No committed offset says that the application is done with one, so it
 //! counts as lost once the application has written the output of a later one, and has stopped writing.
 
+use std::time::Duration;
+
 use bytes::Bytes;
+use model::Time;
+use model::sorted::SortedMap;
 
 use super::{Lacking, Matched, PROCESSING_MAX, Place, Sends};
 use crate::causes::Cause;
 use crate::expectation::Pipeline;
 use crate::findings::Instance;
 use crate::names::counted;
+
+/// How long a record may stay in a producer's buffer after a later one has left it.
+const LINGER: Duration = Duration::from_secs(1);
 
 pub(super) fn lacking(
     sends: &Sends<'_>,
@@ -18,6 +25,8 @@ pub(super) fn lacking(
     let (traffic, mut lacking) = (sends.traffic, Lacking::default());
     let served = matched.inputs.iter().filter(|(id, _)| matched.outputs.contains_key(*id));
     let last_served = served.map(|(_, places)| places[0].offset).max();
+    let first_sends: SortedMap<i64, Time> =
+        matched.inputs.iter().filter_map(|(id, places)| Some((places[0].offset, sends.of(id).first()?.sent))).collect();
     let is_final = !is_under_way && !is_working(sends, matched.pipeline);
     for (id, place) in missing.into_iter().filter(|(_, place)| place.is_owed) {
         let offer = traffic.external.offer(place.partition, place.offset);
@@ -25,10 +34,13 @@ pub(super) fn lacking(
             lacking.unprocessed += 1;
             continue;
         };
-        let cause = sends
-            .of(id)
-            .last()
-            .map_or(Cause::After(offer.sent), |send| Cause::At(send.outcome.at().unwrap_or(send.sent)));
+        // A fault cannot have taken a record that the application had passed over before it.
+        let passed =
+            first_sends.range(place.offset..).next().map_or(offer.sent + PROCESSING_MAX, |(_, at)| *at + LINGER);
+        let cause = match sends.of(id).last() {
+            Some(send) => Cause::At(send.outcome.at().unwrap_or(send.sent)),
+            None => Cause::Between(offer.sent, passed),
+        };
         let text = format!("{}: accepted at {}", matched.label(id, place), traffic.clock(offer.sent));
         lacking.missing.push(Instance { at: offer.sent, text, cause, subject: sends.subject(id, place) });
     }

@@ -2,11 +2,13 @@
 //! each output however quiet it is, and for each phase of the application's life.
 //!
 //! They are chosen after the deck has been played, when the application has shown what it uses. One that meets no
-//! request is left out with a note, since nothing obliges the application to call a dependency or to write a topic again.
+//! request is left out with a note, since the application need not call a dependency or write a topic again.
 
 use std::time::Duration;
 
 use audit::{DependencyUsage, Traffic, Usage};
+use model::Time;
+use model::sorted::SortedMap;
 use runner::aimed::generated::{CUT, Generator, HOLDS, REACTION, busy_topics};
 use runner::aimed::words::{self, Action, Interception};
 use scenarios::Span;
@@ -35,16 +37,16 @@ const QUIET: Duration = Duration::from_secs(10);
 
 struct Further {
     words: String,
-    /// The kind of call or the topic that it is aimed at. If it meets no request, the others with this aim are left out.
+    /// The kind of call or the topic that it is aimed at. If it meets no request, those with its aim are left out.
     aim: String,
     moment: Moment,
 }
 
 #[derive(Clone, PartialEq)]
 enum Moment {
-    /// It waits for its request. If that does not come by itself, this fault may make the application send it.
-    Request(Option<String>),
-    /// Between the end of the application's processes and the start of their successors.
+    /// It waits for its request. If that does not come by itself, these faults may make the application send it.
+    Request(Vec<String>),
+    /// It begins, or is armed, between the end of the application's processes and the start of their successors.
     Start,
     /// After a time without input.
     Idle,
@@ -97,7 +99,7 @@ impl Director<'_> {
         self.play_all(of_dependencies.collect(), PHASE_FAULTS).await?;
         let Some(usage) = self.usage() else { return Ok(()) };
         let mut rest = self.faults_of_outputs(&usage, generator);
-        rest.extend(self.faults_of_phases(&usage));
+        rest.extend(self.faults_of_phases(&usage, generator));
         self.play_all(rest, 0).await
     }
 
@@ -135,7 +137,7 @@ impl Director<'_> {
     fn faults_of_dependency(&self, dependency: &DependencyUsage, generator: &Generator<'_>) -> Vec<Further> {
         let (name, mut faults) = (&dependency.name, Vec::new());
         let calls = calls_to(dependency);
-        // Serializers cache their schemas, so only an outage at the start meets a call to the registry.
+        // Serializers cache their schemas, so only a fault at the start meets a call to the registry.
         let Some(call) = calls.first().filter(|_| self.role(name) != Some(&Role::Registry)) else { return Vec::new() };
         let (hold, longest) = (Span(generator.hold()), Span(HOLDS[HOLDS.len() - 1]));
         if self.has_further(FaultProfile::Requests) {
@@ -158,7 +160,7 @@ impl Director<'_> {
         }
         let further = |words: String| {
             let aim = calls.iter().rfind(|call| words.contains(*call)).unwrap_or(call).clone();
-            Further { words, aim, moment: Moment::Request(None) }
+            Further { words, aim, moment: Moment::Request(Vec::new()) }
         };
         faults.into_iter().map(further).collect()
     }
@@ -168,10 +170,17 @@ impl Director<'_> {
         let earlier = self.with_traffic(|traffic| traffic.faults.clone()).unwrap_or_default();
         let is_judged =
             |topic: &str| self.checks.judges(topic) || !self.checks.is_empty() && usage.relayed.contains(topic);
-        let topics = usage.last_writes.iter().filter(|(topic, _)| is_judged(topic) && usage.has_acks);
+        let of_dependencies = || earlier.iter().rev().filter(|fault| is_dependency_fault(&fault.words));
+        let outages: Vec<_> = of_dependencies().filter(|fault| fault.words.starts_with("refuse")).collect();
+        // A dead-letter topic may get its first record only after several failed attempts.
+        let declared = self.checks.pipelines.iter().flat_map(|pipeline| pipeline.topics().skip(1));
+        let declared = declared.filter(|name| !outages.is_empty() && self.plan.edge(name).is_none());
+        let mut topics: SortedMap<&str, Time> = declared.map(|topic| (topic, Time::ZERO)).collect();
+        topics.extend(usage.last_writes.iter().map(|(topic, last)| (&**topic, *last)));
+        topics.retain(|topic, _| is_judged(topic) && (usage.has_acks || usage.written.is_empty()));
         let (busy, mut faults) = (busy_topics(&usage.written), Vec::new());
-        for (topic, last_write) in topics.take(OUTPUTS_MAX) {
-            let (produce, is_only) = (format!("the next Produce to {topic}"), busy == [&**topic]);
+        for (topic, last_write) in topics.iter().take(OUTPUTS_MAX) {
+            let (produce, is_only) = (format!("the next Produce to {topic}"), busy == [*topic]);
             let refusal = format!("fail {produce} with UNKNOWN_SERVER_ERROR");
             let has_requests = self.has_further(FaultProfile::Requests);
             let own = [
@@ -182,16 +191,16 @@ impl Director<'_> {
                     format!("hold {produce} for {}, then kill application for 1s", Span(generator.hold())),
                 ),
             ];
-            let before = earlier.iter().rev().filter(|fault| fault.began <= *last_write);
-            let provocation = before.map(|fault| &fault.words).find(|words| is_dependency_fault(words));
-            let moment = Moment::Request(provocation.cloned());
+            let provocations =
+                of_dependencies().find(|fault| fault.began <= *last_write).into_iter().chain(outages.clone());
+            let moment = Moment::Request(provocations.map(|fault| fault.words.clone()).collect());
             let further = |(_, words)| Further { words, aim: topic.to_string(), moment: moment.clone() };
             faults.extend(own.into_iter().filter(|(is_due, _)| *is_due).map(further));
         }
         faults
     }
 
-    fn faults_of_phases(&self, usage: &Usage) -> Vec<Further> {
+    fn faults_of_phases(&self, usage: &Usage, generator: &Generator<'_>) -> Vec<Further> {
         let mut faults = Vec::new();
         // Without a feed the application may have a fixed amount of work, and a batch job starts all the time.
         if self.test.feeds.is_empty() || self.plan.is_batch {
@@ -202,16 +211,28 @@ impl Director<'_> {
             add("reset idle connections".into(), Moment::Idle);
         }
         if self.has_further(FaultProfile::Application) && !usage.written.is_empty() {
-            add("hold the next Produce for 3s, and restart application for 1s".into(), Moment::Request(None));
+            add("hold the next Produce for 3s, and restart application for 1s".into(), Moment::Request(Vec::new()));
         }
         let sources = self.plan.edges.iter().filter(|edge| matches!(edge.role, Role::HttpSource { .. }));
         for source in sources.filter(|_| self.has_further(FaultProfile::Application)) {
-            add(format!("kill application after the next request to {} for 1s", source.name), Moment::Request(None));
+            add(
+                format!("kill application after the next request to {} for 1s", source.name),
+                Moment::Request(Vec::new()),
+            );
         }
         if self.plan.has_further_faults && self.test.profile == FaultProfile::Standard {
             add(format!("{CUT} for {}", Span(HOLDS[0])), Moment::Start);
-            for DependencyUsage { name, .. } in self.dependencies() {
-                add(format!("refuse connections to {name} for {}", Span(HOLDS[0])), Moment::Start);
+            for dependency @ DependencyUsage { name, methods, .. } in &self.dependencies() {
+                let is_cached = calls_to(dependency).is_empty() || self.role(name) == Some(&Role::Registry);
+                if !is_cached || !dependency.is_http {
+                    add(format!("refuse connections to {name} for {}", Span(HOLDS[0])), Moment::Start);
+                    continue;
+                }
+                // A new process asks for a schema or a token only when it has its first record.
+                for method in methods {
+                    let (call, hold) = (format!("the next call to {name} containing {method}"), Span(generator.hold()));
+                    add(format!("refuse connections to {name} for {hold} before {call}"), Moment::Start);
+                }
             }
         }
         faults
@@ -225,17 +246,19 @@ impl Director<'_> {
         let processes = self.with_traffic(Traffic::process_count);
         let not_injected = |reason| Halt::Missed(format!("the fault '{words}' was not injected: {reason}"));
         match moment {
-            Moment::Request(provocation) => {
+            Moment::Request(provocations) => {
                 let id = self.inject(words).await.map_err(not_injected)?;
-                if !self.meet_request(id, provocation.as_deref()).await {
+                if !self.meet_request(id, provocations).await {
                     return Ok(false);
                 }
             }
             Moment::Start => {
                 self.inject("restart application for 1s").await.map_err(not_injected)?;
                 self.wait(SUCCESSOR_MAX, Traffic::is_application_gone).await;
-                self.inject(words).await.map_err(not_injected)?;
-                self.release_input();
+                let id = self.inject(words).await.map_err(not_injected)?;
+                if !self.meet_request(id, &[]).await {
+                    return Ok(false);
+                }
             }
             Moment::Idle => {
                 let reset = async {
@@ -254,16 +277,18 @@ impl Director<'_> {
         self.wait_for_recovery(Played { words, processes, ends_process, fails_sends }).await.map(|()| true)
     }
 
-    async fn meet_request(&self, id: u32, provocation: Option<&str>) -> bool {
+    async fn meet_request(&self, id: u32, provocations: &[String]) -> bool {
         self.announce("the request that the next fault is aimed at");
         self.release_input();
         let has_met = || !self.is_armed(id);
-        let mut provoking = None;
-        if let Some(words) = provocation
-            && !self.poll(self.world.now() + QUIET, has_met).await
-        {
-            provoking = self.inject(words).await.ok();
+        let (mut provoking, mut wait) = (Vec::new(), QUIET);
+        for words in provocations {
+            if self.poll(self.world.now() + wait, has_met).await {
+                break;
+            }
+            provoking.extend(self.inject(words).await);
             self.release_input();
+            wait = QUIET + words::without_length(words).1.map_or(Duration::ZERO, |length| length.0);
         }
         let is_met = self.wait_patiently(self.patience(), has_met).await;
         provoking.into_iter().chain([id]).for_each(|id| self.disarm(id));

@@ -31,6 +31,7 @@ use tokio::sync::oneshot;
 
 use self::calls::{Far, Proxy};
 use self::pipe::{Piece, Pipe, Pipes};
+pub(crate) use self::sink::HttpSink;
 use self::sink::Sink;
 use super::traffic::gateway::Link;
 use super::traffic::wire::Wire;
@@ -55,10 +56,7 @@ pub(crate) enum Role {
         restarts: bool,
         has_faults: bool,
     },
-    HttpSink {
-        status: u16,
-        body: String,
-    },
+    HttpSink(HttpSink),
     Table,
     /// `ports` is the number of addresses that take turns.
     HttpSource {
@@ -247,9 +245,7 @@ impl Edges {
             Input::Opened { connection, door } if self.first_door <= door => {
                 let edge = self.all.iter().filter(|edge| edge.has_door()).nth((door - self.first_door) as usize)?;
                 let far = match &edge.role {
-                    Role::HttpSink { status, body } => {
-                        Far::local(Sink::new(host, &self.wire, &edge.name, (*status, body)))
-                    }
+                    Role::HttpSink(settings) => Far::local(Sink::new(host, &self.wire, &edge.name, settings)),
                     Role::Registry => {
                         Far::local(registry::Registry { link: self.link.clone(), wire: self.wire.clone() })
                     }

@@ -1,11 +1,13 @@
 //! The records of sinks: the requests that an HTTP sink has received, and the rows that a command has printed.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use compression::Compression;
 use model::{Time, Timestamp};
 use protocol::records::{Record, RecordHeader};
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sim::SimHost;
 
@@ -15,29 +17,42 @@ use crate::serve::traffic::wire::Wire;
 /// What a compressed body may grow to.
 const BODY_BYTES_MAX: usize = 64 << 20;
 
+/// What an HTTP sink counts, and how it responds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HttpSink {
+    /// It counts only the requests whose path begins with this.
+    pub(crate) path: Option<String>,
+    /// The field of a JSON body that has the records. Dots separate the names of nested objects.
+    pub(crate) field: Option<String>,
+    pub(crate) status: u16,
+    pub(crate) body: String,
+}
+
 pub(super) struct Sink {
     host: SimHost,
     wire: Wire,
     name: Arc<str>,
-    status: u16,
-    body: String,
+    settings: HttpSink,
 }
 
 impl Sink {
-    pub(super) fn new(host: &SimHost, wire: &Wire, name: &str, (status, body): (u16, &str)) -> Sink {
-        Sink { host: host.clone(), wire: wire.clone(), name: name.into(), status, body: body.into() }
+    pub(super) fn new(host: &SimHost, wire: &Wire, name: &str, settings: &HttpSink) -> Sink {
+        Sink { host: host.clone(), wire: wire.clone(), name: name.into(), settings: settings.clone() }
     }
 }
 
 impl Handler for Sink {
     fn handle(&mut self, request: &Request) -> Response {
-        let response = Response { status: self.status, content_type: "application/json", body: self.body.clone() };
-        if ["GET", "HEAD", "OPTIONS"].contains(&&*request.method) {
+        let HttpSink { path, field, status, body } = &self.settings;
+        let response = Response { status: *status, content_type: "application/json", body: body.clone() };
+        let is_elsewhere = path.as_ref().is_some_and(|path| !request.target.starts_with(path));
+        if is_elsewhere || ["GET", "HEAD", "OPTIONS"].contains(&&*request.method) {
             return response;
         }
         let Some(body) = decompressed(request) else {
             return Response { status: 415, content_type: "text/plain", body: "send it plain, or with gzip\n".into() };
         };
+        let body = field.as_ref().and_then(|field| inner(&body, field)).unwrap_or(body);
         let (wire, key) = (&mut *self.wire.lock(), request.header("idempotency-key"));
         let is_repeat = key.is_some_and(|key| !wire.edges.idempotency_keys.insert((self.name.clone(), key.clone())));
         let path = request.target.split('?').next().unwrap_or_default().trim_end_matches('/');
@@ -65,6 +80,15 @@ fn decompressed(request: &Request) -> Option<Bytes> {
         Some(b"gzip") => compression::decompress(Compression::Gzip, request.body.clone(), BODY_BYTES_MAX).ok(),
         Some(_) => None,
     }
+}
+
+/// None unless the body is a JSON object with this field.
+fn inner(body: &Bytes, path: &str) -> Option<Bytes> {
+    let value = path.split('.').try_fold(&body[..], |json, name| {
+        let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(json).ok()?;
+        fields.get(name).map(|value| value.get().as_bytes())
+    });
+    Some(body.slice_ref(value?))
 }
 
 /// The elements of a JSON array, the values of JSON Lines, or else the whole body.
@@ -126,6 +150,13 @@ mod tests {
         ] {
             assert_eq!(values(&Bytes::from(body)), expected);
         }
+    }
+
+    #[test]
+    fn a_batch_may_be_in_a_nested_field() {
+        let body = Bytes::from(r#"{"batch": {"records": [1, 2]}}"#);
+        assert_eq!(values(&inner(&body, "batch.records").unwrap()), ["1", "2"]);
+        assert_eq!(inner(&body, "records"), None);
     }
 
     #[test]
