@@ -10,8 +10,8 @@ use super::options::{Mistake, Variable};
 use crate::serve::edges::{Edge, HttpSink, Role};
 
 const SOURCE_EXAMPLE: &str = "write 'web: POST /orders', or 'outbox: run COMMAND'";
-const SINK_EXAMPLE: &str = "write 'rows: run COMMAND', or 'crm: http', optionally followed by 'at ADDRESS', 'for /PATH', \
-                            'each FIELD' and 'responding STATUS BODY'";
+const SINK_EXAMPLE: &str = "write 'rows: run COMMAND', or 'crm: http', optionally followed by 'at ADDRESS', \
+                            'for /PATH', 'each FIELD' and 'responding STATUS BODY'";
 const DEPENDENCY_EXAMPLE: &str = "write a name and an address, such as 'db: 127.0.0.1:5432'";
 /// The names of other placeholders.
 const RESERVED: [&str; 7] = ["bootstrap", "host", "port", "state_dir", "client_files", "registry", "key"];
