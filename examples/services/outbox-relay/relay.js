@@ -5,8 +5,8 @@ const { Client, Pool } = require("pg");
 
 const mistake = process.env.MISTAKE === "1";
 const kafka = new Kafka({ clientId: "relay", brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(",") });
-// When KafkaJS 2.2.4 retries a send to several partitions, it can drop records and report success: see ../README.md.
-// So the loop below repeats the whole send instead.
+// When KafkaJS 2.2.4 retries a send to several partitions, it can drop records and report success (kafkajs-retry in
+// docs/client-results.md). So the loop below repeats the whole send instead.
 const producer = kafka.producer(process.env.NO_WORKAROUND === "1" ? {} : { retry: { retries: 0 } });
 const settings = { connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 5000, query_timeout: 5000 };
 // Mistake: a pool replaces a broken connection, but a single client never reconnects. Every later query fails.
