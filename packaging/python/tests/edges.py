@@ -71,8 +71,8 @@ def post():
             try:
                 return urllib.request.urlopen(urllib.request.Request(os.environ["URL"], record.value(), headers), timeout=10).close()
             except OSError as error:
-                is_timeout = isinstance(error, TimeoutError)
-                if MISTAKE == "swallows" or MISTAKE == str(getattr(error, "code", "")) or MISTAKE == "timeout" and is_timeout:
+                kind = "timeout" if isinstance(error, TimeoutError) else str(getattr(error, "code", ""))
+                if MISTAKE in ("swallows", kind):
                     return None
                 time.sleep(0.5)
 
