@@ -21,7 +21,7 @@ impl DependencyFault {
     pub(super) fn parse(words: &[&str], lasts: Option<Span>) -> Option<Result<(String, DependencyFault), String>> {
         let fault = match (words, lasts) {
             (["refuse", "connections", "to", name], Some(Span(lasts))) => Ok((name, DependencyFault::Refuse(lasts))),
-            (["refuse", ..], _) => Err("write, for example: refuse connections to db for 6s".into()),
+            (["refuse", "connections", ..], _) => Err("write, for example: refuse connections to db for 6s".into()),
             (["fail", "all", "calls", "to", name, "with", status], Some(Span(lasts))) => {
                 DependencyFault::status(status).map(|status| (name, DependencyFault::Fail(status, lasts)))
             }
