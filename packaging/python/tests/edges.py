@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import signal
+import socket
 import sys
 import threading
 import time
@@ -77,6 +78,20 @@ def post():
                 time.sleep(0.5)
 
     consume(call)
+
+
+def write_only():
+    """Never reads from its dependency, which closes the connection after the first request."""
+    host, port = os.environ["URL"].split("/")[2].split(":")
+    connection = socket.create_connection((host, int(port)))
+
+    def write(_):
+        try:
+            connection.sendall(b"POST / HTTP/1.0\r\nContent-Length: 0\r\n\r\n")
+        except OSError:
+            (STATE / "noticed").touch()
+
+    consume(write)
 
 
 def web():

@@ -93,6 +93,10 @@ def test_in_real_time_a_declared_dependency_gets_a_proxy_and_is_there_for_the_ch
     assert "restart dependency" in finding(run(None, *options, mistake="swallows"), "missing-output")["fault"]
 
 
+def test_a_client_that_only_writes_learns_that_its_dependency_has_closed_the_connection(run):
+    assert run("write_only", "store.toml", *SIMULATED, *FEED, "--faults", "none", "--check", 'test -e "$TRIAL_STATE_DIR/noticed"')[0] == 0
+
+
 def test_a_pass_lists_the_dependency_that_it_has_not_disturbed(run):
     code, result = run(None, "store.toml", *SIMULATED, *TO_ROWS, "--faults", "none")
     assert code == 0 and result["untested"][0].startswith("failures of store ")

@@ -140,8 +140,7 @@ impl Proxy {
                 self.has_finished[1] = true;
                 self.near.finish();
             }
-            // The application has yet to read the rest.
-            Piece::Gone if self.has_finished[1] => self.is_closing = true,
+            // Also after the end of its stream: a client that only writes learns of that end by the reset.
             Piece::Gone => return Err(Reset),
             Piece::Opened | Piece::Cut | Piece::CutIfIdle => {}
         }
