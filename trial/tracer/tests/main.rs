@@ -112,6 +112,7 @@ as_on_the_kernel! {
     a_signal_handler_interrupts_a_wait: "signals",
     a_restarted_wait_keeps_its_deadline: "restarts",
     children_share_the_clock_through_fork_vfork_and_exec: "children",
+    a_child_may_run_before_its_slow_fork_has_returned: "slow_forks",
     spinning_moves_the_clock: "spins",
     timers_send_their_signals: "signal_timers",
     a_timerfd_counts_its_expirations: "file_timers",

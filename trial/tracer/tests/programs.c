@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
+#include <linux/userfaultfd.h>
 #include <mqueue.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -17,6 +18,7 @@
 #include <string.h>
 #include <sys/auxv.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/select.h>
@@ -270,6 +272,32 @@ static void children(void) {
   if ((child = fork()) == 0) nanosleep(IN(500), NULL), _exit(0);
   sleep_once();
   TAKES(0, kill(child, SIGKILL) == 0 && WTERMSIG(status_of(child)) == SIGKILL);
+}
+
+static int fork_events;
+static void *release_fork(void *unused) {
+  struct uffd_msg event;
+  usleep(100000);
+  CHECK(fork_events == -1 || read(fork_events, &event, sizeof event) == sizeof event);
+  for (int i = 0; i < 20; i++) usleep(20);
+  return unused;
+}
+
+// A fork waits until its userfaultfd event is read, as it may wait for memory on a busy machine. Only root may ask for
+// that event, so the forks of other users do not wait.
+static void slow_forks(void) {
+  char *page = mmap(NULL, 4096, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), byte = 0;
+  struct uffdio_register watched = {{(uintptr_t)page, 4096}, UFFDIO_REGISTER_MODE_MISSING};
+  fork_events = syscall(SYS_userfaultfd, 0);
+  if (ioctl(fork_events, UFFDIO_API, &(struct uffdio_api){UFFD_API, UFFD_FEATURE_EVENT_FORK}) == -1) fork_events = -1;
+  CHECK(fork_events == -1 || ioctl(fork_events, UFFDIO_REGISTER, &watched) == 0);
+  for (int round = 0; round < 5; round++) {
+    pthread_t thread;
+    pthread_create(&thread, NULL, release_fork, NULL);
+    pid_t child = fork();
+    if (child == 0) _exit(nanosleep(IN(1), NULL) != 0 || read(quiet[0], &byte, 1) != 1);
+    CHECK(write(quiet[1], &byte, 1) == 1 && status_of(child) == 0 && pthread_join(thread, NULL) == 0);
+  }
 }
 
 static atomic_int is_raised;
@@ -586,6 +614,6 @@ int main(int count, char **words) {
   PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
   PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
   PROGRAM(poll_job) PROGRAM(expect_reset) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
-  PROGRAM(print_polls_in_a_second)
+  PROGRAM(print_polls_in_a_second) PROGRAM(slow_forks)
   return 2;
 }

@@ -257,9 +257,13 @@ impl Scheduler {
                 _,
             ) => {
                 let (child, scratch) = (Pid::from_raw(ptrace::getevent(id)? as i32), self.scratch(id)?);
+                // If the call was slow, the child may have run already, and be blocked.
+                let has_stopped = self.threads.all.contains_key(&child);
                 self.threads.add(child);
                 self.threads.processes.entry(child).and_modify(|process| process.scratch = scratch);
-                self.await_certain_stop(child);
+                if !has_stopped {
+                    self.await_certain_stop(child);
+                }
                 if kind == libc::PTRACE_EVENT_VFORK {
                     return Ok(Next::Block(Resume::Continue(0), Waker::Exec));
                 }

@@ -139,7 +139,10 @@ impl Threads {
         let thread =
             Thread { process, birth, state, stop, running, interrupted, account, cpu, uses_blocking_calls, stat };
         self.all.insert(id, thread);
-        let new = || Process { scratch: 0, clock: ClockId::pid_cpu_clock_id(process).ok(), cpu_time: Duration::ZERO };
+        // It may run before the tracer has seen its parent's call return.
+        let parent = status.field("PPid:").parse().ok().and_then(|parent| self.processes.get(&Pid::from_raw(parent)));
+        let scratch = parent.map_or(0, |parent| parent.scratch);
+        let new = || Process { scratch, clock: ClockId::pid_cpu_clock_id(process).ok(), cpu_time: Duration::ZERO };
         self.processes.entry(process).or_insert_with(new);
     }
 
