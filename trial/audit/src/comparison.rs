@@ -238,10 +238,19 @@ impl Baseline {
     fn different_counts(&self, entries: &[Entry], differ: fn(usize, usize) -> bool) -> Vec<String> {
         let mut counts: SortedMap<&Entry, [usize; 2]> = SortedMap::new();
         self.sides(entries).for_each(|(side, entry)| counts.entry(entry).or_default()[side] += 1);
-        let describe = |((key, value), [now, then]): (&Entry, [usize; 2])| {
-            format!("key {} with value {}: {}; without faults {then}", show(key), show(value), counted(now, "record"))
+        let different: Vec<_> = counts.into_iter().filter(|(_, [now, then])| differ(*now, *then)).collect();
+        let describe = |((key, value), [now, then]): &(&Entry, [usize; 2])| {
+            format!("key {} with value {}: {}; without faults {then}", show(key), show(value), counted(*now, "record"))
         };
-        counts.into_iter().filter(|(_, [now, then])| differ(*now, *then)).map(describe).collect()
+        // A record whose value has changed is one difference.
+        let of_key = |all: &[(&Entry, [usize; 2])]| match all {
+            [((key @ Some(_), now), [1, 0]), ((_, then), [0, 1])]
+            | [((key @ Some(_), then), [0, 1]), ((_, now), [1, 0])] => {
+                vec![format!("key {}: {}; without faults {}", show(key), show(now), show(then))]
+            }
+            _ => all.iter().map(describe).collect(),
+        };
+        different.chunk_by(|((one, _), _), ((other, _), _)| one == other).flat_map(of_key).collect()
     }
 
     /// These entries with 0, and then its own with 1.

@@ -96,7 +96,7 @@ fn outputs_are_compared_with_those_of_a_run_without_faults() {
     assert_eq!(differences("invoices: at-least-once", &["a=1", "a=2"], &["a=1", "a=2", "a=1"]), NONE);
     assert_eq!(
         differences("invoices: at-least-once", &["a=1", "a=2"], &["a=2", "a=2", "a=3"]),
-        ["key a with value 1: 0 records; without faults 1", "key a with value 3: 1 record; without faults 0"]
+        ["key a: 3; without faults 1"]
     );
     assert_eq!(differences("invoices", &["a=1", "a=3"], &["a=1", "a=4"]), ["key a: 4; without faults 3"]);
     assert_eq!(differences("invoices: last-value", &["a=1", "b=2", "b"], &["a=1", "a=1"]), NONE);
