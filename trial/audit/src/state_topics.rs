@@ -3,7 +3,7 @@
 //! The application writes both, and may subscribe to both. But it reads its state only up to where the topic ended
 //! when it was assigned, and commits no further. A retry or repartition topic at which it hangs can look the same. So
 //! a topic whose records contain their input, or are fetched as they arrive, counts as work, unless it is compacted or
-//! every input has its outputs.
+//! every input has its outputs. If it is never fetched, the wire may not tell.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ const STATE_PREFIXES: [&str; 2] = ["changelog__", "repartition__"];
 /// What the application has written to a topic.
 #[derive(Debug)]
 pub(crate) struct OwnTopic {
-    since: Time,
+    pub(crate) since: Time,
     writers: SortedSet<u32>,
     samples: usize,
     /// Each sample has the value of a record of a topic that the application reads.
@@ -82,6 +82,16 @@ impl Traffic {
         checks.pipelines.iter().all(|pipeline| pipeline.input != topic)
             && self.only_restores(group, topic)
             && (!may_be_work || logs.of_topic(topic).any(|(_, log)| log.is_compacted) || are_pipelines_complete())
+    }
+
+    /// Whether a topic that [`Traffic::is_state`] could also be a retry topic that has been paused all the time, and no
+    /// check would miss its records.
+    pub(crate) fn may_be_paused_work(&self, topic: &str, logs: &Logs, checks: &Checks) -> bool {
+        let is_restored = |partition| 0 < self.fetched_by(partition, |_| true);
+        !(checks.has_command
+            || checks.pipelines.iter().any(|one| 0 < *one.times.start())
+            || topic.contains("changelog")
+            || logs.of_topic(topic).any(|(partition, log)| log.is_compacted || is_restored(partition)))
     }
 
     fn fetches_new_records(&self, group: &str, topic: &str) -> bool {

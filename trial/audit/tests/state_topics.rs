@@ -78,3 +78,14 @@ fn a_comparison_of_all_topics_leaves_out_what_either_run_reads_back() {
     assert!(passes("*", [true, false]) && passes("*", [false, true]));
     assert!(!passes("*", [false, false]) && !passes("rejected", [true, true]));
 }
+
+#[test]
+fn a_topic_that_is_never_read_does_not_pass_as_state_unless_something_shows_that() {
+    let missed = |has_command: bool| {
+        let ((traffic, logs), mut checks) = (with_own_record("b=7").begin_drain().wait(60).end(), Checks::default());
+        checks.has_command = has_command;
+        Audit::with_checks(traffic, Some(&logs), &checks).missed.concat()
+    };
+    assert!(missed(false).starts_with("group billing writes rejected and subscribes to it, but has never read it"));
+    assert_eq!(missed(true), "");
+}

@@ -169,6 +169,7 @@ impl Audit {
             );
             notes.push("the test ended at its first finding, without the remaining faults and the drain".into());
         } else {
+            missed.append(&mut backlog.doubts);
             match backlog.too_slow(traffic) {
                 Some(reason) => missed.push(reason),
                 None => findings.extend(stalls::judge(traffic, backlog)),

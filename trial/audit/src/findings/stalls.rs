@@ -32,6 +32,8 @@ pub(super) struct Backlog {
     pub(super) has_own_records: bool,
     /// Which topics were not taken for input.
     pub(super) notes: Vec<String>,
+    /// The topics that may be either.
+    pub(super) doubts: Vec<String>,
     /// When an offset was last committed for a record from before the drain.
     advanced: Option<Time>,
     /// Of each partition that has some of it.
@@ -74,10 +76,17 @@ impl Backlog {
             }
         }
         for ((group, topic), _) in states.into_iter().filter(|(_, is_state)| *is_state) {
+            let is_doubtful = traffic.may_be_paused_work(topic, logs, checks);
             let [group, topic] = [group, topic].map(|name| shown(name.as_bytes()));
-            backlog
-                .notes
-                .push(format!("{topic} counts as state: group {group} writes it, and never commits its new records"));
+            match is_doubtful {
+                true => backlog.doubts.push(format!(
+                    "group {group} writes {topic} and subscribes to it, but has never read it. If the topic is state, \
+                     give it cleanup.policy=compact, or declare the results with --expect or --check"
+                )),
+                false => backlog.notes.push(format!(
+                    "{topic} counts as state: group {group} writes it, and never commits its new records"
+                )),
+            }
         }
         let describe = |((group, topic), lag): ((&str, &str), usize)| {
             let [group, topic] = [group, topic].map(|name| shown(name.as_bytes()));
