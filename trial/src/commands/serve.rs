@@ -350,8 +350,13 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
-    let Judged { mut finished, audit, .. } = run_session(&scenario, seed, &options, gate, &plan);
+    let Judged { mut finished, mut audit, .. } = run_session(&scenario, seed, &options, gate, &plan);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
+    // Work that was still under way would look lost.
+    if let Some(audit) = audit.as_mut().filter(|_| trial::serve::Recorded::was_interrupted(folder)) {
+        (audit.findings, audit.notes) = (Vec::new(), Vec::new());
+        audit.missed = vec!["the test was interrupted, so the application is not judged".into()];
+    }
     let findings = findings(&finished.run, &finished.history);
     // A finding counts time from the start of the feed, as a --fault does.
     let origin = audit.as_ref().filter(|audit| audit.traffic.has_clients()).map(|audit| audit.traffic.began);

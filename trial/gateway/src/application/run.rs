@@ -22,7 +22,7 @@ use super::time::Attempt;
 use super::wiring::Wiring;
 use super::{Message, Runner, TimeMode, simulated};
 use crate::real::OpenCluster;
-use crate::serve::{Judged, Plan, Served, Site};
+use crate::serve::{INTERRUPTED, Judged, Plan, Served, Site};
 
 const CONNECTING: &str = "the application to connect";
 
@@ -144,6 +144,7 @@ impl Runner<'_> {
         }
         machine.into_iter().for_each(|mut machine| support.stop(&mut *machine));
         if self.check_interruption().is_err() {
+            runner::files::write_file(&folder.join(INTERRUPTED), b"")?;
             let (status, folder) = (status.text(), folder.display());
             report.failure = Some(format!("the test was interrupted, {status}; its log and recording are in {folder}"));
             // Work that is still under way would look lost.

@@ -67,6 +67,7 @@ pub use self::network::secure::Security;
 pub use self::network::sockets::Processes;
 pub use self::network::terminator::Terminator;
 pub use self::plan::{FaultProfile, Feed, Plan, ScheduledFault, Signal, TestPlan};
+pub(crate) use self::recording::INTERRUPTED;
 pub use self::recording::replay::{Difference, Replay};
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::served::{Served, with_cluster, with_recorded_cluster};

@@ -34,6 +34,8 @@ const VERSION: u32 = 2;
 
 /// In the folder of a recording.
 pub(crate) const FILE: &str = "traffic.trial";
+/// An empty file beside the recording, in which an interruption looks as if the application had exited.
+pub(crate) const INTERRUPTED: &str = "interrupted";
 
 /// The world that was talked to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -272,6 +274,11 @@ impl Recorded {
     /// Whether this folder has one.
     pub fn is_in(folder: &Path) -> bool {
         folder.join(FILE).metadata().is_ok_and(|file| 0 < file.len())
+    }
+
+    /// Whether the recording in this folder is of a test that was interrupted, so that its application cannot be judged.
+    pub fn was_interrupted(folder: &Path) -> bool {
+        folder.join(INTERRUPTED).exists()
     }
 
     /// A hash of the recording in this folder. It leaves out the connections of edges, because a dependency's responses
