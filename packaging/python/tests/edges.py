@@ -146,9 +146,11 @@ def lookup():
 
 
 def retry():
-    """Moves every tenth order through a retry topic."""
+    """Moves every tenth order through a retry topic. With TOPICS it subscribes to those, before the retry topic exists."""
     producer = Producer(CLUSTER | {"enable.idempotence": True})
-    producer.list_topics("orders-retry")
+    topics = os.environ.get("TOPICS", "").split()
+    if not topics:
+        producer.list_topics("orders-retry")
 
     def route(record):
         is_put_off = record.topic() == "orders" and json.loads(record.value())["number"] % 10 == 0
@@ -156,7 +158,7 @@ def retry():
         if not is_sent and not (is_put_off and MISTAKE == "unchecked"):
             os._exit(1)
 
-    consume(route, ["orders", "orders-retry"])
+    consume(route, topics or ["orders", "orders-retry"])
 
 
 globals()[sys.argv[1]]()

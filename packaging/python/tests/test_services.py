@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import signal
 import socket
 import subprocess
 import sys
@@ -141,6 +142,18 @@ def test_a_quiet_retry_topic_gets_a_refused_send_and_is_in_the_trail(run):
     assert any("sent it on to orders-retry/" in line for line in lost["wire"])
 
 
+@pytest.mark.parametrize(
+    ("topics", "check"),
+    [
+        ("orders orders-retry", ["--expect", "orders -> invoices: exactly-once"]),
+        ("^orders.*", ["--check", 'grep -q \'"orders-10"\' "$TRIAL_TOPICS_DIR/invoices.jsonl"']),
+    ],
+)
+def test_the_drain_waits_until_the_consumer_has_found_a_new_retry_topic(run, topics, check):
+    code, result = run("retry", *SIMULATED, *FEED, *check, "--faults", "none", "--env", f"TOPICS={topics}")
+    assert code == 0 and 300 < result["simulated_seconds"] < 340, result
+
+
 def test_an_outage_is_repeated_to_reach_the_dead_letter_topic(run):
     options = [*SIMULATED, *TO_CRM[:-1], "orders -> crm | orders-dlt: at-least-once by field id", "--faults", "requests"]
     lost = finding(run("dead_letters", *options, mistake="unchecked"), "missing-output")
@@ -180,6 +193,15 @@ def test_a_dependency_that_fails_to_start_is_named_with_its_log(run, tmp_path):
     (tmp_path / "bad.toml").write_text("command = 'echo {db}'\n[[dependencies]]\nname = 'db'\ncommand = 'echo no disk; exit 4'\n")
     code, error = run(None, "bad.toml")
     assert code == 2 and "the dependency db ended with exit status: 4" in error and "no disk" in error
+
+
+def test_the_replay_of_an_interrupted_test_has_no_findings(tmp_path, unused_port):
+    command = [TRIAL, "test", *SIMULATED, *TO_ROWS, "--env", f"URL=http://127.0.0.1:{unused_port}/", "--faults", "none"]
+    # The service reaches no store, so it still retries its first record when it interrupts the test.
+    script = f"(sleep 9; kill -INT $PPID) & exec {shlex.join(EDGES)} post"
+    assert subprocess.run([*command, "--", "sh", "-c", script], cwd=tmp_path, check=False).returncode == -signal.SIGINT
+    replay = subprocess.run([TRIAL, "replay", "runs/test/seed-1"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert "incomplete: the test was interrupted" in replay.stdout and "stall" not in replay.stdout, replay.stdout
 
 
 @pytest.fixture

@@ -43,6 +43,7 @@ pub mod json_lines;
 mod labels;
 mod logs;
 mod names;
+mod new_topics;
 mod positions;
 mod progress;
 mod refusal;

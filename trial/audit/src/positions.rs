@@ -10,6 +10,7 @@ use model::Time;
 use model::sorted::{SortedMap, SortedSet};
 
 use crate::findings::client_bugs::Software;
+use crate::new_topics::Lookups;
 use crate::state_topics::OwnTopic;
 use crate::traffic::{Partition, Traffic};
 
@@ -53,6 +54,7 @@ pub(crate) struct Positions {
     /// The topics that the application has written to.
     pub(crate) own_topics: SortedMap<Arc<str>, OwnTopic>,
     /// By client.
+    pub(crate) lookups: SortedMap<usize, Lookups>,
     pub(crate) software: SortedMap<usize, Software>,
 }
 

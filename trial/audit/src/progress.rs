@@ -178,8 +178,9 @@ impl Usage {
 }
 
 /// The time until which the application has had to wait, or will have to, for a timeout that the wire shows: the
-/// session or the transaction of a process that has ended, a rebalance, or an acquisition lock. Only those count that
-/// began before `before`, so that an application cannot put off its verdict for ever.
+/// session or the transaction of a process that has ended, a rebalance, an acquisition lock, or the metadata refresh
+/// that finds a new topic. Only those count that began before `before`, so that an application cannot put off its
+/// verdict for ever.
 pub fn timeouts_end(traffic: &Traffic, before: Time, now: Time) -> Time {
     let gone = |client: usize| traffic.gone_since(traffic.clients[client].process).filter(|gone| *gone < before);
     let sessions = traffic.clients.iter().enumerate().filter_map(|(index, client)| {
@@ -200,6 +201,7 @@ pub fn timeouts_end(traffic: &Traffic, before: Time, now: Time) -> Time {
         .chain(rebalances)
         .chain(transactions)
         .chain(locks.map(|last| last.locked + last.lock))
+        .chain(traffic.discovery_end(before))
         .max()
         .unwrap_or(Time::ZERO)
 }
@@ -207,9 +209,12 @@ pub fn timeouts_end(traffic: &Traffic, before: Time, now: Time) -> Time {
 /// True if the application has not written a result for a while.
 pub fn is_quiet(traffic: &Traffic, checks: &Checks, now: Time) -> bool {
     let mut outputs = traffic.positions.written.iter().filter(|(partition, _)| checks.judges(&partition.topic));
+    let may_go_on = || {
+        traffic.last_work().is_some_and(|last| now < last + IDLE_OPEN_ENDED) || Some(now) < traffic.discovery_end(now)
+    };
     outputs.all(|(_, written)| written.last + IDLE <= now)
         && traffic.external.sinks().all(|(_, sink)| sink.changed + IDLE <= now)
-        && !(checks.is_open_ended() && traffic.last_work().is_some_and(|last| now < last + IDLE_OPEN_ENDED))
+        && !(checks.is_open_ended() && may_go_on())
 }
 
 /// True if no send awaits its retry, and every output that `checks` demand has been acknowledged. Reads all traffic.

@@ -115,8 +115,8 @@ pub(super) fn advice(
 ) -> Option<&'static str> {
     if kind == Kind::MissingOutput && sends.is_empty() && trail.dead_end.is_some() {
         return Some(
-            "the record is in a topic that no consumer has read. If that is a retry topic, create it in a --scenario, \
-             since consumers find a new topic only after minutes; if it is a result, name it after '|' in --expect",
+            "the record is in a topic that no consumer has read. If that is a retry topic, subscribe to it; if it is a \
+             result, name it after '|' in --expect",
         );
     }
     if let Some(advice) = external::advice(traffic, kind, fault, trail) {

@@ -169,6 +169,9 @@ impl Tap {
                 traffic.clients[client].session_timeout.or(traffic.positions.session_timeout);
             traffic.positions.poll_interval =
                 traffic.positions.poll_interval.max(groups::poll_interval(&pending.request));
+            if let Request::JoinGroup(join) = &pending.request {
+                traffic.positions.lookups.entry(client).or_default().note_join(join);
+            }
             let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };
             let group_timeouts_ms = match &pending.request {
                 Request::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
@@ -236,7 +239,7 @@ impl Tap {
             Request::ShareAcknowledge(_) => share::acknowledge_error(&response),
             Request::InitProducerId(request) => self.initialized(request, &response),
             Request::EndTxn(request) => self.transaction_ended(request, &response),
-            Request::Metadata(_) => self.learn_topics(&response),
+            Request::Metadata(request) => self.learn_topics(request, &response),
             _ => errors::first(&response).or_else(|| self.membership(&response)),
         };
         if let Some(traffic) = self.kept() {
@@ -321,8 +324,12 @@ impl Tap {
         }
     }
 
-    fn learn_topics(&mut self, response: &Received<'_>) -> Option<i16> {
-        let topics = response.decode::<MetadataRequest>()?.topics;
+    fn learn_topics(&mut self, request: &MetadataRequest, received: &Received<'_>) -> Option<i16> {
+        let response = received.decode::<MetadataRequest>()?;
+        if let Some(traffic) = self.kept() {
+            traffic.positions.lookups.entry(received.pending.client).or_default().note_metadata(request, &response);
+        }
+        let topics = response.topics;
         for topic in topics.iter().filter(|topic| !topic.topic_id.is_nil()) {
             self.topic_names.extend(topic.name.as_ref().map(|name| (topic.topic_id, name.as_str().into())));
         }
