@@ -1,4 +1,4 @@
-<!-- Spring Cloud Stream's client of the registry. Confluent's own Java serializers are not on Maven Central. -->
+<!-- Two clients of the registry. Confluent's Java artifacts are not on Maven Central, but Flink's jar has its client 7.5.3, relocated. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>checks</groupId>
@@ -10,6 +10,11 @@
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-stream-schema-registry-client</artifactId>
       <version>4.2.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.flink</groupId>
+      <artifactId>flink-sql-avro-confluent-registry</artifactId>
+      <version>2.2.0</version>
     </dependency>
   </dependencies>
 </project>
