@@ -25,8 +25,8 @@ public class Confluent {
 
     static void write() throws Exception {
         String subject = "flink-avro-value";
-        registry().register("shop.Money", new AvroSchema(Files.readString(Path.of("money.avsc"))));
-        var references = List.of(new SchemaReference("shop.Money", "shop.Money", 1));
+        registry().register("flink-money", new AvroSchema(Files.readString(Path.of("money.avsc"))));
+        var references = List.of(new SchemaReference("shop.Money", "flink-money", 1));
         var schema = (AvroSchema) registry().parseSchema("AVRO", Files.readString(Path.of("order.avsc")), references).get();
         // The serializer's three ways to an id: auto.register.schemas on, off, and use.latest.version.
         int id = registry().registerWithResponse(subject, schema, false).getId();

@@ -47,6 +47,10 @@ impl Parsed {
         match *self {}
     }
 
+    pub(crate) fn inlines(&self, _: &Parsed) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn obstacle_to_reading(&self, _: &Parsed) -> Result<Option<String>, String> {
         match *self {}
     }

@@ -45,7 +45,7 @@ fn a_change_is_compatible_incompatible_or_refused() {
         (json!({"maximum": 5}), json!({"maximum": 4}), 409),
         (json!({"pattern": "a"}), json!({"pattern": "b"}), 422),
         (json!({"oneOf": [{"type": "null"}]}), json!({"oneOf": [{"type": "string"}]}), 422),
-        (defined("string"), defined("null"), 422),
+        (defined("string"), defined("null"), 409),
         (json!({"items": {"not": {"$ref": "#"}}, "minItems": 1}), json!({"items": {"not": {"$ref": "#"}}}), 422),
     ] {
         assert_eq!(evolve(Json, &old.to_string(), &new.to_string()), status, "{old} -> {new}");

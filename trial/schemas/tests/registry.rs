@@ -135,3 +135,27 @@ fn only_a_change_must_be_saved_and_what_is_saved_is_restored() {
     }
     assert!(serde_json::from_str::<Registry>(&saved.replace(r#""id":1"#, r#""id":2"#)).is_err());
 }
+
+#[test]
+fn a_reference_keeps_its_subject_and_an_inlined_schema_finds_its_version() {
+    let registry = &mut Registry::default();
+    let definition = r#"{"type": "enum", "name": "E", "symbols": ["A"]}"#;
+    let [first, second] = ["e", "f"].map(|subject| {
+        register(registry, subject, definition);
+        let references = json!([{"name": "E", "subject": subject, "version": 1}]);
+        let body = json!({"schema": r#"["null", "E"]"#, "references": references});
+        call(registry, &format!("POST /subjects/{subject}-value/versions"), body).1["id"].clone()
+    });
+    assert_eq!(get(registry, "/subjects/f/versions/1/referencedby"), json!([second]));
+    assert_eq!(register(registry, "e-value", &format!(r#"["null", {definition}]"#))["id"], first);
+}
+
+#[test]
+fn the_target_of_a_json_reference_may_become_wider_but_not_narrower() {
+    let registry = &mut Registry::default();
+    let mut status = |kind: &str| {
+        let schema = json!({"properties": {"price": {"$ref": "#/$defs/m"}}, "$defs": {"m": {"type": kind}}});
+        call(registry, "POST /subjects/s/versions", json!({"schemaType": "JSON", "schema": schema.to_string()})).0
+    };
+    assert_eq!([status("integer"), status("number"), status("string")], [200, 200, 409]);
+}

@@ -48,6 +48,11 @@ impl Parsed {
         }
     }
 
+    /// Whether this is `other` with its references written out, as Avro's Java library does it.
+    pub(crate) fn inlines(&self, other: &Parsed) -> bool {
+        matches!((self, other), (Parsed::Avro(one), Parsed::Avro(other)) if one.has_types_of(other))
+    }
+
     /// A Protobuf file as a descriptor in base64, or else as text. None if it was given in that form.
     pub(crate) fn rewritten(&self, is_descriptor_wanted: bool) -> Option<String> {
         let Parsed::Protobuf(protobuf) = self else { return None };

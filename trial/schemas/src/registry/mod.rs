@@ -76,14 +76,16 @@ struct Compiled {
     parsed: Arc<Parsed>,
     /// A hash of the schema and its references, whatever its spelling.
     identity: u128,
-    /// The same with its metadata.
+    /// The same with its metadata, and with the subjects and versions of its references.
     guid: u128,
     size: usize,
 }
 
 impl Compiled {
-    fn has_message_at(&self, mut bytes: &[u8]) -> bool {
-        framing::read_indexes(&mut bytes).is_some_and(|indexes| self.parsed.has_message(&indexes))
+    /// A message starts with a byte from 8, which would mean four or more indexes.
+    fn lacks_indexes(&self, mut bytes: &[u8]) -> bool {
+        bytes.first().is_none_or(|first| 8 <= *first)
+            && !framing::read_indexes(&mut bytes).is_some_and(|indexes| self.parsed.has_message(&indexes))
     }
 }
 
@@ -154,10 +156,7 @@ impl Registry {
         };
         let (definition, compiled) = self.schema(id).map_err(|refusal| refusal.message)?;
         let indexes = match definition.format {
-            // KafkaJS writes no indexes. A message starts with a byte from 8, which would mean four or more of them.
-            Format::Protobuf if rest.first().is_none_or(|first| 8 <= *first) && !compiled.has_message_at(rest) => {
-                vec![0]
-            }
+            Format::Protobuf if compiled.lacks_indexes(rest) => vec![0],
             Format::Protobuf => framing::read_indexes(&mut rest).ok_or("its message indexes are damaged")?,
             Format::Avro | Format::Json => Vec::new(),
         };
@@ -167,6 +166,12 @@ impl Registry {
             return Ok(Decoded { text: BASE64_STANDARD.encode(payload), type_name: String::new() });
         }
         Decoded::new(&compiled.parsed, &indexes, payload).map_err(|cause| format!("with schema {id}, {cause}"))
+    }
+
+    /// Whether this is Protobuf in the registry's framing, but without message indexes, as only KafkaJS writes it.
+    pub fn lacks_indexes(&self, bytes: &[u8]) -> bool {
+        let Some((SchemaId::Id(id), rest)) = framing::read_id(bytes) else { return false };
+        self.schema(id).is_ok_and(|(one, compiled)| one.format == Format::Protobuf && compiled.lacks_indexes(rest))
     }
 
     /// Returns the subject's version of this schema, which is new unless the subject has it already.
@@ -197,8 +202,11 @@ impl Registry {
 
     /// A serializer sends no metadata, and must find a schema that was registered with some.
     fn is_same(&self, id: u32, definition: &Definition, compiled: &Compiled) -> bool {
-        self.schema(id).is_ok_and(|(_, known)| {
-            known.guid == compiled.guid || definition.metadata.is_null() && known.identity == compiled.identity
+        self.schema(id).is_ok_and(|(Definition { references, .. }, known)| {
+            let is_inlined =
+                || definition.references.is_empty() && !references.is_empty() && compiled.parsed.inlines(&known.parsed);
+            known.guid == compiled.guid
+                || definition.metadata.is_null() && (known.identity == compiled.identity || is_inlined())
         })
     }
 
@@ -210,7 +218,9 @@ impl Registry {
         let mut references: Vec<_> = definition.references.iter().map(|one| (&one.name, one.id)).collect();
         references.sort();
         let identity = hash(json!([definition.format, parsed.identity(), references]));
-        let guid = hash(json!([identity.to_string(), definition.metadata]));
+        let places: BTreeMap<_, _> =
+            definition.references.iter().map(|one| (&one.name, (&one.subject, one.version))).collect();
+        let guid = hash(json!([identity.to_string(), definition.metadata, places]));
         Ok(Compiled { parsed, identity, guid, size: schema.size() + json!(definition.metadata).to_string().len() })
     }
 

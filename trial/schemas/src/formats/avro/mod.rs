@@ -35,6 +35,7 @@ pub(crate) struct Avro {
 }
 
 /// A logical type other than `decimal` is its underlying type.
+#[derive(PartialEq)]
 enum Type {
     Null,
     Boolean,
@@ -51,17 +52,20 @@ enum Type {
     Named(String),
 }
 
+#[derive(PartialEq)]
 struct Definition {
     aliases: Vec<String>,
     shape: Shape,
 }
 
+#[derive(PartialEq)]
 enum Shape {
     Record(Vec<Field>),
     Enum { symbols: Vec<String>, has_default: bool },
     Fixed(usize),
 }
 
+#[derive(PartialEq)]
 struct Field {
     name: String,
     aliases: Vec<String>,
@@ -103,6 +107,11 @@ impl Avro {
         avro.identity = serde_json::to_string(&all.fields[imported.len()].schema).map_err(|error| error.to_string())?;
         avro.single_object_header = avro.header_with_fingerprint();
         Ok(avro)
+    }
+
+    /// Whether both have the same types, in whichever files those are defined.
+    pub(super) fn has_types_of(&self, other: &Avro) -> bool {
+        self.root == other.root && self.definitions.iter().eq(&other.definitions)
     }
 
     fn add(&mut self, schema: &Schema) -> Result<Type, String> {

@@ -22,10 +22,17 @@ pub(in crate::formats) fn obstacle_to_reading(
     if writer.imported.iter().any(|(name, old)| reader.imported.iter().any(|new| new.0 == *name && new.1 != *old)) {
         return Err("a referenced schema has changed".into());
     }
-    // `obstacle` takes equal references for equal schemas.
-    for reference in super::objects(&reader.root).into_iter().filter_map(|schema| schema["$ref"].as_str()) {
+    // `obstacle` takes equal references for equal schemas, so the reader's targets must accept the writer's.
+    let objects = super::objects(&reader.root);
+    let has_negation = objects.iter().any(|schema| schema.get("not").or(schema.get("if")).is_some());
+    let references: SortedSet<&str> = objects.iter().filter_map(|schema| schema["$ref"].as_str()).collect();
+    for reference in references {
         let Some(pointer) = reference.strip_prefix('#') else { continue };
         let has_changed = match (reader.root.pointer(pointer), writer.root.pointer(pointer)) {
+            (Some(new), Some(old)) if !has_negation => match obstacle(new, old, reference)? {
+                None => false,
+                found => return Ok(found),
+            },
             (Some(new), old) => old.is_some_and(|old| old != new),
             // An anchor can be anywhere.
             (None, _) => reader.root != writer.root,
