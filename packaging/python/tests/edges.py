@@ -121,11 +121,17 @@ def dead_letters():
     """Gives up on a call after two attempts, so that only an outage leads to the dead-letter topic."""
     producer = Producer(CLUSTER | {"enable.idempotence": True})
 
+    failures = []
+
     def call(record):
         for _ in range(2):
-            with contextlib.suppress(OSError):
+            if MISTAKE == "gives up for good" and failures:
+                break
+            try:
                 return urllib.request.urlopen(os.environ["URL"], record.value(), timeout=3).close()
-        if not send(producer, "orders-dlt", record.key(), record.value()) and not MISTAKE:
+            except OSError as error:
+                failures.append(error)
+        if not send(producer, "orders-dlt", record.key(), record.value()) and MISTAKE != "unchecked":
             os._exit(1)
         return None
 

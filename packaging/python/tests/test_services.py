@@ -65,6 +65,7 @@ def test_a_correct_service_survives_every_fault_of_a_dependency_that_the_test_st
     for words in ["drop the response to the next call", "with 503", "delay the next call", "refuse connections", "restart dependency", "reset idle"]:
         assert any(words in fault for fault in result["faults"]), words
     assert not any("store" in line for line in result["untested"])
+    assert any("36 seconds before a kill" in line for line in result["untested"])
 
 
 @pytest.mark.parametrize(
@@ -158,6 +159,13 @@ def test_an_outage_is_repeated_to_reach_the_dead_letter_topic(run):
     options = [*SIMULATED, *TO_CRM[:-1], "orders -> crm | orders-dlt: at-least-once by field id", "--faults", "requests"]
     lost = finding(run("dead_letters", *options, mistake="unchecked"), "missing-output")
     assert lost["fault"] == "fail the next Produce to orders-dlt with UNKNOWN_SERVER_ERROR"
+
+
+def test_a_service_that_sends_all_later_records_to_its_dead_letter_topic_has_not_recovered(run):
+    options = [*SIMULATED, *TO_CRM[:-1], "orders -> crm | orders-dlt: at-least-once by field id", "--faults", "requests"]
+    assert run("dead_letters", *options)[0] == 0
+    code, result = run("dead_letters", *options, mistake="gives up for good")
+    assert code == 1 and "did not call crm again after the fault 'drop the next call to crm'" in result["incomplete"][0]
 
 
 def test_a_record_in_a_topic_that_nothing_reads_is_found_there(run):

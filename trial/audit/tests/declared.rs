@@ -103,7 +103,7 @@ fn outputs_are_compared_with_those_of_a_run_without_faults() {
     let [then, now] = [[r#"a={"sum":1,"at":{"ms":5}}"#], [r#"a={"at":{"ms":6}, "sum":1}"#]];
     assert_eq!(
         [differences("invoices ignoring at.ms", &then, &now).len(), differences("invoices", &then, &now).len()],
-        [0, 2]
+        [0, 1]
     );
 }
 
@@ -217,4 +217,14 @@ fn a_comparison_does_not_pass_if_both_runs_read_aborted_input() {
         audit::Audit::with_checks(traffic, Some(&logs), &checks).has_passed()
     };
     assert_eq!([passes(0), passes(1)], [false, true]);
+}
+
+#[test]
+fn an_application_that_keeps_its_offsets_itself_has_lost_an_input_that_it_went_past() {
+    let findings = |outputs: [&str; 2]| {
+        let mut session = Session::new();
+        session.feed(&["a", "b", "c"]).fetch(0).produce(outputs[0], Acknowledged).produce(outputs[1], Acknowledged);
+        session.begin_drain().wait(60).findings(&["orders -> invoices: at-least-once"])
+    };
+    assert_eq!([findings(["a", "c"]), findings(["a", "b"])], [["missing-output"], ["stall"]]);
 }

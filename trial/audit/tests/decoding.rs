@@ -121,3 +121,15 @@ fn a_schema_of_a_topic_that_nobody_uses_makes_the_test_incomplete() {
     session.schemas().declare("invoces", Part::Value, &avro("Invoice"), Framing::None).unwrap();
     assert!(bill(session, &["a"], &[]).judge(&[]).0.missed[0].starts_with("the schema of invoces was not used"));
 }
+
+#[test]
+fn protobuf_without_message_indexes_is_a_finding_unless_the_client_is_kafkajs() {
+    let findings = |client_id: &str| {
+        let mut session = Session::new();
+        let schema = Schema::new(Format::Protobuf, r#"syntax = "proto3"; message Invoice { string id = 1; }"#);
+        session.schemas().registry.register("invoices-value", &schema).unwrap();
+        session.client_id = client_id.into();
+        bill(session, &["a"], &["\0\0\0\0\x01\n\x01a".into()]).findings(&[])
+    };
+    assert_eq!([findings("shop"), findings("kafkajs")], [vec!["undecodable-value"], vec![]]);
+}

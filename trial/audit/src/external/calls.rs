@@ -124,6 +124,11 @@ impl Calls {
         self.all.is_empty()
     }
 
+    /// When the application last called this dependency.
+    pub fn last_sent(&self, dependency: &str) -> Option<Time> {
+        self.all.iter().rfind(|call| *call.dependency == *dependency).map(|call| call.sent)
+    }
+
     /// Whether the request begins as one of HTTP/1 does.
     pub fn is_http(request: &[u8]) -> bool {
         let line = request.split(|byte| *byte == b'\r').next().unwrap_or_default();

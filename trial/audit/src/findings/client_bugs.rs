@@ -222,6 +222,11 @@ fn recognize(traffic: &Traffic, kind: Kind, text: &str) -> Option<String> {
     })
 }
 
+pub(super) fn has_kafkajs(traffic: &Traffic) -> bool {
+    let mut clients = traffic.clients.iter().enumerate();
+    clients.any(|(index, one)| libraries(traffic.positions.software.get(&index), &one.id) == [Library::KafkaJs])
+}
+
 /// A library that does not send its name shows in its default client id, or else in its version of ApiVersions.
 fn libraries(software: Option<&Software>, id: &str) -> &'static [Library] {
     let name = software.map(|software| &*software.name).filter(|name| !name.is_empty());

@@ -119,11 +119,22 @@ pub(super) fn advice(
              result, name it after '|' in --expect",
         );
     }
+    let has_own_offsets = traffic.positions.committing.is_empty() && traffic.shares.is_empty();
+    if kind == Kind::MissingOutput && sends.is_empty() && has_own_offsets && !reads.is_empty() && fault.is_some() {
+        return Some(
+            "the application keeps its offsets itself: store each in one step with its result, and after a restart or \
+             a rebalance seek to the first record without one",
+        );
+    }
     if let Some(advice) = external::advice(traffic, kind, fault, trail) {
         return Some(advice);
     }
-    if let Some((send, _)) = trail.hops.last().filter(|_| kind == Kind::MissingOutput && sends.is_empty()) {
+    if let Some((send, hop)) = trail.hops.last().filter(|_| kind == Kind::MissingOutput && sends.is_empty()) {
         return Some(match send.outcome.is_success() {
+            true if hop.reads.is_empty() => {
+                "the consumer of the last topic on its way began after it: set auto.offset.reset=earliest there, and \
+                 commit no more than the last processed offset plus one"
+            }
             true => {
                 "the consumer of the last topic on its way has dropped it: commit there only after the output is \
                      acknowledged, also when the record has to wait"

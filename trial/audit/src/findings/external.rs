@@ -48,6 +48,8 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
     let has_failed_call = trail.failed_call().is_some()
         || trail.calls.is_empty() && trail.outage(traffic).is_some()
         || is_after_dependency;
+    let was_repeated = trail.calls.iter().any(|call| call.failed_at().is_some())
+        && trail.calls.last().is_some_and(|call| call.failed_at().is_none());
     let is_unsent = trail.sends.is_empty() && trail.hops.last().is_none_or(|(send, _)| send.outcome.is_success());
     let is_passed = !trail.commits.is_empty() && fault.is_some() && trail.hops.is_empty();
     Some(match (kind, source(traffic, trail), sink(traffic, trail)) {
@@ -74,6 +76,10 @@ pub(super) fn advice(traffic: &Traffic, kind: Kind, fault: Option<usize>, trail:
         (Kind::MissingOutput, None, _) if trail.is_skipped() => {
             "the record was fetched again, and then got no output: do not skip a record because its first step was \
              done, or do all steps in one transaction, with an outbox for a send"
+        }
+        (Kind::MissingOutput, None, _) if was_repeated && is_unsent => {
+            "a call with the record has failed, and a later one has succeeded without a result: do not skip a record \
+             because its first step was done, or do all steps in one transaction"
         }
         (Kind::MissingOutput, None, _) if has_failed_call && is_unsent => {
             "a call to a dependency has failed, and the record was dropped: repeat the call until it succeeds, or exit \

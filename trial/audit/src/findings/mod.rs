@@ -416,7 +416,10 @@ impl Instance {
 /// What the record has met further along its trail comes before the `cause` that its input shows.
 fn blame<'a>(traffic: &'a Traffic, kind: Kind, trail: &Trail<'a>, cause: Cause) -> Option<usize> {
     let further = match kind {
-        Kind::MissingOutput | Kind::UnprocessedJob => trail.cause_of_loss(traffic),
+        Kind::MissingOutput | Kind::UnprocessedJob => {
+            let dead_end = trail.dead_end.filter(|_| trail.sends.is_empty());
+            trail.cause_of_loss(traffic).or(dead_end.map(|send| Cause::At(send.sent)))
+        }
         Kind::DuplicateOutput => trail.cause_of_duplicate(),
         _ => None,
     };

@@ -18,6 +18,7 @@ use crate::trail::Subject;
 
 /// The first byte of the registry's framing.
 const MAGIC: u8 = 0;
+const NO_INDEXES: &str = "no message indexes follow its schema id, so only KafkaJS can read it";
 
 pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks) -> Vec<Finding> {
     if traffic.schemas.is_empty() {
@@ -26,12 +27,18 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks) -> Vec<Find
     // The feed may write a poison pill, and the application may pass it on to a dead-letter topic.
     let fed = traffic.sends.iter().filter(|send| traffic.clients[send.client].is_feed).flat_map(|send| &send.records);
     let fed: SortedSet<&Bytes> = fed.flat_map(|one| Part::ALL.map(|part| part.of(one.raw()))).flatten().collect();
+    let has_kafkajs = super::client_bugs::has_kafkajs(traffic);
     let of_topic = |topic: &str| {
         let (records, mut instances) = (logs.committed_records(traffic, topic), Vec::new());
         for part in Part::ALL {
             let must_decode = must_decode(traffic, checks, (topic, part), &records);
             for ((partition, offset), one) in &records {
-                let (Some(Err(cause)), Some(bytes)) = (one.decoded(part), part.of(one.raw())) else { continue };
+                let (Some(decoded), Some(bytes)) = (one.decoded(part), part.of(one.raw())) else { continue };
+                let cause = match decoded {
+                    Err(cause) => cause,
+                    Ok(_) if !has_kafkajs && traffic.schemas.registry.lacks_indexes(bytes) => NO_INDEXES,
+                    Ok(_) => continue,
+                };
                 if must_decode(bytes) && !fed.contains(bytes) {
                     let text = format!("the {} {}: {cause}", part.name(), partition.place(*offset));
                     instances.push((one.hash, Instance::new(logs.at, text, Cause::None)));

@@ -351,7 +351,8 @@ impl Results {
                 format!("\n{late}{covered}{several}{}junit     {}\n{unused}", failed.pointers(), self.junit.display())
             }
             None => {
-                let untested = self.runs.iter().take(1).flat_map(|run| &run.untested);
+                let is_left_by_all = |gap: &&String| self.runs.iter().all(|run| run.untested.contains(gap));
+                let untested = self.runs.iter().take(1).flat_map(|run| &run.untested).filter(is_left_by_all);
                 let untested: String = untested.map(|text| format!("untested  {text}\n")).collect();
                 format!("\n{covered}{} {}\n{unused}{untested}{}", self.pass(), report::LIMITS, self.notes())
             }

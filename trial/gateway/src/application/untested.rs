@@ -19,7 +19,13 @@ pub(super) fn untested(plan: &Plan, traffic: &Traffic, bypassed: &BTreeSet<Strin
     let is_odd = |name: &Arc<str>| audit::topic_name(name).is_err();
     let has_odd_name = traffic.reading_groups().iter().chain(traffic.transactional_ids()).any(is_odd);
     let pipelines = &plan.checks.pipelines;
+    let is_held =
+        |time: &str| traffic.faults.iter().any(|one| one.words.starts_with("hold") && one.words.contains(time));
     let gaps = [
+        (
+            test.faults.is_empty() && is_held(", then kill") && !is_held(" for 36s"),
+            "a wait of 36 seconds before a kill, which exposes an ignored timeout (--seeds 3)",
+        ),
         (
             plan.checks.is_empty() && !traffic.fetched().is_empty(),
             "what becomes of each input (--expect, --compare or --check)",

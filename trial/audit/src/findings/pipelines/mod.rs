@@ -197,7 +197,11 @@ pub(super) fn judge(
     };
     let findings = [
         finding(traffic, Kind::MissingOutput, missing, |count| {
-            let how = if has_source { "the source accepted" } else { "offsets were committed past" };
+            let how = match (has_source, logs.committed.is_empty()) {
+                (true, _) => "the source accepted",
+                (false, true) => "the application went past",
+                (false, false) => "offsets were committed past",
+            };
             format!("{how} {} of {input} {too_few} in {output}", counted(count, "record"))
         }),
         finding(traffic, Kind::UnprocessedJob, dropped, |count| {
@@ -277,6 +281,13 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
     if traffic.external.stream(&matched.pipeline.input).is_some() {
         return sources::lacking(sends, matched, missing, is_under_way);
     }
+    // How far an application has come that keeps its offsets itself.
+    let mut served: SortedMap<&Partition, i64> = SortedMap::new();
+    let unique = matched.inputs.iter().filter(|(id, places)| places.len() == 1 && matched.outputs.contains_key(*id));
+    for place in unique.filter(|_| logs.committed.is_empty()).map(|(_, places)| places[0]) {
+        let last = served.entry(place.partition).or_default();
+        *last = place.offset.max(*last);
+    }
     for (id, place @ Place { partition, offset, .. }) in missing {
         if logs.has_expired_unread(partition, offset) {
             continue;
@@ -288,11 +299,12 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             .iter()
             .filter(|(group, _)| readers.is_empty() || readers.iter().any(|(own, _)| own == group));
         let committed = groups.filter_map(|(group, offsets)| Some((*offsets.get(partition)?, group))).min();
-        let Some((committed, group)) = committed.filter(|(committed, _)| offset < *committed && !is_under_way) else {
+        let passed = committed.map(|(end, _)| end).or_else(|| served.get(partition).copied());
+        if passed.is_none_or(|passed| passed <= offset) || is_under_way {
             lacking.unprocessed += usize::from(!is_filter);
             continue;
-        };
-        let (label, name) = (matched.label(id, place), shown(group.as_bytes()));
+        }
+        let (label, name) = (matched.label(id, place), committed.map(|(_, group)| shown(group.as_bytes())));
         let next = first_sends.range((partition, offset)..(partition, i64::MAX)).next().map(|(_, send)| send.sent);
         let interrupted = |client, from| match (sends.of(id).last(), next) {
             // It was written, and its transaction failed later.
@@ -304,7 +316,8 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             (None, None) => Cause::Interrupted { client, from, to: from + PROCESSING_MAX },
         };
         let subject = sends.subject(id, place);
-        if let Some(records) = traffic.shares.get(&(group.clone(), partition.clone())) {
+        let shared = committed.and_then(|(_, group)| traffic.shares.get(&(group.clone(), partition.clone())));
+        if let Some((records, name)) = shared.zip(name.as_ref()) {
             let (record, ending) = (records.get(&offset), records.get(&offset).and_then(SharedRecord::ending));
             let how = ending.map_or("never delivered".into(), |(how, at)| format!("{how} at {}", traffic.clock(at)));
             let holder = record.and_then(|record| record.deliveries.last());
@@ -325,7 +338,10 @@ fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: 
             (None, Some((_, read))) => Cause::Interrupted { client: read.client, from: read.received, to: logs.at },
             (None, None) => written.get(&(partition, offset)).map_or(Cause::None, |at| Cause::At(*at)),
         };
-        let text = format!("{label}: {when}; group {name} has committed {committed}");
+        let text = match committed.zip(name) {
+            Some(((committed, _), name)) => format!("{label}: {when}; group {name} has committed {committed}"),
+            None => format!("{label}: {when}; later records of its partition have their outputs"),
+        };
         lacking.missing.push(Instance { at: read.map_or(logs.at, |read| read.received), text, cause, subject });
     }
     lacking

@@ -240,7 +240,7 @@ impl Director<'_> {
 
     /// False if it has met no request.
     async fn play_one(&self, Further { words, moment, .. }: &Further) -> Result<bool, Halt> {
-        let action = words::parse(words, None).map_err(Halt::Missed)?.action;
+        let words::Order { action, trigger, .. } = words::parse(words, None).map_err(Halt::Missed)?;
         self.wait_for_commit().await;
         self.check_for_duplicate()?;
         let processes = self.with_traffic(Traffic::process_count);
@@ -274,7 +274,30 @@ impl Director<'_> {
         let fails_sends = words.ends_with("UNKNOWN_SERVER_ERROR");
         self.world.sleep(if fails_sends { REACTION } else { Duration::ZERO }).await;
         let ends_process = action.ends_process() || *moment == Moment::Start;
-        self.wait_for_recovery(Played { words, processes, ends_process, fails_sends }).await.map(|()| true)
+        self.wait_for_recovery(Played { words, processes, ends_process, fails_sends }).await?;
+        match trigger.as_ref().and_then(|(_, trigger)| trigger.dependency()).filter(|_| !ends_process) {
+            Some(dependency) => self.wait_for_next_call(dependency, words).await.map(|()| true),
+            None => Ok(true),
+        }
+    }
+
+    /// An application that never reconnects to its sink still makes progress if it has a dead-letter topic.
+    async fn wait_for_next_call(&self, dependency: &str, words: &str) -> Result<(), Halt> {
+        let has_alternative = self.checks.pipelines.iter().any(|pipeline| {
+            2 < pipeline.topics().count() && pipeline.topics().skip(1).any(|name| self.plan.edge(name).is_some())
+        });
+        let has_called = |traffic: &Traffic| {
+            traffic.faults.last().map(|fault| fault.began) < traffic.external.calls.last_sent(dependency)
+        };
+        let is_met = || self.state.is_feed_over.get() || self.with_traffic(has_called) != Some(false);
+        let has_endless_feed = self.plan.feed_contents.values().all(|contents| contents.count.is_none());
+        if !has_alternative || !has_endless_feed || self.wait_patiently(self.patience(), is_met).await {
+            return Ok(());
+        }
+        Err(Halt::Missed(format!(
+            "the application did not call {dependency} again after the fault '{words}'; open a new connection after an \
+             error"
+        )))
     }
 
     async fn meet_request(&self, id: u32, provocations: &[String]) -> bool {
