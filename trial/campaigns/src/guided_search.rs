@@ -43,7 +43,7 @@ pub(crate) struct GuidedSearch {
     catalogue: Vec<Spec>,
     catalogue_started: usize,
     is_catalogues_turn: bool,
-    /// The seed of the next fresh scenario.
+    /// The seed of the last fresh scenario.
     fresh: u64,
     kept: Vec<CorpusEntry>,
     /// The number of each point, and how many runs passed it.
@@ -62,9 +62,9 @@ struct CorpusEntry {
 }
 
 impl GuidedSearch {
-    /// `first` are seeds that reached something new, in their order; `part` is which of several searches this is.
-    pub(crate) fn new(profile: Generator, first: Vec<u64>, part: u64) -> GuidedSearch {
-        let mut stream = Streams::new(part).stream("guide");
+    /// `first` are seeds that reached something new, in their order; `from` is the first seed of a fresh scenario.
+    pub(crate) fn new(profile: Generator, first: Vec<u64>, from: u64) -> GuidedSearch {
+        let mut stream = Streams::new(from).stream("guide");
         let (kept, points, features) = (Vec::new(), SortedMap::new(), SortedMap::new());
         let catalogue = catalogue().iter().filter_map(|file| file.spec().ok());
         let mut catalogue: Vec<Spec> =
@@ -77,7 +77,7 @@ impl GuidedSearch {
             catalogue,
             catalogue_started: 0,
             is_catalogues_turn: true,
-            fresh: 0,
+            fresh: from.wrapping_sub(1),
             kept,
             points,
             features,
@@ -132,7 +132,7 @@ impl GuidedSearch {
     }
 
     fn generate(&mut self) -> Spec {
-        self.fresh += 1;
+        self.fresh = self.fresh.wrapping_add(1);
         self.profile.scenario(self.fresh)
     }
 
