@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use model::sorted::SortedSet;
 
+use crate::INVARIANTS;
 use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
 use crate::error::Mistake;
-use crate::expect::INVARIANTS;
 use crate::parse::Step;
 use crate::scenario::{Phase, Scenario};
 use crate::spec::Spec;
@@ -133,7 +133,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     };
     let Some(topic) = change.topic() else { return Ok(()) };
     if matches!(change.kind, ChangeKind::ElectUnclean(_))
-        && ([OFFSETS_TOPIC, STATE_TOPIC].contains(&topic) && !scenario.workers.is_empty()
+        && ([OFFSETS_TOPIC, STATE_TOPIC, "__transaction_state"].contains(&topic)
             || crate::streams::may_be_internal(scenario, topic))
         && scenario.claims.unclean_election != Some(false)
     {
