@@ -142,6 +142,7 @@ impl Undo {
         match self {
             Undo::Node(undo) => undo.held(nodes),
             Undo::DamagedFile(undo) => undo.held(nodes),
+            Undo::Disk(disk::Undo::ReplaceDisk(.., members)) => members.clone(),
             _ => Vec::new(),
         }
     }
@@ -593,6 +594,7 @@ impl Faults {
         };
         let next = if let Undo::Network(undo) = &undo { undo.first_step(stream) } else { None };
         self.active.insert(id, (index, undo));
+        self.keep_down(nodes);
         if let Some(next) = next {
             self.plan(now + next, Action::Step(id));
         }
@@ -607,10 +609,17 @@ impl Faults {
         }
     }
 
+    /// Keeps other faults and the operator from starting the nodes that the active faults hold, and returns those.
+    fn keep_down(&self, nodes: &Nodes) -> Vec<usize> {
+        let held: Vec<usize> = self.active.values().flat_map(|(_, undo)| undo.held(nodes)).collect();
+        nodes.keep_down(&held);
+        held
+    }
+
     fn end(&mut self, id: u32, nodes: &mut Nodes, view: &ClusterView) {
         let Some((index, undo)) = self.active.remove(&id) else { return };
+        let held = self.keep_down(nodes);
         let others = || self.active.values().map(|(_, undo)| undo);
-        let held: Vec<usize> = others().flat_map(|other| other.held(nodes)).collect();
         // What is left to undo, and after how long.
         let rest = match undo {
             Undo::Nothing => None,
@@ -646,6 +655,7 @@ impl Faults {
         };
         if let Some((wait, rest)) = rest {
             self.active.insert(id, (index, rest));
+            self.keep_down(nodes);
             return self.plan(nodes.world.now() + wait, Action::End(id));
         }
         nodes.world.note(What::FaultEnded { id });

@@ -75,7 +75,9 @@ impl Undo {
     /// The nodes that this fault keeps down.
     pub(super) fn held(&self, nodes: &Nodes) -> Vec<usize> {
         let Undo::Start(members) = self else { return Vec::new() };
-        members.iter().map(|(member, _)| *member).filter(|&member| !nodes.is_running(member)).collect()
+        let has_not_restarted =
+            |(member, stopped): &&(usize, _)| nodes.node(*member).process().is_none_or(|now| Some(now) == *stopped);
+        members.iter().filter(has_not_restarted).map(|(member, _)| *member).collect()
     }
 }
 

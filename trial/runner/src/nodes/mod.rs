@@ -89,6 +89,8 @@ struct Member {
     is_held: Arc<AtomicBool>,
     /// The same for an instance beyond the current scale of its workload.
     is_unwanted: Arc<AtomicBool>,
+    /// A fault that has not ended keeps it down.
+    is_kept_down: Arc<AtomicBool>,
     /// Starts an instance that exists only for a `scale` fault.
     spare: Option<Start>,
 }
@@ -212,8 +214,18 @@ impl Nodes {
     }
 
     fn add(&mut self, role: Role, node: Node, stop: watch::Sender<bool>, status: ClientStatus) {
-        let (config, is_held, is_unwanted, spare) = Default::default();
-        self.members.push(Member { node, stop, status, config, is_protected: true, is_held, is_unwanted, spare });
+        let (config, is_held, is_unwanted, is_kept_down, spare) = Default::default();
+        self.members.push(Member {
+            node,
+            stop,
+            status,
+            config,
+            is_protected: true,
+            is_held,
+            is_unwanted,
+            is_kept_down,
+            spare,
+        });
         self.roles.push(role);
         self.racks.push(None);
     }
@@ -441,10 +453,10 @@ impl Nodes {
         });
     }
 
-    /// Starts a node that is down, unless the operator holds it.
+    /// Starts a node that is down, unless the operator holds it or another fault keeps it down.
     pub(crate) fn start_if_down(&self, member: usize) {
         let Member { node, stop, config, status, spare, .. } = &self.members[member];
-        if node.is_running() || self.is_held(member) {
+        if node.is_running() || self.is_held(member) || self.is_kept_down(member) {
             return;
         }
         stop.send_replace(false);
@@ -468,6 +480,17 @@ impl Nodes {
 
     pub(crate) fn release(&self, member: usize) {
         self.members[member].is_held.store(false, Ordering::Relaxed);
+    }
+
+    /// Names all the members that faults keep down from now on.
+    pub(crate) fn keep_down(&self, members: &[usize]) {
+        for (member, Member { is_kept_down, .. }) in self.members.iter().enumerate() {
+            is_kept_down.store(members.contains(&member), Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn is_kept_down(&self, member: usize) -> bool {
+        self.members[member].is_kept_down.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_held(&self, member: usize) -> bool {
@@ -586,6 +609,7 @@ impl Nodes {
     /// Ends all network, clock and disk-space faults, resumes paused nodes, and starts the servers that are down.
     pub(crate) fn heal(&mut self) {
         self.world.network().lift_all();
+        self.keep_down(&[]);
         while let Some((id, _)) = self.overlays.first() {
             self.remove(*id);
         }

@@ -87,7 +87,7 @@ pub(super) async fn unmounted(session: &Session, members: &[usize], log_dir: u32
             session.note_of(member, OperatorStep::DiskSaved);
             disk.wipe_directory(&path);
         }
-        session.start_once(member);
+        session.start_once(member).await;
         session.sleep(lasts).await;
         if must_refuse {
             expect_refusal(session, session.nodes.node(member), "with partitions but no metadata");
@@ -156,7 +156,7 @@ pub(super) async fn misconfigure(session: &Session, members: &[usize], wrong: &M
                 config.log_directories = numbers.iter().copied().map(log_directory).collect();
             }
         });
-        session.start_once(member);
+        session.start_once(member).await;
         session.sleep(lasts).await;
         expect_refusal(session, session.nodes.node(member), "with a wrong configuration");
         session.stop(&[member]).await;

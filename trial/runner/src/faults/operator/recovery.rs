@@ -57,7 +57,7 @@ pub(super) async fn lose_voters(
         session.power_off(&survivors);
         for &member in lost {
             session.note_of(member, OperatorStep::LeftCluster);
-            session.start_once(member);
+            session.start_once(member).await;
         }
         session.sleep(pause).await;
         // Until they have a cluster of their own, they would still elect a survivor.
@@ -67,12 +67,16 @@ pub(super) async fn lose_voters(
             }
             // A survivor ignores their leader unless that has a later epoch than its own.
             session.stop(lost).await;
-            lost.iter().for_each(|&member| session.start_once(member));
+            for &member in lost {
+                session.start_once(member).await;
+            }
             for &member in lost {
                 session.until_ready(member).await;
             }
         }
-        survivors.iter().for_each(|&member| session.start_once(member));
+        for &member in &survivors {
+            session.start_once(member).await;
+        }
     }
     session.sleep(pause).await;
     if fault.reset_survivor {
@@ -108,7 +112,7 @@ async fn reset_and_undo(session: &Session, survivor: usize, pause: Duration) {
     session.stop(&[survivor]).await;
     session.note_of(survivor, OperatorStep::LeftCluster);
     session.run_command(survivor, OfflineCommand::ResetMetadata).await;
-    session.start_once(survivor);
+    session.start_once(survivor).await;
     session.sleep(pause).await;
     session.stop(&[survivor]).await;
     session.inspect();

@@ -112,6 +112,7 @@ impl Session {
     /// Starts nodes, and leaves them to the other faults again.
     pub(super) async fn start(&self, members: &[usize]) {
         for &member in members {
+            self.until_fault_ends(member).await;
             self.release(member);
             let start =
                 |view: &ClusterView| self.nodes.is_running(member) || start_if_allowed(member, &self.nodes, view);
@@ -119,8 +120,14 @@ impl Session {
         }
     }
 
+    /// Waits for the end of another fault that keeps this node down, such as a power loss.
+    async fn until_fault_ends(&self, member: usize) {
+        self.until("another fault of a node to end", |_| (!self.nodes.is_kept_down(member)).then_some(())).await;
+    }
+
     /// Starts a node that stays held: if it ends, it is not started again.
-    pub(super) fn start_once(&self, member: usize) {
+    pub(super) async fn start_once(&self, member: usize) {
+        self.until_fault_ends(member).await;
         self.release(member);
         self.nodes.start_if_down(member);
         self.nodes.hold(member);
@@ -212,6 +219,7 @@ impl Session {
         let name = command.name();
         let result: Arc<Mutex<Option<Result<(), String>>>> = Arc::default();
         while result.lock().is_none() {
+            self.until_fault_ends(member).await;
             let (config, result) = (self.nodes.config(member), result.clone());
             self.nodes.node(member).start(move |host| {
                 let (running, result) = (command.run(config.clone(), host), result.clone());
