@@ -116,6 +116,10 @@ pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injecte
             });
             for &member in &members {
                 context.nodes.power_loss(member, context.recorder);
+                // Even if it keeps its disk, it may have lost records now, and the controller will not rely on it.
+                if context.nodes.config(member).flush_policy == server::FlushPolicy::Os {
+                    context.view.partitions().for_each(|(name, _)| context.nodes.mark_log_reset(member, name));
+                }
             }
             Undo::ReplaceDisk(*atlas, log_dir.clone(), members.clone())
         }
