@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use evidence::{Annotation, NodeName, What};
+use evidence::{Annotation, NodeName, Order, What};
 use invariants::Clue;
 use model::QuotaKey;
 use model::Time;
 use model::remote::RemoteEvent;
 use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
-use scenarios::{Change, ChangeKind, FaultAction, FaultSpec, Scenario, SecurityAction, Spec, StoreFault};
+use scenarios::{Change, ChangeKind, FaultAction, FaultSpec, Scenario, SecurityAction, Spec, StoreFault, Throughput};
 
 use super::Simulation;
 use super::degraded::{self, Conditions};
@@ -23,7 +23,8 @@ use super::drive::Workload;
 use super::setup;
 use crate::cluster::{client_timeouts, convergence_max};
 use crate::faults::{intact_records, operator, restart_if_failed};
-use crate::nodes::stored_logs;
+use crate::nodes::{disk_use, stored_logs};
+use crate::workload::admin_log::AdminLog;
 use crate::workload::clients::{Finishing, IN_FLIGHT_MAX, READING_MAX, Stage, Unfinished};
 use crate::workload::consumer::EndOffsets;
 use crate::workload::tasks::{self, Probed, ReadAll, probe, read_all};
@@ -193,6 +194,30 @@ async fn elect_in_empty_partitions(simulation: &Simulation, workload: &Workload)
     tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, elect).await;
 }
 
+/// Lifts the throttle of a reassignment that could not copy its topic within the time for recovery.
+async fn lift_slow_throttles(simulation: &Simulation, workload: &Workload) {
+    let (nodes, view, within) = (&workload.nodes, simulation.monitor.view(), convergence_max(&simulation.scenario));
+    for reassign in &nodes.reassignments {
+        let Some(Throughput(bytes_per_second)) = reassign.throttle else { continue };
+        let partitions = view.live_partitions().filter(|(name, _)| name.topic == reassign.topic);
+        let bytes = partitions.map(|(name, state)| {
+            let leader = state.leader.and_then(|leader| nodes.member_of(leader));
+            let behind = state.replicas.len().saturating_sub(state.in_sync.len()) as u64;
+            leader.map_or(0, |leader| behind * disk_use::of_log(nodes, leader, &name))
+        });
+        // A throttle lets a whole fetch pass, and then waits for as long as that would have taken.
+        if bytes_per_second.saturating_mul(within.as_secs()) < 2 * bytes.sum::<u64>() {
+            let log = AdminLog::new(&simulation.world, &simulation.recorder);
+            let order = log.requested(Order::LiftThrottle { topic: reassign.topic.clone() });
+            let (context, topic) = (workload.context.clone(), reassign.topic.clone());
+            let lift = move |host| tasks::lift_throttle(host, context.clone(), topic.clone());
+            if tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, lift).await.is_some() {
+                log.completed(order);
+            }
+        }
+    }
+}
+
 /// Has every coordinator compare its state with its log.
 async fn audit_coordinators(simulation: &Simulation) {
     simulation.world.request_audit();
@@ -278,6 +303,7 @@ async fn wait_for_convergence(
         probes.iter().find(|(_, probed)| **probed == Probed::Written).map(|(partition, _)| partition.to_string())
     };
     let within = convergence_max(scenario);
+    lift_slow_throttles(simulation, workload).await;
     let deadline = world.now() + within;
     // The replicas of a partition are never equal while a group commits to it without a pause.
     let is_committing_backlog = || {

@@ -23,6 +23,13 @@ pub(crate) async fn measure(nodes: Nodes, length: Duration) {
     }
 }
 
+/// The bytes in the files of one replica.
+pub(crate) fn of_log(nodes: &Nodes, member: usize, partition: &scenarios::PartitionName) -> u64 {
+    let mut directories = Vec::new();
+    add(&nodes.node(member).disk().look(), nodes.log_directory(member, partition), &mut directories);
+    directories.iter().map(|(_, bytes)| bytes).sum()
+}
+
 /// Adds `path` and each directory below it, with the bytes of the files that are directly in it.
 fn add(disk: &SimDisk, path: String, directories: &mut Vec<(String, u64)>) {
     let Ok(names) = disk.list(&path) else { return };

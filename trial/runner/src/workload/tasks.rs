@@ -280,6 +280,14 @@ pub(crate) async fn elect_unclean(host: SimHost, context: WorkloadContext, parti
     let _refused = admin.elect_leaders(client::Election::Unclean, &partitions).await;
 }
 
+/// Removes the replication throttle of a topic. It tries until that has succeeded.
+pub(crate) async fn lift_throttle(host: SimHost, context: WorkloadContext, topic: String) {
+    let (admin, topics) = (Admin::new(host.clone(), context.client(&host)), [Arc::from(topic)].into());
+    while admin.lift_throttle(&topics).await.is_err() {
+        host.sleep(Duration::from_secs(1)).await;
+    }
+}
+
 /// The result of [`read_all`].
 pub(crate) struct ReadAll {
     /// The history process that read.
