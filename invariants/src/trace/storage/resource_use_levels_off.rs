@@ -16,8 +16,11 @@ use crate::trace::{Invariant, NodeId, World};
 
 /// Compaction, retention and expiration work in rounds, and the workload is random.
 const TOLERANCE: f64 = 0.25;
-/// About a segment. A compacted log also keeps a placeholder for each leader epoch.
+/// About a segment.
 const SLACK_BYTES: f64 = 6_000.0;
+/// A compacted log keeps an empty batch of 61 bytes for each leader epoch, and a line in its file of epochs. It is
+/// compacted again only when its dirty part is as large as that clean part.
+const EPOCH_BYTES: u64 = 2 * 61 + 12;
 
 #[derive(Clone, Default)]
 pub(crate) struct ResourceUseLevelsOff {
@@ -40,6 +43,12 @@ fn growth(samples: &[u64]) -> Option<(f64, f64)> {
     let mean = |samples: &[u64]| samples.iter().sum::<u64>() as f64 / quarter.max(1) as f64;
     let (early, late) = (mean(&samples[quarter..2 * quarter]), mean(&samples[samples.len() - quarter..]));
     (early * (1.0 + TOLERANCE) + SLACK_BYTES < late).then_some((early, late))
+}
+
+/// How many leader epochs have batches in this directory, if it is the log of an internal topic.
+fn compacted_epochs(directory: &str, world: &World) -> u64 {
+    let partition = world.partition_of(&format!("{directory}/")).filter(|id| world.is_internal(*id));
+    partition.and_then(|id| world.partition(id)).map_or(0, |state| state.committing_epochs() as u64)
 }
 
 fn subject(directory: &str) -> String {
@@ -67,7 +76,7 @@ impl Invariant for ResourceUseLevelsOff {
                 for (directory, bytes) in directories {
                     let of_directory = samples.directories.entry(directory.clone()).or_default();
                     of_directory.resize(samples.memory.len(), 0);
-                    of_directory.push(*bytes);
+                    of_directory.push(bytes.saturating_sub(EPOCH_BYTES * compacted_epochs(directory, before)));
                 }
                 samples.memory.push(samples.state_bytes);
                 if 0 < *remaining {
