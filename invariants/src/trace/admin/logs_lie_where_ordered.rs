@@ -29,27 +29,43 @@ const SLACK: Duration = Duration::from_secs(5);
 pub(crate) struct LogsLieWhereOrdered {
     /// When each replica was removed.
     given_up: SortedMap<(PartitionId, NodeId), Time>,
-    /// The partition epoch since which each broker is a replica. None once it has been unassigned.
-    assigned: SortedMap<PartitionId, SortedMap<BrokerId, Option<PartitionEpoch>>>,
+    assigned: SortedMap<PartitionId, SortedMap<BrokerId, Assignment>>,
     judged: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Assignment {
+    Since(PartitionEpoch),
+    /// The broker may delete its log until it is in sync again, even if it has been assigned again meanwhile.
+    Ended(PartitionEpoch),
 }
 
 impl LogsLieWhereOrdered {
     /// Nodes also replay old assignments, which say nothing about a broker that was added later.
     fn note_assignment(&mut self, partition: PartitionId, epoch: PartitionEpoch, replicas: &[BrokerId]) {
         let assigned = self.assigned.entry(partition).or_default();
-        for (_, since) in assigned.iter_mut().filter(|(broker, _)| !replicas.contains(broker)) {
-            since.take_if(|since| *since <= epoch);
+        for (_, assignment) in assigned.iter_mut().filter(|(broker, _)| !replicas.contains(broker)) {
+            if matches!(*assignment, Assignment::Since(known) | Assignment::Ended(known) if known <= epoch) {
+                *assignment = Assignment::Ended(epoch);
+            }
         }
         for &broker in replicas {
-            let since = assigned.entry(broker).or_insert(Some(epoch));
-            *since = since.map(|since| since.min(epoch));
+            assigned.entry(broker).or_insert(Assignment::Since(epoch));
+        }
+    }
+
+    fn note_in_sync(&mut self, partition: PartitionId, epoch: PartitionEpoch, in_sync: &[BrokerId]) {
+        let assigned = self.assigned.get_mut(&partition).into_iter().flatten();
+        for (_, assignment) in assigned.filter(|(broker, _)| in_sync.contains(broker)) {
+            if matches!(*assignment, Assignment::Ended(ended) if ended < epoch) {
+                *assignment = Assignment::Since(epoch);
+            }
         }
     }
 
     fn is_still_assigned(&self, partition: PartitionId, node: NodeId, world: &World) -> bool {
-        let since = world.broker(node).and_then(|broker| *self.assigned.get(&partition)?.get(&broker)?);
-        since.is_some() && !world.is_removed(partition.topic)
+        let assignment = world.broker(node).and_then(|broker| self.assigned.get(&partition)?.get(&broker));
+        matches!(assignment, Some(Assignment::Since(_))) && !world.is_removed(partition.topic)
     }
 }
 
@@ -123,6 +139,9 @@ impl Invariant for LogsLieWhereOrdered {
             What::OrderDone { .. } => self.judged += 1,
             What::Witnessed(Event::ReplicasChanged { partition, partition_epoch, replicas, .. }) => {
                 self.note_assignment(*partition, *partition_epoch, replicas);
+            }
+            What::Witnessed(Event::PartitionChanged { partition, partition_epoch, in_sync, .. }) => {
+                self.note_in_sync(*partition, *partition_epoch, in_sync);
             }
             What::Witnessed(Event::ReplicaRemoved { partition }) => {
                 if self.is_still_assigned(*partition, node, before) {
