@@ -1,7 +1,8 @@
 //! A partition with enough intact replicas takes writes, also while other nodes are down or isolated.
 //!
 //! Violated if it has no working leader for [`bound`], although all that time these were healthy: a majority of the
-//! voters, and `min.insync.replicas` replicas with every committed record, one of which is electable. Slow disks and
+//! voters, and `min.insync.replicas` replicas with every committed record, one of which is electable. A replica on a
+//! full or failing disk counts as working only while the records that clients send are committed. Slow disks and
 //! partial network faults can stall a partition for as long as they last, so the time counts from their end.
 
 use std::time::Duration;
@@ -11,29 +12,35 @@ use model::sorted::SortedMap;
 use model::{BrokerId, Event, PartitionId, Time};
 
 use crate::Clue;
-use crate::trace::{Invariant, NodeId, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 /// Enough for the default timeouts in a row. Those that a scenario sets are added twice.
 const BOUND: Duration = Duration::from_secs(45);
-const TIMEOUTS: [&str; 5] = [
-    "broker.session.timeout.ms",
-    "controller.quorum.election.timeout.ms",
-    "controller.quorum.fetch.timeout.ms",
-    "replica.lag.time.max.ms",
-    "request.timeout.ms",
-];
+/// A client whose batch has failed sends it again within this time.
+const RETRY_MAX: Duration = Duration::from_secs(10);
+const TIMEOUTS: [&str; 3] =
+    ["broker.session.timeout.ms", "controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"];
+/// These do not concern a leader that gives up its partition because of its own disk.
+const TIMEOUTS_OF_OTHERS: [&str; 2] = ["replica.lag.time.max.ms", "request.timeout.ms"];
 
 #[derive(Clone, Default)]
 pub(crate) struct LeadersFailOver {
     /// When each partition was last seen to take writes, or was created.
     writable_at: SortedMap<PartitionId, Time>,
+    /// When a client last sent a batch to each partition, during a fault of a disk.
+    sent_at: SortedMap<PartitionId, Time>,
     next_check: Time,
     clue: Option<Clue>,
     judged: u64,
 }
 
-fn bound(world: &World) -> Duration {
-    BOUND + 2 * TIMEOUTS.iter().filter_map(|key| world.orders.configured_duration(key)).sum::<Duration>()
+fn bound(partition: PartitionId, world: &World) -> Duration {
+    let is_leader = |node| world.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
+    let is_only_leader =
+        world.servers().all(|one| is_healthy(one, world) || is_reachable(one, world) && is_leader(one))
+            && world.faults.effects().any(|effect| effect == Effect::DiskFailure);
+    let keys = TIMEOUTS.iter().chain(if is_only_leader { &[] } else { &TIMEOUTS_OF_OTHERS[..] });
+    BOUND + 2 * keys.filter_map(|key| world.orders.configured_duration(key)).sum::<Duration>()
 }
 
 fn is_reachable(node: NodeId, world: &World) -> bool {
@@ -41,12 +48,16 @@ fn is_reachable(node: NodeId, world: &World) -> bool {
 }
 
 fn is_healthy(node: NodeId, world: &World) -> bool {
-    is_reachable(node, world) && world.faults.disk_failed_at(node).is_none()
+    is_reachable(node, world) && world.faults.disk_failed_at(node).is_none() && !world.faults.has_ailing_disk(node)
 }
 
-fn takes_writes(partition: PartitionId, world: &World) -> bool {
-    let newest = world.partition(partition).and_then(|state| state.newest());
-    let is_there = |member: &BrokerId| world.node_of(*member).is_some_and(|node| is_reachable(node, world));
+/// `sent_at` is when a client last sent it a batch. Without a write, nothing shows that a disk is full.
+fn takes_writes(partition: PartitionId, sent_at: Option<&Time>, world: &World) -> bool {
+    let (state, is_recent) = (world.partition(partition), |at: &Time| world.now.since(*at) < RETRY_MAX);
+    let newest = state.and_then(|state| state.newest());
+    let is_held_up = sent_at.is_some_and(|sent| is_recent(sent) && world.committed_last(partition) < *sent);
+    let works = |node| is_reachable(node, world) && !(is_held_up && world.faults.has_ailing_disk(node));
+    let is_there = |member: &BrokerId| world.node_of(*member).is_some_and(works);
     newest.and_then(|newest| world.leader_of(partition, newest.leader_epoch)).is_some_and(|(_, leader)| {
         leader.in_sync_min <= leader.in_sync.len() && leader.in_sync_at_most.iter().all(is_there)
     })
@@ -66,10 +77,20 @@ impl Invariant for LeadersFailOver {
         "a partition with enough intact replicas takes writes"
     }
 
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::BatchSent]
+    }
+
     fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
         let now = entry.time;
+        if let What::Witnessed(Event::BatchSent { partition, .. }) = entry.what
+            && !before.faults.are_over()
+        {
+            self.sent_at.insert(partition, now);
+        }
         if let What::Witnessed(Event::PartitionChanged { partition, .. }) = entry.what
-            && (!self.writable_at.contains_key(&partition) || takes_writes(partition, before))
+            && (!self.writable_at.contains_key(&partition)
+                || takes_writes(partition, self.sent_at.get(&partition), before))
         {
             self.writable_at.insert(partition, now);
         }
@@ -81,16 +102,16 @@ impl Invariant for LeadersFailOver {
             return Ok(());
         };
         let healthy = voters.iter().filter_map(|voter| before.node_of(*voter)).filter(|node| is_healthy(*node, before));
-        let is_clear_cut = |effect| matches!(effect, Effect::Process | Effect::Isolation);
+        let is_clear_cut = |effect| matches!(effect, Effect::Process | Effect::Isolation | Effect::DiskFailure);
         if healthy.count() <= voters.len() / 2 || !before.faults.effects().all(is_clear_cut) {
             return Ok(());
         }
         for (&partition, writable_at) in self.writable_at.iter_mut().filter(|(id, _)| !before.is_removed(id.topic)) {
-            let outage = now.since(changed_at.max(*writable_at));
-            if takes_writes(partition, before) {
+            let outage = now.since(changed_at.max(*writable_at).max(before.committed_last(partition)));
+            if takes_writes(partition, self.sent_at.get(&partition), before) {
                 self.judged += 1;
                 *writable_at = now;
-            } else if bound(before) < outage
+            } else if bound(partition, before) < outage
                 && let Some(complete) = enough_replicas(partition, before)
             {
                 self.clue = Some(Clue::Unsettled(partition));
