@@ -541,6 +541,7 @@ impl Watch {
             whereabouts(&self.world, partition, Offset(offset))
         };
         let mut case = Case::new(table, &whereabouts);
+        case.ledger.offsets_retention = self.offsets_retention();
         case.ledger.rereads =
             members_go_on::rereads(&case, self.offsets_retention(), &self.world.faults.wrong_clocks());
         then(judge(case))

@@ -4,7 +4,8 @@
 //! key, and the unaware old owner still commits for it successfully. A process owns a key from `assigned` until it is
 //! revoked or lost, a later assignment omits it, or the process ends with `crash` or `info`. A fenced member may still
 //! report an earlier generation, as long as it cannot commit. After a group's partition of
-//! `__consumer_offsets` has lost records, its generation ids repeat. That excuses a conflict with an id from before.
+//! `__consumer_offsets` has lost records, or the group has expired, its generation ids repeat. That excuses a conflict
+//! with an id from before.
 
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, Row};

@@ -10,8 +10,9 @@
 //! | an input has two results | that, a loss of inputs or of a transaction, or the expiry of the group's offset |
 
 use std::ops::Range;
+use std::time::Duration;
 
-use evidence::history::{Kind, Row, Sent};
+use evidence::history::{Detail, Kind, Row, Sent};
 use evidence::internal::Replaced;
 use evidence::{Acks, Excuse, Outcome};
 use model::Time;
@@ -22,6 +23,8 @@ use crate::history::{Anomaly, Gravity, Terms};
 
 const OFFSETS: &str = "__consumer_offsets";
 const TRANSACTIONS: &str = "__transaction_state";
+/// A member that runs polls more often than this, and no scenario has a shorter session.
+const SESSION_MIN: Duration = Duration::from_secs(1);
 
 /// What an anomaly is about, as far as that applies.
 #[derive(Clone, Copy, Default)]
@@ -75,7 +78,9 @@ impl<'a> Ledger<'a> {
                 let (row, sent) = sends.next()?;
                 let has_retried = offsets.len() <= 1 + self.retries_in_doubt(sent.record);
                 let destroyed = || {
-                    let at = self.earlier_copies_destroyed_at(key, offsets).filter(|_| anomaly == Anomaly::Duplicate);
+                    let at = self
+                        .earlier_copies_destroyed_at(sent.record, offsets)
+                        .filter(|_| anomaly == Anomaly::Duplicate);
                     Some((Excuse::DestroyedRecords, at?))
                 };
                 match self.client(row) {
@@ -125,7 +130,10 @@ impl<'a> Ledger<'a> {
                 })
             }
             Anomaly::CommitRegression => self.lost_offsets(self.table.groups.get(group?), &during),
-            Anomaly::DoubleOwnership => self.lost_group(self.table.groups.get(group?), &during),
+            Anomaly::DoubleOwnership => {
+                let group = group?;
+                self.lost_group(self.table.groups.get(group), &during).or_else(|| self.expired_group(group, &during))
+            }
             // The lost abort marker leaves the records to the producer's next transaction.
             Anomaly::AbortedRead { in_transaction: true } => {
                 sends.find_map(|(row, sent)| self.lost_transaction(row, sent)).filter(|(_, at)| *at <= during.end)
@@ -160,8 +168,9 @@ impl<'a> Ledger<'a> {
     }
 
     fn loss(&self, row: &Row, sent: Sent) -> Option<Allowance> {
-        if let Some(at) =
-            sent.offset().and_then(|offset| self.destroyed_at(self.table.records.key(sent.record), offset))
+        if let Some(at) = sent
+            .offset()
+            .and_then(|offset| self.destroyed_at(self.table.records.key(sent.record), offset, Some(sent.record)))
         {
             return Some((Excuse::DestroyedRecords, at));
         }
@@ -240,6 +249,28 @@ impl<'a> Ledger<'a> {
 
     pub(crate) fn lost_group(&self, group: &str, during: &Range<Time>) -> Option<Allowance> {
         self.lost_state(OFFSETS, Some(group), during)
+    }
+
+    /// A time in this period at which a group may have been deleted, after which its generations start over: all its
+    /// members were silent, and it had no offsets, or they had expired.
+    fn expired_group(&self, group: u32, during: &Range<Time>) -> Option<Allowance> {
+        let (table, rows) = (self.table, self.table.rows());
+        let is_of_group = |row: &&Row| {
+            matches!(table.detail(row),
+                Some(Detail::Membership { group: own, .. } | Detail::Offsets { group: own, .. }) if *own == group)
+        };
+        let members: SortedSet<u32> = rows.iter().filter(is_of_group).map(|row| row.process).collect();
+        let commits = rows.iter().filter(is_of_group).filter(|row| row.kind == Kind::Commit);
+        let first_commit = commits.filter(|row| row.outcome == Outcome::Ok).map(|row| period(row).end).min();
+        let own = rows.iter().filter(|row| members.contains(&row.process));
+        let times: SortedSet<Time> =
+            own.flat_map(|row| [Some(row.asked), row.told]).filter_map(|at| at?.time).collect();
+        let times: Vec<Time> = times.range(during.start..=during.end).copied().collect();
+        times.windows(2).find_map(|pair| {
+            let has_offsets = first_commit.is_some_and(|at| at <= pair[0]);
+            let needed = if has_offsets { self.offsets_retention } else { SESSION_MIN };
+            (needed <= pair[1].since(pair[0])).then_some((Excuse::ExpiredOffsets, pair[0]))
+        })
     }
 
     fn lost_state(&self, topic: &str, id: Option<&str>, during: &Range<Time>) -> Option<Allowance> {
