@@ -72,10 +72,10 @@ excuses! {
                      snapshot or index, and fatal errors of its clients, from then on";
         /// `damaged_file` has destroyed the last copy of acknowledged or committed records.
         DestroyedRecords = "destroyed-records",
-            covers: "the offsets of the batches that no disk has intact right after the fault, \
-                     and of the transactions that were open there; their leader epochs, the sequence that \
+            covers: "the batches that no disk has intact right after the fault, and those of the transactions that \
+                     were open there, but no later batch at their offsets; their leader epochs, the sequence that \
                      their producer is expected to send, and the copy that its retry writes";
-        /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
+        /// A broker whose disk has an injected fault may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault",
             covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or \
                      in sync again after the faults";
@@ -103,10 +103,11 @@ excuses! {
         ProgramTopic = "program-topic", covers: "the topics that the program creates";
         /// Only in the saved runs of earlier releases, which did not record the requests of applications.
         ApplicationTopic = "application-topic", covers: "the client history of a topic that an application writes to";
-        /// A group without members loses its offsets after `offsets.retention.minutes`.
+        /// A group without members loses its offsets after `offsets.retention.minutes`, and is deleted if it has none.
         ExpiredOffsets = "expired-offsets",
             covers: "where a member starts in one partition, after no member has polled for that long; a pipeline's \
-                     second results for what it then reads again";
+                     second results for what it then reads again; generations that start over after all members were \
+                     silent";
     }
     Simulator {
         /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being
@@ -185,7 +186,8 @@ excuses! {
         UnrecordedTraffic = "unrecorded-traffic",
             covers: "the client history of a topic that an external client writes to in such a session";
         /// With `expect.quorum_may_roll_back`, a voter with an old disk has formed a majority that lacks committed
-        /// metadata, while every intact voter was down or had a frozen disk. No quorum can prevent that.
+        /// metadata, before it had caught up and while every intact voter was down or had a frozen disk. No quorum can
+        /// prevent that.
         RolledBackQuorum = "rolled-back-quorum", covers: "that election, which ends the run";
         /// With `expect.end_txn_may_be_late`, an EndTxn that a producer of transaction version 1 had given up, or a
         /// second copy of its marker, has ended its next transaction. No broker can tell (KAFKA-17754, KIP-1228).

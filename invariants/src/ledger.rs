@@ -43,6 +43,8 @@ pub(crate) struct Ledger<'a> {
     /// A record of the workload was acknowledged.
     has_workload: bool,
     pub(crate) rereads: Vec<Reread>,
+    /// `offsets.retention.minutes`, if it is known and set.
+    pub(crate) offsets_retention: Duration,
 }
 
 /// Offsets that a group has read again after its committed offset expired.
@@ -75,7 +77,7 @@ struct Log<'a> {
     is_traced: bool,
     is_compacted: bool,
     starts: &'a [(Time, i64)],
-    destroyed: Option<(&'a [Range<i64>], Time)>,
+    destroyed: Vec<(&'a [Range<i64>], Time)>,
     /// By the base offset of each copy of a batch: its length, and the base offsets of all.
     copies: SortedMap<i64, (i64, &'a [i64])>,
     idle: Vec<&'a Range<Time>>,
@@ -101,6 +103,7 @@ impl<'a> Ledger<'a> {
             final_read: None,
             has_workload: false,
             rereads: Vec::new(),
+            offsets_retention: Duration::MAX,
         };
         let mut written = table.rows().iter().filter(|row| row.outcome == Outcome::Ok && !table.sends(row).is_empty());
         ledger.has_workload =
@@ -127,7 +130,7 @@ impl<'a> Ledger<'a> {
                 (log.starts, log.is_compacted) = (starts, *is_compacted);
             }
             Note::Dropped { client, key, sent, lost_in } => self.log_mut(key)?.dropped.push((client, sent, *lost_in)),
-            Note::Destroyed { key, offsets, at } => self.log_mut(key)?.destroyed = Some((offsets, *at)),
+            Note::Destroyed { key, offsets, at } => self.log_mut(key)?.destroyed.push((offsets, *at)),
             Note::Copies { key, bases, length } => {
                 self.log_mut(key)?.copies.extend(bases.iter().map(|base| (*base, (*length, &bases[..]))))
             }
@@ -217,17 +220,19 @@ impl<'a> Ledger<'a> {
         lost_in.or(Some((Excuse::NotAcknowledged, period.start)))
     }
 
-    /// When a fault destroyed the last copy of the record at this offset.
-    pub(crate) fn destroyed_at(&self, key: u32, offset: i64) -> Option<Time> {
-        let (offsets, at) = self.logs[key as usize].destroyed?;
-        offsets.iter().any(|range| range.contains(&offset)).then_some(at)
+    /// When a fault destroyed the last copy of the record at this offset. An offset can be used again, so a `record`
+    /// that was sent after the fault is not meant.
+    pub(crate) fn destroyed_at(&self, key: u32, offset: i64, record: Option<u32>) -> Option<Time> {
+        let sent = || record.and_then(|record| self.send(record)).map_or(Time::ZERO, |(row, _)| period(row).start);
+        let mut faults = self.logs[key as usize].destroyed.iter();
+        faults.find(|(offsets, at)| offsets.iter().any(|one| one.contains(&offset)) && sent() <= *at).map(|(_, at)| *at)
     }
 
     /// When a fault destroyed all copies of a record but the last. A broker must then take its retry for a new record.
-    pub(crate) fn earlier_copies_destroyed_at(&self, key: u32, offsets: &[i64]) -> Option<Time> {
-        let last = offsets.iter().max()?;
+    pub(crate) fn earlier_copies_destroyed_at(&self, record: u32, offsets: &[i64]) -> Option<Time> {
+        let (key, last) = (self.table.records.key(record), offsets.iter().max()?);
         let earlier = offsets.iter().filter(|offset| *offset < last);
-        earlier.map(|offset| self.destroyed_at(key, *offset)).reduce(Option::and)?
+        earlier.map(|offset| self.destroyed_at(key, *offset, Some(record))).reduce(Option::and)?
     }
 
     /// Whether the final read got this record. None if there was none after its acknowledgement.

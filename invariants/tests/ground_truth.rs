@@ -12,7 +12,7 @@ fn name(broker: i32) -> NodeName {
     NodeName(format!("broker-{broker}").into())
 }
 
-fn fault(trace: TraceBuilder, effect: Effect, broker: i32) -> TraceBuilder {
+pub(crate) fn fault(trace: TraceBuilder, effect: Effect, broker: i32) -> TraceBuilder {
     let began = trace.what(9, What::FaultBegan { id: 1, text: String::new() });
     began.what(9, Annotation::Fault { id: 1, effects: vec![(effect, name(broker))] }.into())
 }

@@ -306,8 +306,11 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_undamaged() {
     excused(ground().loses_power(1));
     let damaged = ground().hurts(1, Harm::Rotted, "orders-0").says(1, Event::LogDamaged { partition: P });
     excused(damaged.what(1, What::DiskMended));
-    excused(ground().says(1, Event::StorageFailed { partition: P }));
-    excused(ground().says(1, Event::LogDirectoryFailed { directory: "data".into(), replicas: vec![P] }));
+    let failing = || crate::ground_truth::fault(ground(), evidence::Effect::DiskFailure, 1);
+    excused(failing().says(1, Event::StorageFailed { partition: P }));
+    excused(failing().says(1, Event::LogDirectoryFailed { directory: "data".into(), replicas: vec![P] }));
+    // The broker's word alone excuses nothing.
+    ground().says(1, Event::StorageFailed { partition: P }).stores(1, 0, &[10]).breaks(INVARIANT);
     // Until it is repaired, opened or reset.
     let repaired = ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
     repaired.stores(1, 0, &[10]).breaks(INVARIANT);

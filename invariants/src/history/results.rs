@@ -56,7 +56,7 @@ pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
                 continue;
             }
             match committed {
-                [] if case.ledger.destroyed_at(*source, input).is_some() => {}
+                [] if case.ledger.destroyed_at(*source, input, log.at(input)).is_some() => {}
                 [] if asked.iter().all(|&record| is_nowhere(case, &ends, record, decided_by(&whole, input))) => {
                     case.judged(&RESULTS, 1);
                     missing(case, by, *source, input, asked);

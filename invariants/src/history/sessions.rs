@@ -460,7 +460,7 @@ impl Case<'_> {
         if next <= from {
             return None;
         }
-        let is_intact = |offset: &i64| self.ledger.destroyed_at(key, *offset).is_none();
+        let is_intact = |offset: &i64| self.ledger.destroyed_at(key, *offset, log.at(*offset)).is_none();
         // Retention excuses a skip only if it came first.
         if let Some(start) = self.ledger.only_deleted_below(key, period(row).end) {
             let written = log.known_in(from.max(start), next).filter(|(_, record)| !is_refused(self.table, *record));

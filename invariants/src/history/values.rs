@@ -109,7 +109,7 @@ fn acknowledged_offsets(case: &mut Case<'_>, moved: &Moved) {
 fn unread_copies(case: &mut Case<'_>, moved: &Moved) {
     for (record, offsets) in case.ledger.copies() {
         let key = case.table.records.key(record);
-        if case.ledger.earlier_copies_destroyed_at(key, &offsets).is_some() {
+        if case.ledger.earlier_copies_destroyed_at(record, &offsets).is_some() {
             continue;
         }
         let is_other = |offset: &i64| case.logs.of(key).at((*offset).max(0)).is_some_and(|there| there != record);

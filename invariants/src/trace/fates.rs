@@ -247,9 +247,11 @@ impl Fates {
                     excuse: one.excuse,
                 })
             }));
-            let offsets: Vec<_> = destroyed(world, id, state).map(|offsets| numbers(&offsets)).collect();
-            let at = state.destroyed_at.filter(|_| !offsets.is_empty());
-            notes.extend(at.map(|at| Note::Destroyed { key: key.clone(), offsets, at }));
+            notes.extend(destroyed(world, id, state).into_iter().map(|(at, offsets)| Note::Destroyed {
+                key: key.clone(),
+                offsets: offsets.iter().map(numbers).collect(),
+                at,
+            }));
             if world.is_internal(id) {
                 continue;
             }
@@ -319,7 +321,8 @@ impl Log {
     /// The length and the base offsets of each batch of a client that was committed more than once.
     fn copies(&self, state: &Partition) -> impl Iterator<Item = (i64, Vec<i64>)> {
         let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
-        let committed = committed.filter(|batch| !state.destroyed_unacknowledged.contains(batch));
+        let committed =
+            committed.filter(|batch| !state.destroyed.iter().any(|one| one.batch == **batch && !one.was_acknowledged));
         let mut all: Vec<_> = committed.map(|batch| ((batch.crc, batch.end.0 - batch.base.0), batch.base.0)).collect();
         all.sort_unstable();
         let mut repeated: SortedMap<u32, _> = all
@@ -434,11 +437,17 @@ fn is_committed(world: &World, partition: PartitionId, batch: &Batch) -> bool {
     committed.is_some_and(|committed| committed.agrees_with(batch))
 }
 
-/// Includes the batches that were committed but never acknowledged, because a consumer may have read them.
-fn destroyed(world: &World, id: PartitionId, state: &Partition) -> impl Iterator<Item = Range<Offset>> {
-    let committed = state.destroyed_unacknowledged.iter().filter(move |batch| is_committed(world, id, batch));
-    let unacknowledged = committed.map(|batch| batch.base..batch.end).filter(|one| !state.vouched.overlaps(one));
-    state.destroyed.iter().cloned().chain(unacknowledged)
+/// By the time of the fault. Includes the batches that were committed but never acknowledged, because a consumer may
+/// have read them.
+fn destroyed(world: &World, id: PartitionId, state: &Partition) -> SortedMap<Time, rangemap::RangeSet<Offset>> {
+    let mut by_time = SortedMap::<_, rangemap::RangeSet<_>>::new();
+    for one in &state.destroyed {
+        let offsets = one.batch.base..one.batch.end;
+        if one.was_acknowledged || is_committed(world, id, &one.batch) && !state.vouched.overlaps(&offsets) {
+            by_time.entry(one.at).or_default().insert(offsets);
+        }
+    }
+    by_time
 }
 
 fn may_refuse_records(setting: &str, value: &str) -> bool {

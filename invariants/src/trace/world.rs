@@ -350,6 +350,11 @@ impl World {
         Some(place)
     }
 
+    /// When the true high watermark last advanced.
+    pub(crate) fn committed_last(&self, partition: PartitionId) -> Time {
+        self.partition(partition).and_then(|state| state.advances.last()).map_or(Time::ZERO, |(at, _)| *at)
+    }
+
     /// The true high watermark.
     pub(crate) fn high_watermark(&self, partition: PartitionId) -> Offset {
         self.partition(partition).map_or(Offset::ZERO, |partition| partition.high_watermark)

@@ -58,8 +58,7 @@ fn is_lost(lookup: &TimeLookup, partition: PartitionId, has_recovered: bool, wor
     let found = lookup.found.iter().flatten().map(|(offset, _)| *offset);
     found.chain(lookup.first_read).any(|offset| {
         let replaced = state.replaced.values().find(|one| one.offsets.contains(&offset) && !has_recovered);
-        let destroyed_at = state.destroyed_at.filter(|_| state.destroyed.contains(&offset));
-        world.excuses_since(Excuse::DestroyedRecords, None, Some(partition), destroyed_at)
+        world.excuses_since(Excuse::DestroyedRecords, None, Some(partition), state.destroyed_at(offset))
             || replaced.is_some_and(|one| world.excuses_since(one.excuse, None, Some(partition), Some(one.at)))
     })
 }

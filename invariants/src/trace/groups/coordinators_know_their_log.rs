@@ -1,9 +1,9 @@
 //! A coordinator's state equals the state rebuilt from its log.
 //!
 //! Violated if a coordinator with no writes in flight differs from a full replay of its log, which is what its
-//! successor will load. Not checked if a fault has damaged the log on this node.
+//! successor will load. Excused if a fault has damaged more than the indexes of the log on this node.
 
-use evidence::{Entry, Excuse, What};
+use evidence::{Entry, What};
 use model::Event;
 
 use crate::trace::{Invariant, NodeId, World};
@@ -27,7 +27,7 @@ impl Invariant for CoordinatorsKnowTheirLog {
         let What::Witnessed(Event::DecisionsCompared { partition, are_equal }) = entry.what else { return Ok(()) };
         let difference = self.difference.take().unwrap_or_default();
         self.judged += 1;
-        if are_equal || before.excuses(Excuse::DamagedLog, node, partition) {
+        if are_equal || before.excuses_records(node, partition) {
             return Ok(());
         }
         Err(format!(

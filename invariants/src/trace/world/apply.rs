@@ -106,6 +106,8 @@ impl World {
         replica.damaged_at = Some(now);
         match harm {
             Harm::Rotted | Harm::Lost | Harm::Misdirected => {
+                replica.has_damaged_segment =
+                    replica.is_hurt && replica.has_damaged_segment || !file.ends_with("index");
                 replica.is_hurt = true;
                 replica.on_disk = None;
             }
@@ -123,6 +125,7 @@ impl World {
         // A whole disk is wiped first. That also rolls back the logs that were created after it was saved.
         for replica in self.replicas_of(node).filter(|replica| replica.damaged_at == rolled_back_at) {
             (replica.rolled_back_at, replica.silent_loss) = (rolled_back_at, silent_loss);
+            replica.has_made_up_rollback = false;
         }
         for directory in directories {
             let partition = self.partition_of(&format!("{directory}/"));
@@ -132,7 +135,8 @@ impl World {
             let replica = self.replica_mut(partition, node);
             // Leaders may still count what the node reported from its newer disk.
             let (reached, reached_safely) = (replica.reached, replica.reached_safely);
-            *replica = Replica { reached, reached_safely, rolled_back_at, silent_loss, ..old };
+            *replica =
+                Replica { reached, reached_safely, rolled_back_at, silent_loss, has_made_up_rollback: false, ..old };
         }
         self.life_ended(node);
     }
@@ -207,8 +211,11 @@ impl World {
                 replica.in_sync = in_sync.iter().copied().collect();
                 replica.in_sync_at_most = at_most.iter().copied().collect();
             }
-            Event::BecameLeader { partition, epoch, log_end, .. } => {
+            Event::BecameLeader { partition, epoch, log_end, high_watermark } => {
                 self.became_leader(node, partition, epoch, log_end);
+                if self.brings_back(partition, node, high_watermark) {
+                    self.advanced(entry, node, partition, epoch, high_watermark);
+                }
                 self.replica_mut(partition, node).role_changed_at = entry.time;
             }
             Event::InSyncProposed { partition, ref members, .. } => {
@@ -322,7 +329,10 @@ impl World {
                 (replica.cut_unsafely, replica.is_hurt) = (None, false);
             }
             Event::Synced { partition, end } => {
-                let replica = self.replica_mut(partition, node);
+                let (state, replica) = self.known_mut(partition).both_mut(node);
+                if replica.rolled_back_at.is_some() && !replica.has_made_up_rollback && state.high_watermark <= end {
+                    replica.has_made_up_rollback = replica.log.conflict(&state.canonical, Offset::ZERO, end).is_none();
+                }
                 replica.synced = replica.synced.max(Some(end));
                 replica.cut_unsafely = None;
                 if !replica.is_hurt {
@@ -359,10 +369,10 @@ impl World {
                 }
             }
             Event::LogDirectoryFailed { ref replicas, .. } => {
-                self.troubled.extend(replicas.iter().map(|&partition| ((partition, node), entry.time)));
+                replicas.iter().for_each(|&partition| self.note_trouble(partition, node));
             }
             Event::StorageFailed { partition } | Event::LogDamaged { partition } | Event::NoRoom { partition } => {
-                self.troubled.entry((partition, node)).or_insert(entry.time);
+                self.note_trouble(partition, node);
             }
             Event::KeysWritten { .. }
             | Event::ReplicaSetAside { .. }
@@ -510,6 +520,16 @@ impl World {
                 replica.high_watermark = replica.high_watermark.min(end);
             }
         }
+    }
+
+    /// Whether this replica has, up to `end`, only batches that were committed until an allowed loss took them. If it
+    /// is elected, it keeps its high watermark, and so commits them again without reporting that.
+    fn brings_back(&self, partition: PartitionId, node: NodeId, end: Offset) -> bool {
+        let (from, Some(replica)) = (self.high_watermark(partition), self.replica(partition, node)) else {
+            return false;
+        };
+        let was_committed = |batch: &Batch| self.losses(partition).any(|loss| loss.batches.contains(&batch.crc));
+        from < end && replica.log.holding(from).is_some() && replica.log.overlapping(from, end).all(was_committed)
     }
 
     fn recovered(&mut self, entry: &Entry, node: NodeId, partition: PartitionId, log_end: Offset) {

@@ -1,15 +1,47 @@
-//! The acknowledged records of which a fault has destroyed the last copy, by what the simulator finds on the disks.
+//! The records of which a fault has destroyed the last copy, by what the simulator finds on the disks.
+
+use std::ops::Range;
 
 use evidence::FoundLog;
-use model::PartitionId;
+use model::{Offset, PartitionId, Time};
 
 use super::super::shadow::Batch;
-use super::{NodeId, World};
+use super::{NodeId, Partition, World};
+
+/// A batch that no disk had intact after a fault.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Destroyed {
+    pub(crate) batch: Batch,
+    pub(crate) at: Time,
+    /// If it was not acknowledged by then, an acknowledgement afterwards is never excused.
+    pub(crate) was_acknowledged: bool,
+}
 
 impl Batch {
     pub(crate) fn is_in(&self, log: &FoundLog) -> bool {
         let mut ranges = log.ranges.iter().flatten();
         ranges.any(|&(from, to, epoch)| epoch == self.epoch && from <= self.base && self.end <= to)
+    }
+}
+
+impl Partition {
+    /// The destroyed batches at these offsets. One does not count once another batch is committed in its place.
+    pub(crate) fn destroyed_in(&self, offsets: Range<Offset>) -> impl Iterator<Item = &Destroyed> {
+        self.destroyed.iter().filter(move |Destroyed { batch, .. }| {
+            let first = batch.base.max(offsets.start);
+            first < batch.end.min(offsets.end)
+                && self.canonical.holding(first).is_none_or(|now| now.is_compacted() || now.agrees_with(batch))
+        })
+    }
+
+    /// True if a fault has left no copy of a record in `from..to`.
+    pub(crate) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
+        self.destroyed_in(from..to).next().is_some()
+    }
+
+    /// When a fault destroyed the acknowledged record at this offset.
+    pub(crate) fn destroyed_at(&self, offset: Offset) -> Option<Time> {
+        self.destroyed_in(offset..offset.plus(1)).find(|one| one.was_acknowledged).map(|one| one.at)
     }
 }
 
@@ -19,35 +51,33 @@ impl World {
         let damaged: Vec<PartitionId> =
             self.partitions_of(node).filter(|(_, log)| log.is_hurt).map(|(id, _)| id).collect();
         for id in damaged {
-            let (start, Some(place)) = (self.on_disks_from(id), self.place(id)) else { continue };
+            let (start, Some(place), at) = (self.on_disks_from(id), self.place(id), self.now) else { continue };
             let (state, replica) = self.known[place].both_mut(node);
-            for batch in replica.log.overlapping(start, replica.end) {
-                if !state.vouched.overlaps(&(batch.base..batch.end))
-                    && !batch.is_compacted()
-                    && !logs.iter().any(|log| log.partition == id && batch.is_in(log))
-                    && !state.destroyed_unacknowledged.contains(batch)
-                {
-                    state.destroyed_unacknowledged.push(*batch);
-                    state.destroyed_at.get_or_insert(self.now);
-                }
-            }
-            for batch in state.canonical.overlapping(start, state.high_watermark) {
-                let offsets = batch.base..batch.end;
+            let is_gone = |batch: &Batch| !logs.iter().any(|log| log.partition == id && batch.is_in(log));
+            let is_acknowledged = |batch: &Batch| state.vouched.overlaps(&(batch.base..batch.end));
+            let own = replica.log.overlapping(start, replica.end);
+            let mut found: Vec<(Batch, bool)> = own
+                .filter(|batch| !is_acknowledged(batch) && !batch.is_compacted() && is_gone(batch))
+                .map(|batch| (*batch, false))
+                .collect();
+            let mut previous_end = None;
+            for batch in state.canonical.overlapping(start, state.high_watermark).filter(|one| is_acknowledged(one)) {
                 // Compaction may have left a part of the batch.
-                let mut left =
-                    state.gone.gaps(&offsets).map(|part| Batch { base: part.start, end: part.end, ..*batch });
-                if state.vouched.overlaps(&offsets)
-                    && left.any(|part| !logs.iter().any(|log| log.partition == id && part.is_in(log)))
+                let offsets = batch.base..batch.end;
+                if !state.gone.gaps(&offsets).any(|part| is_gone(&Batch { base: part.start, end: part.end, ..*batch }))
                 {
-                    // No broker can tell whether this was the marker that aborted them.
-                    if !state.destroyed.contains(&batch.base.plus(-1)) {
-                        let undecided = replica.transactions.open_batches_at(batch.base).into_iter();
-                        state.destroyed.extend(
-                            undecided.filter_map(|base| state.canonical.holding(base)).map(|one| one.base..one.end),
-                        );
-                    }
-                    state.destroyed.insert(offsets);
-                    state.destroyed_at.get_or_insert(self.now);
+                    continue;
+                }
+                // No broker can tell whether this was the marker that aborted them.
+                if previous_end.replace(batch.end) != Some(batch.base) {
+                    let undecided = replica.transactions.open_batches_at(batch.base).into_iter();
+                    found.extend(undecided.filter_map(|base| state.canonical.holding(base)).map(|one| (*one, true)));
+                }
+                found.push((*batch, true));
+            }
+            for (batch, was_acknowledged) in found {
+                if !state.destroyed.iter().any(|one| (one.batch, one.was_acknowledged) == (batch, was_acknowledged)) {
+                    state.destroyed.push(Destroyed { batch, at, was_acknowledged });
                 }
             }
         }

@@ -80,7 +80,7 @@ impl World {
                 || self.faults.disk_resumed_at(*voter).is_some_and(|at| self.now.since(at) < ELECTION)
         };
         intact.len() < behind.len()
-            && behind.iter().filter_map(log).any(|log| log.rolled_back_at.is_some())
+            && behind.iter().filter_map(log).any(|log| log.rolled_back_at.is_some() && !log.has_made_up_rollback)
             && intact.iter().all(is_silent)
             && self.excuses_since(Excuse::RolledBackQuorum, Some(leader), None, Some(self.now))
     }

@@ -29,6 +29,12 @@ impl World {
         self.excuses_since(excuse, Some(node), Some(partition), since)
     }
 
+    /// True if a fault has damaged more of this replica than its indexes, so that a scan may find other records.
+    pub(crate) fn excuses_records(&self, node: NodeId, partition: PartitionId) -> bool {
+        self.replica(partition, node).is_some_and(|replica| replica.has_damaged_segment)
+            && self.excuses(Excuse::DamagedLog, node, partition)
+    }
+
     /// True if a fault has damaged this replica's log, or made it fail.
     pub(crate) fn excuses_replica(&self, node: NodeId, partition: PartitionId) -> bool {
         self.excuses(Excuse::DamagedLog, node, partition) || self.excuses(Excuse::DiskFault, node, partition)
@@ -58,8 +64,7 @@ impl World {
 
     /// True if a fault has destroyed the last copy of the record at `offset`.
     pub(crate) fn excuses_destroyed(&self, node: NodeId, partition: PartitionId, offset: Offset) -> bool {
-        let state = self.partition(partition).filter(|state| state.destroyed.contains(&offset));
-        let since = state.and_then(|state| state.destroyed_at);
+        let since = self.partition(partition).and_then(|state| state.destroyed_at(offset));
         self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
     }
 

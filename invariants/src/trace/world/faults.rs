@@ -1,12 +1,16 @@
 //! What the simulator has done to each node. Nothing here is taken from a broker.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use evidence::{Annotation, Effect, Entry, Harm, What};
-use model::Time;
 use model::sorted::{SortedMap, SortedSet};
+use model::{PartitionId, Time};
 
 use super::{NodeId, World};
+
+/// A broker may report a fault of its disk this long after the fault has ended, as when a call has waited in a queue.
+const NOTICING_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Faults {
@@ -30,6 +34,11 @@ pub(crate) struct Faults {
 impl Faults {
     pub(crate) fn is_active(&self, effect: Effect, node: NodeId) -> bool {
         self.active.values().flatten().any(|hit| *hit == (effect, node))
+    }
+
+    /// True while a fault makes a disk of this node slow, full or fail.
+    pub(crate) fn has_ailing_disk(&self, node: NodeId) -> bool {
+        [Effect::Disk, Effect::DiskFailure, Effect::FrozenMetadata].into_iter().any(|one| self.is_active(one, node))
     }
 
     pub(crate) fn effects(&self) -> impl Iterator<Item = Effect> {
@@ -120,6 +129,18 @@ impl World {
         };
         if has_changed {
             faults.changed_at = Some(entry.time);
+        }
+    }
+
+    /// A broker has reported that a replica failed. That excuses something only if a fault can have caused it.
+    pub(super) fn note_trouble(&mut self, partition: PartitionId, node: NodeId) {
+        let faults = &self.faults;
+        let is_caused = faults.disk_failed_at(node).is_some()
+            || faults.has_ailing_disk(node)
+            || faults.disk_resumed_at(node).is_some_and(|at| self.now.since(at) < NOTICING_MAX)
+            || self.replica(partition, node).is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
+        if is_caused {
+            self.troubled.entry((partition, node)).or_insert(self.now);
         }
     }
 

@@ -9,6 +9,7 @@ use rangemap::RangeSet;
 
 use super::super::shadow::{Batch, Shadow};
 use super::NodeId;
+use super::destroyed::Destroyed;
 use super::electable::Electable;
 use super::remote::Remote;
 
@@ -54,12 +55,7 @@ pub(crate) struct Partition {
     pub(super) compacted: SortedSet<u32>,
     /// Offsets that compaction removed from some replica.
     pub(crate) gone: RangeSet<Offset>,
-    /// Offsets of acknowledged records of which a fault has left no copy.
-    pub(crate) destroyed: RangeSet<Offset>,
-    /// The same for batches that were not acknowledged by then. Acknowledging one afterwards is never excused.
-    pub(crate) destroyed_unacknowledged: Vec<Batch>,
-    /// When the first of either kind was destroyed.
-    pub(crate) destroyed_at: Option<Time>,
+    pub(crate) destroyed: Vec<Destroyed>,
 }
 
 /// What a leader that may lack committed records changes in the log.
@@ -123,16 +119,15 @@ impl Partition {
         }
     }
 
-    /// True if a fault has left no copy of a record in `from..to`.
-    pub(crate) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
-        from < to && self.destroyed.overlaps(&(from..to))
-            || self.destroyed_unacknowledged.iter().any(|batch| from < batch.end && batch.base < to)
-    }
-
     /// The offset committed before `epoch`, which the leader of `epoch` must have. A leader that learns of its election
     /// late may lack the records of later epochs.
     pub(crate) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
         self.committed_by.range(..epoch).map(|(_, &end)| end).max().unwrap_or(Offset::ZERO)
+    }
+
+    /// How many leaders have committed records.
+    pub(crate) fn committing_epochs(&self) -> usize {
+        self.committed_by.len()
     }
 
     /// Where the true high watermark was at a moment.

@@ -55,10 +55,14 @@ pub(crate) struct Replica {
     pub(super) compacting: Vec<(Batch, Vec<Offset>)>,
     /// A fault has damaged its files: records may be lost, and its reported syncs no longer hold.
     pub(crate) is_hurt: bool,
+    /// The same for a file that has records, and not only an index of them.
+    pub(super) has_damaged_segment: bool,
     /// When a fault last damaged or removed its files.
     pub(crate) damaged_at: Option<Time>,
     /// When the operator last replaced it by an older copy.
     pub(crate) rolled_back_at: Option<Time>,
+    /// It has had every committed record on its disk since then.
+    pub(super) has_made_up_rollback: bool,
 }
 
 impl Replica {
