@@ -61,6 +61,7 @@ pub(crate) struct Coordinator<H: Host> {
     failures_seen: Option<u64>,
     /// Notified when an attempt to commit fails. The connections of one member share it.
     pub(super) failed_commits: Arc<Notify>,
+    pub(super) commit_observer: Option<super::CommitObserver>,
 }
 
 impl<H: Host> Coordinator<H> {
@@ -78,6 +79,7 @@ impl<H: Host> Coordinator<H> {
             has_lost_end_txn: false,
             failures_seen: None,
             failed_commits: Arc::default(),
+            commit_observer: None,
         }
     }
 
@@ -85,6 +87,7 @@ impl<H: Host> Coordinator<H> {
     pub(super) fn sibling(&self) -> Coordinator<H> {
         Coordinator {
             failed_commits: self.failed_commits.clone(),
+            commit_observer: self.commit_observer.clone(),
             ..Coordinator::new(self.cluster.clone(), &self.group)
         }
     }
@@ -239,9 +242,11 @@ impl<H: Host> Coordinator<H> {
             .with_group_instance_id(instance.map(string))
             .with_topics(topics.into_iter().map(topic).collect());
         let wait_max = self.cluster.config().request_timeout;
+        let report = self.commit_observer.as_ref().map(|observe| observe(offsets));
         let result = self.ask(|_version| request.clone(), wait_max).await.and_then(|answer| {
             self.check_all(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
         });
+        report.into_iter().for_each(|report| report(&result));
         result.inspect_err(|_| self.failed_commits.notify_waiters())
     }
 

@@ -137,6 +137,10 @@ impl GroupOffset {
     }
 }
 
+/// Called before each attempt to commit. The function that it returns gets the result, unless the attempt is cancelled.
+type CommitObserver = Arc<dyn Fn(&BTreeMap<TopicPartition, GroupOffset>) -> CommitReport + Send + Sync>;
+type CommitReport = Box<dyn FnOnce(&Result<(), ClientError>) + Send + Sync>;
+
 /// A consumer in a group.
 pub struct GroupConsumer<H: Host> {
     host: H,
@@ -363,6 +367,18 @@ impl<H: Host> GroupConsumer<H> {
     /// Records offsets that a producer's transaction has committed.
     pub fn note_committed(&mut self, offsets: &BTreeMap<TopicPartition, GroupOffset>) {
         self.committed.extend(offsets.iter().map(|(partition, offset)| (partition.clone(), offset.clone())));
+    }
+
+    /// Lets the next commit include this partition again. False if no offset was known to be committed.
+    #[doc(hidden)]
+    pub fn forget_committed(&mut self, partition: &TopicPartition) -> bool {
+        self.committed.remove(partition).is_some()
+    }
+
+    /// Shows each attempt to commit to `observer`, the automatic ones too. Call it before the first poll.
+    #[doc(hidden)]
+    pub fn observe_commits(&mut self, observer: CommitObserver) {
+        self.coordinator.commit_observer = Some(observer);
     }
 
     /// Seeks back to the committed offsets, after an aborted transaction.

@@ -64,6 +64,9 @@ impl ConsumerTask {
             if let Some(properties) = &self.properties {
                 consumer.imitate_java(properties.number("max.poll.records") as usize);
             }
+            if commits == Commits::ByItself {
+                super::automatic_commits::record(&mut consumer, &host, name, &self.context.recorder);
+            }
             consumer
         };
         let wants = self.context.all_of(&self.plan.topics);
@@ -356,7 +359,11 @@ impl<H: ClientHost> Member<H> {
                 return false;
             }
         };
-        self.identity.ok(&self.host, Action::Committed(self.offsets(&committed)));
+        let mut found = self.offsets(&committed);
+        // An offset that the group has lost must be committed again. The invariants judge the loss.
+        let lost = partitions.iter().filter(|one| !committed.contains_key(one) && self.consumer.forget_committed(one));
+        found.offsets.extend(lost.map(|partition| (key_of(partition), -1)));
+        self.identity.ok(&self.host, Action::Committed(found));
         let lacking = partitions.iter().find_map(|partition| {
             let end = ends.get(partition).copied().filter(|end| *end != Offset::ZERO)?;
             let known = committed.get(partition).map(|known| known.offset);
