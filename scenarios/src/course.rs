@@ -10,8 +10,8 @@ use std::ops::Range;
 
 use serde::Deserialize;
 
+use crate::INVARIANTS;
 use crate::error::{Mistake, ScenarioError};
-use crate::expect::INVARIANTS;
 use crate::parse::translate;
 use crate::scenario::Scenario;
 use crate::words::nearest;

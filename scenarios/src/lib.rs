@@ -24,6 +24,7 @@ mod expect;
 mod fault;
 mod group;
 mod import;
+mod invariants;
 mod like;
 mod log_dir_moves;
 mod nested;
@@ -54,7 +55,7 @@ pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 pub use document::Document;
 pub use error::ScenarioError;
 pub use evidence::{Excuse, ExcuseKind};
-pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
+pub use expect::{Claims, Expect, Goal, Isolation, Reach};
 pub use fault::{
     Aimed, Api, Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DamagedFile,
     DeadDisk, Direction, DiskError, DiskFault, Fault, FaultAction, FaultKind, FaultSpec, FileDamage, Flap, FrozenDisk,
@@ -63,6 +64,7 @@ pub use fault::{
     Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
+pub use invariants::INVARIANTS;
 pub use log_dir_moves::LogDirMove;
 pub use model::{Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, QuotaKey, ResourceType};
 pub use old::Old;
@@ -100,6 +102,7 @@ pub mod internal {
     pub use crate::course::puzzle::{Puzzle, puzzles};
     pub use crate::course::unit::{AnomalyKind, Unit, units};
     pub use crate::import::{IMPORT_BYTES_MAX, ImportError, import};
+    pub use crate::invariants::{INVARIANT_TABLE, InvariantRow};
     pub use crate::properties::Properties;
     pub use crate::random::variation::{vary, with_default_intervals};
     pub use crate::settings::{default_values, node_configs, topics_with};
