@@ -6,6 +6,7 @@ use std::fmt;
 use model::{Offset, PartitionId, ProducerId, Timestamp};
 use serde::{Deserialize, Serialize};
 
+pub use crate::edge::{EdgeKind, EdgeRequest, EdgeResponse, Fetched};
 use crate::{Annotation, What};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +29,10 @@ pub enum Audit {
     EndTxn { producer: ProducerId, is_commit: bool, is_done: bool },
     /// A fault has synced the directories of this node, and ends its process at once.
     DirectoriesSynced,
+    /// The edge probe sends this request.
+    EdgeRequested(EdgeRequest),
+    /// The response to its last one.
+    EdgeResponded(EdgeResponse),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +92,8 @@ impl fmt::Display for Audit {
             Audit::Refused { key, request, error } => write!(f, "{request} for {key} is refused with {error}"),
             Audit::Accepted { key, request } => write!(f, "{request} for {key} succeeds"),
             Audit::DirectoriesSynced => f.write_str("its file system syncs all directories"),
+            Audit::EdgeRequested(request) => write!(f, "sends {request}"),
+            Audit::EdgeResponded(response) => write!(f, "gets {response}"),
             Audit::CoordinatorFull { key } => write!(f, "has no memory for the state of {key}"),
             Audit::EndTxn { producer, is_done: false, .. } => write!(f, "sends EndTxn as producer {producer}"),
             Audit::EndTxn { producer, is_done: true, .. } => {

@@ -9,6 +9,8 @@ mod annotation;
 pub mod audit;
 pub mod broker;
 mod claims;
+#[doc(hidden)]
+mod edge;
 mod excuse;
 pub mod history;
 mod member;

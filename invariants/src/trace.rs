@@ -14,6 +14,7 @@ mod quorum;
 mod replaced_disks;
 mod replication;
 mod requests;
+mod responses;
 mod security;
 mod shadow;
 mod share;
@@ -193,5 +194,6 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<storage::TieredStorageSettles>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
         Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)),
+        Box::<responses::ResponsesAreAllowed>::default(),
     ]
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::audits::{fenced, looks_up, syncs, unavailable};
 use crate::ground_truth::{lists, outage, shrinks_during};
+use crate::responses::fetches;
 use crate::trace_builder::shared::holding;
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
 use evidence::audit::Audit;
@@ -148,6 +149,7 @@ const PAIRS: &[Pair] = &[
     ("listed offsets are true", || lists(0, 4), || lists(0, 2)),
     ("listed offsets are true", || lists(0, 0), || lists(0, 2)),
     ("listed offsets are true", || lists(1, 2), || lists(0, 2)),
+    ("responses agree with the log", || fetches(|one| one.batches.clear()), || fetches(|_| {})),
     ("lookups by time find the first record", || looks_up(Some((1, 7))), || looks_up(Some((0, 7)))),
     ("lookups by time find the first record", || looks_up(Some((0, 6))), || looks_up(Some((0, 8)))),
     ("lookups by time find the first record", || looks_up(None), || looks_up(Some((0, 7)))),

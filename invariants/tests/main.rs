@@ -11,6 +11,7 @@ mod ground_truth;
 mod model;
 mod obvious;
 mod reference;
+mod responses;
 mod slow;
 mod slow_cluster;
 mod slow_trace;

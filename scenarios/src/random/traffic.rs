@@ -1,6 +1,8 @@
 //! Random traffic. Requests take most of a run's CPU time, and those far from any fault find few bugs. So in most
 //! scenarios producers send at their full rate only around faults.
 
+use std::time::Duration;
+
 use proptest::option::weighted;
 use proptest::sample::select;
 
@@ -8,14 +10,20 @@ use super::{Profile, has_small_budget, sample, saturation};
 use crate::change::ChangeKind;
 use crate::scenario::Scenario;
 use crate::spec::Spec;
-use crate::words::Rate;
+use crate::words::{Rate, Span};
 
 /// Records per second between faults.
 const RATES: &[u32] = &[2, 2, 2, 5, 5, 20];
 /// Fills small segments, and exceeds throttles and quotas.
 const VOLUME_RATE: u32 = 20;
+/// The requests of the edge probe in one run.
+const EDGE_PROBES: u32 = 400;
 
 pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
+    if sample(seed, b"edges   ", proptest::bool::weighted(0.8)) {
+        let milliseconds = (scenario.length() / EDGE_PROBES).as_millis().max(1) as u64;
+        scenario.traffic.edge_probe_every = Some(Span(Duration::from_millis(milliseconds)));
+    }
     // Each of these is about the load itself, or measures the time between writes.
     if matches!(profile, Profile::Calm | Profile::Steady)
         || saturation::is_in(scenario)

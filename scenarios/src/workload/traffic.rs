@@ -1,11 +1,11 @@
-//! When producers send at their full rate.
+//! When producers send at their full rate, and how often the edge probe sends a request.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::words::Rate;
+use crate::words::{Rate, Span};
 
-/// Concentrates the records of a run around its faults, so that it takes less CPU time.
+/// The traffic of a run, beyond what its clients set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -13,6 +13,9 @@ pub struct Traffic {
     /// The highest rate of each producer while nothing happens to the cluster. Default: its own `rate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub between_faults: Option<Rate>,
+    /// The pause between the requests of a client that asks around the boundaries of each log. Default: no such client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edge_probe_every: Option<Span>,
 }
 
 impl Traffic {

@@ -13,6 +13,7 @@ mod early_output;
 mod excuses;
 mod file_sequences;
 mod found;
+mod judging;
 mod ledger;
 mod liveness;
 mod misuse;

@@ -20,7 +20,7 @@ use crate::workload::clients::{Readers, Running, Starter};
 use crate::workload::phases::Windows;
 use crate::workload::streams::StreamsGroups;
 use crate::workload::written::Written;
-use crate::workload::{WorkloadContext, log_dir_moves};
+use crate::workload::{WorkloadContext, edge_probe, log_dir_moves, tasks};
 
 /// A cluster under its workload and its faults.
 pub struct Workload {
@@ -110,6 +110,10 @@ impl Workload {
         if scenario.cluster.is_like_kafka() {
             // Linux keeps writes in memory for 30 s, so a lucky seed would be a wrong prediction.
             nodes.survivors = sim::Survivors::Names;
+        }
+        if let Some(interval) = scenario.traffic.edge_probe_every {
+            let context = context.clone();
+            tasks::start(world, edge_probe::NAME, move |host| edge_probe::run(host, context.clone(), interval.0, end));
         }
         if scenario.expect.levels_off {
             world.spawn(disk_use::measure(nodes.clone(), scenario.length()));

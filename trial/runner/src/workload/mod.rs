@@ -4,9 +4,11 @@
 
 pub(crate) mod admin_log;
 pub mod application;
+mod automatic_commits;
 pub mod changes;
 pub(crate) mod clients;
 pub mod consumer;
+pub(crate) mod edge_probe;
 pub(crate) mod extremes;
 pub mod final_logs;
 pub(crate) mod job;

@@ -1,0 +1,90 @@
+//! The requests of the edge probe, a client that asks around the boundaries of a log, and their responses.
+
+use std::fmt;
+
+use model::{BrokerId, LeaderEpoch, Offset, PartitionId, ProducerId};
+use serde::{Deserialize, Serialize};
+
+use crate::StoredBatch;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EdgeRequest {
+    pub broker: BrokerId,
+    pub partition: PartitionId,
+    /// `current_leader_epoch`, which may be none.
+    pub epoch: LeaderEpoch,
+    pub read_committed: bool,
+    pub kind: EdgeKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EdgeKind {
+    Fetch(Offset),
+    Earliest,
+    Latest,
+    /// OffsetForLeaderEpoch.
+    EndOf(LeaderEpoch),
+    Metadata,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EdgeResponse {
+    /// The name of an error code.
+    Refused(String),
+    Fetched(Fetched),
+    /// From ListOffsets or OffsetForLeaderEpoch.
+    Offset {
+        offset: Offset,
+        epoch: LeaderEpoch,
+    },
+    Described {
+        leader: Option<BrokerId>,
+        epoch: LeaderEpoch,
+        in_sync: Vec<BrokerId>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fetched {
+    pub log_start: Offset,
+    pub last_stable: Offset,
+    pub high_watermark: Offset,
+    /// Each with its first offset.
+    pub aborted: Vec<(ProducerId, Offset)>,
+    pub batches: Vec<StoredBatch>,
+}
+
+impl fmt::Display for EdgeRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            EdgeKind::Fetch(offset) => write!(f, "Fetch at offset {offset}")?,
+            EdgeKind::Earliest => f.write_str("ListOffsets for the earliest offset")?,
+            EdgeKind::Latest => f.write_str("ListOffsets for the latest offset")?,
+            EdgeKind::EndOf(epoch) => write!(f, "OffsetForLeaderEpoch for epoch {epoch}")?,
+            EdgeKind::Metadata => return write!(f, "Metadata to broker {}", self.broker),
+        }
+        let isolation = if self.read_committed { " with read_committed" } else { "" };
+        write!(f, "{isolation} to broker {} in leader epoch {}", self.broker, self.epoch)
+    }
+}
+
+impl fmt::Display for EdgeResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            EdgeResponse::Refused(error) => f.write_str(error),
+            EdgeResponse::Fetched(Fetched { log_start, last_stable, high_watermark, batches, .. }) => write!(
+                f,
+                "{} batches; log start {log_start}, last stable offset {last_stable}, high watermark {high_watermark}",
+                batches.len()
+            ),
+            EdgeResponse::Offset { offset, epoch } => write!(f, "offset {offset} of epoch {epoch}"),
+            EdgeResponse::Described { leader, epoch, in_sync } => {
+                let leader = leader.map_or("none".into(), |leader| leader.to_string());
+                let in_sync: Vec<String> = in_sync.iter().map(ToString::to_string).collect();
+                write!(f, "leader {leader} in epoch {epoch}, and the in-sync set {{{}}}", in_sync.join(" "))
+            }
+        }
+    }
+}

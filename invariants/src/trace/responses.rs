@@ -1,0 +1,200 @@
+//! Each field of a response is one that the broker's log allowed at some time between the request and the response.
+//!
+//! The requests are those of the edge probe. What is allowed follows from the traced logs and the rules of Kafka's
+//! protocol. A response is judged if its broker kept its role and did not truncate its log meanwhile.
+//!
+//! ```text
+//! fetch      the offsets, batches and aborted transactions of a Fetch
+//! offsets    ListOffsets and OffsetForLeaderEpoch
+//! refusals   which error code a request may get, and which it must get
+//! ```
+
+mod fetch;
+mod offsets;
+mod refusals;
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use evidence::audit::{Audit, EdgeKind, EdgeRequest, EdgeResponse};
+use evidence::{Entry, Excuse, What};
+use model::sorted::SortedMap;
+use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
+
+use super::world::Replica;
+use super::{Excusable, Invariant, NodeId, World};
+
+/// A broker reports metadata when it applies it, and may serve the previous state until its replicas have the new one.
+const PUBLISHING_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Default)]
+pub(crate) struct ResponsesAreAllowed {
+    /// The recent states that each node's process has applied, the oldest first.
+    applied: SortedMap<(NodeId, PartitionId), Vec<Applied>>,
+    open: Option<(EdgeRequest, Time, Option<Snapshot>)>,
+    judged: u64,
+}
+
+#[derive(Clone)]
+struct Applied {
+    at: Time,
+    leader: Option<BrokerId>,
+    epoch: LeaderEpoch,
+    in_sync: Vec<BrokerId>,
+}
+
+/// A replica at one moment.
+#[derive(Clone, Copy)]
+struct Snapshot {
+    role: Role,
+    start: Offset,
+    high_watermark: Offset,
+    end: Offset,
+}
+
+/// While this stays the same, the offsets of a replica only rise.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Role {
+    is_leader: bool,
+    epoch: LeaderEpoch,
+    since: Time,
+    truncations: usize,
+}
+
+/// A request, with the replica before it and after its response.
+struct Exchange<'a> {
+    request: &'a EdgeRequest,
+    node: NodeId,
+    before: Snapshot,
+    replica: &'a Replica,
+    world: &'a World,
+}
+
+impl Exchange<'_> {
+    fn log_starts(&self) -> RangeInclusive<Offset> {
+        self.before.start..=self.world.furthest_start(self.request.partition)
+    }
+
+    /// A replica that has restarted does not report the high watermark from its checkpoint.
+    fn high_watermarks(&self) -> RangeInclusive<Offset> {
+        self.before.high_watermark..=self.world.high_watermark(self.request.partition).min(self.replica.end)
+    }
+
+    fn last_stable_offsets(&self, high_watermark: Offset) -> RangeInclusive<Offset> {
+        let transactions = &self.replica.transactions;
+        match transactions.summary() {
+            None => Offset::ZERO..=high_watermark,
+            Some(_) => {
+                let highest = transactions.stable_offset(high_watermark).max(*self.log_starts().end());
+                transactions.stable_offset(self.before.high_watermark)..=highest.min(high_watermark)
+            }
+        }
+    }
+
+    fn judge(&self, response: &EdgeResponse) -> Result<(), String> {
+        match response {
+            EdgeResponse::Refused(error) => self.judge_refusal(error),
+            EdgeResponse::Fetched(fetched) => self.judge_success().and_then(|()| self.judge_fetch(fetched)),
+            EdgeResponse::Offset { offset, epoch } => {
+                self.judge_success().and_then(|()| self.judge_offset(*offset, *epoch))
+            }
+            EdgeResponse::Described { .. } => Ok(()),
+        }
+    }
+}
+
+fn within(field: &str, value: Offset, allowed: RangeInclusive<Offset>) -> Result<(), String> {
+    let (first, last) = (allowed.start(), allowed.end());
+    match allowed.contains(&value) {
+        true => Ok(()),
+        false if first == last => Err(format!("{field} must be {first}")),
+        false => Err(format!("{field} must be from {first} to {last}")),
+    }
+}
+
+impl ResponsesAreAllowed {
+    /// None unless the replica has the role that its node's metadata gives it, in an epoch that is not given up.
+    fn snapshot(&self, request: &EdgeRequest, world: &World) -> Option<Snapshot> {
+        let (partition, node) = (request.partition, world.node_of(request.broker)?);
+        let (replica, state) = (world.replica(partition, node)?, world.partition(partition)?);
+        let epoch = replica.leading.or(replica.following).filter(|epoch| !state.is_given_up(*epoch))?;
+        self.applied.get(&(node, partition))?.last().filter(|applied| applied.epoch == epoch)?;
+        let truncations = state.cuts.iter().filter(|cut| cut.node == node).count();
+        let role = Role { is_leader: replica.leading.is_some(), epoch, since: replica.role_changed_at, truncations };
+        let (start, high_watermark, end) = (replica.start_min(), replica.high_watermark, replica.end);
+        Some(Snapshot { role, start, high_watermark, end }).filter(|_| !world.is_removed(partition.topic))
+    }
+
+    fn judge(&mut self, response: &EdgeResponse, world: &World) -> Option<Result<(), String>> {
+        let (request, sent, before) = self.open.take()?;
+        let (partition, node) = (request.partition, world.node_of(request.broker)?);
+        let result = if request.kind == EdgeKind::Metadata {
+            self.judge_metadata(response, (node, partition), sent, world)?
+        } else {
+            let (before, after) = before.zip(self.snapshot(&request, world))?;
+            let replica = world.replica(partition, node).filter(|_| before.role == after.role)?;
+            Exchange { request: &request, node, before, replica, world }.judge(response)
+        };
+        self.judged += 1;
+        let is_excused = || {
+            world.excuses_replica(node, partition)
+                || world.has_two_histories(partition) && world.excuses(Excuse::UncleanElection, node, partition)
+        };
+        let log = || world.words(partition);
+        Some(
+            result
+                .unless(is_excused)
+                .map_err(|why| format!("{}: in a response, {why}; {request} got {response}", log())),
+        )
+    }
+
+    fn judge_metadata(
+        &self,
+        response: &EdgeResponse,
+        (node, partition): (NodeId, PartitionId),
+        sent: Time,
+        world: &World,
+    ) -> Option<Result<(), String>> {
+        let EdgeResponse::Described { leader, epoch, in_sync } = response else { return None };
+        let states = self.applied.get(&(node, partition)).filter(|_| !world.is_removed(partition.topic))?;
+        let is_slow = world.faults.has_ailing_disk(node)
+            || world.faults.disk_resumed_at(node).is_some_and(|at| sent < at + PUBLISHING_MAX);
+        let current = states.partition_point(|state| state.at + PUBLISHING_MAX < sent).checked_sub(1);
+        let allowed = &states[current.filter(|_| !is_slow)?..];
+        // A broker names no leader that it does not know to be live.
+        let is_match = |state: &Applied| {
+            state.epoch == *epoch && state.in_sync == *in_sync && (state.leader == *leader || leader.is_none())
+        };
+        let Applied { leader, epoch, in_sync, .. } = allowed.last()?.clone();
+        Some(match allowed.iter().any(is_match) {
+            true => Ok(()),
+            false => Err(format!("the partition must have {}", EdgeResponse::Described { leader, epoch, in_sync })),
+        })
+    }
+}
+
+impl Invariant for ResponsesAreAllowed {
+    fn name(&self) -> &'static str {
+        "responses agree with the log"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match (&entry.what, before.audit()) {
+            (What::Witnessed(Event::PartitionChanged { partition, leader, leader_epoch, in_sync, .. }), _) => {
+                let state = Applied { at: entry.time, leader: *leader, epoch: *leader_epoch, in_sync: in_sync.clone() };
+                self.applied.entry((node, *partition)).or_default().push(state);
+            }
+            (What::NodeStarted, _) => self.applied.retain(|(of, _), _| *of != node),
+            (_, Some(Audit::EdgeRequested(request))) => {
+                self.open = Some((request.clone(), entry.time, self.snapshot(request, before)));
+            }
+            (_, Some(Audit::EdgeResponded(response))) => return self.judge(response, before).unwrap_or(Ok(())),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}
