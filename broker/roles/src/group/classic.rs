@@ -203,9 +203,14 @@ impl Classic {
         }
         if self.sync_by.is_some_and(|by| by <= now) {
             self.sync_by = None;
+            // All are removed before the group rebalances, so that it does not wait for the rebalance timeout of any.
+            let size = self.members.len();
             for id in std::mem::take(&mut self.unsynced) {
                 model::reached!("a member never asked for its part of a generation");
-                self.remove(step, &id);
+                self.forget(step, &id);
+            }
+            if self.members.len() < size {
+                self.prepare_rebalance(step);
             }
         }
         self.meet_if_due(step);

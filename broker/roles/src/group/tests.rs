@@ -371,6 +371,23 @@ fn a_live_member_that_never_sends_sync_group_is_removed() {
 }
 
 #[test]
+fn the_rebalance_timeouts_of_members_that_never_synced_do_not_count() {
+    let mut world = World::new();
+    let quick = JoinGroup { rebalance_timeout: REBALANCE / 6, ..join_as("", &["range"]) };
+    let tickets = [join_as("", &["range"]), join_as("", &["range"]), quick].map(|join| world.ask(Ask::Join(join)));
+    world.pass(Duration::from_secs(7));
+    let members = tickets.map(|ticket| joined(world.take_response(ticket)));
+    world.ask(Ask::Sync(sync_as(&members[2])));
+    for _ in 0..6 {
+        members.iter().for_each(|member| _ = world.answer(beat(member)));
+        world.pass(REBALANCE / 6);
+    }
+    assert_eq!(world.answer(beat(&members[2])), Err(Refusal::RebalanceInProgress));
+    world.pass(REBALANCE / 6);
+    assert_eq!(world.answer(beat(&members[2])), Err(Refusal::UnknownMemberId));
+}
+
+#[test]
 fn invalid_requests_change_nothing() {
     let mut world = World::new();
     let (leader, _) = settled(&mut world);
