@@ -10,7 +10,7 @@ use protocol::messages::{
     DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, WireProducerId, transactional_id,
 };
 
-use crate::group::Coordinator;
+use crate::group::{Coordinator, Discovered};
 use crate::{Admin, ClientError, TopicPartition};
 
 /// A transactional id, as its coordinator lists it.
@@ -82,7 +82,7 @@ impl<H: Host> Admin<H> {
     /// # Errors
     /// The last error, if it is not retriable or the operation has timed out.
     pub async fn transaction(&self, id: &str) -> Result<Option<TransactionInfo>, ClientError> {
-        let mut coordinator = Coordinator::of_transactions(self.cluster.clone(), id);
+        let mut coordinator = Coordinator::of_transactions(self.cluster.clone(), id, Discovered::default());
         let (deadline, wait_max) = (coordinator.deadline(), self.cluster.config().request_timeout);
         let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id(id)]);
         loop {
@@ -106,7 +106,7 @@ impl<H: Host> Admin<H> {
     /// # Errors
     /// As [`transaction`](Admin::transaction).
     pub async fn abort_transaction(&self, id: &str, timeout: Duration) -> Result<(), ClientError> {
-        let mut coordinator = Coordinator::of_transactions(self.cluster.clone(), id);
+        let mut coordinator = Coordinator::of_transactions(self.cluster.clone(), id, Discovered::default());
         let (deadline, wait_max) = (coordinator.deadline(), self.cluster.config().request_timeout);
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(transactional_id(id)))

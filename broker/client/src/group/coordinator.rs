@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use host::Host;
@@ -48,6 +48,9 @@ pub(crate) struct Coordinator<H: Host> {
     group: String,
     /// `None` until the coordinator is discovered.
     node: Option<Node<H>>,
+    /// Where `node` leads, or has led.
+    endpoint: Option<Endpoint>,
+    discovered: Discovered,
     backoff: Backoff,
     /// The API of the last request.
     api: Option<ApiKey>,
@@ -64,6 +67,21 @@ pub(crate) struct Coordinator<H: Host> {
     pub(super) commit_observer: Option<super::CommitObserver>,
 }
 
+/// The coordinator that was discovered last. The connections of one transactional producer share it, as the Java
+/// producer has only one: a deposed coordinator still accepts a partition that was in the previous transaction.
+#[derive(Clone, Default)]
+pub(crate) struct Discovered(Arc<Mutex<Option<Endpoint>>>);
+
+impl Discovered {
+    fn get(&self) -> Option<Endpoint> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set(&self, endpoint: &Endpoint) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(endpoint.clone());
+    }
+}
+
 impl<H: Host> Coordinator<H> {
     pub(crate) fn new(cluster: Cluster<H>, group: &str) -> Coordinator<H> {
         let (group, backoff) = (group.to_owned(), cluster.backoff());
@@ -71,6 +89,8 @@ impl<H: Host> Coordinator<H> {
             kind: GROUP,
             group,
             node: None,
+            endpoint: None,
+            discovered: Discovered::default(),
             backoff,
             cluster,
             api: None,
@@ -92,8 +112,8 @@ impl<H: Host> Coordinator<H> {
         }
     }
 
-    pub(crate) fn of_transactions(cluster: Cluster<H>, id: &str) -> Coordinator<H> {
-        Coordinator { kind: TRANSACTION, ..Coordinator::new(cluster, id) }
+    pub(crate) fn of_transactions(cluster: Cluster<H>, id: &str, discovered: Discovered) -> Coordinator<H> {
+        Coordinator { kind: TRANSACTION, discovered, ..Coordinator::new(cluster, id) }
     }
 
     /// Sends a request without retrying. Any error drops the connection.
@@ -108,10 +128,16 @@ impl<H: Host> Coordinator<H> {
         }
         // Taken out, so that cancellation drops a connection with a pending response.
         let open = self.node.take().and_then(|mut node| node.channel.is_open().then_some(node));
-        let mut node = match open {
+        let moved_to = self.discovered.get().filter(|endpoint| self.endpoint.as_ref() != Some(endpoint));
+        let mut node = match open.filter(|_| moved_to.is_none()) {
             Some(node) => node,
             None => {
-                let endpoint = self.find().await?;
+                let endpoint = match moved_to {
+                    Some(endpoint) => endpoint,
+                    None => self.find().await?,
+                };
+                self.discovered.set(&endpoint);
+                self.endpoint = Some(endpoint.clone());
                 self.cluster.connect(&endpoint).await?
             }
         };

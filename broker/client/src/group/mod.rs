@@ -29,7 +29,7 @@ use tokio::sync::watch;
 
 pub use self::assignor::Assignor;
 use self::background_commit::BackgroundCommit;
-pub(crate) use self::coordinator::{Coordinator, by_topic};
+pub(crate) use self::coordinator::{Coordinator, Discovered, by_topic};
 pub use self::membership::Standing;
 use self::membership::{Guidance, Holding, Membership};
 pub use self::streams::{StreamsEvent, StreamsThread};

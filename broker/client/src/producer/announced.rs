@@ -11,6 +11,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 use tokio::sync::mpsc;
 
+use super::InTransactions;
 use super::sequences::Identity;
 use super::transactions::{Fatal, Requester, TransactionError};
 use crate::group::Coordinator;
@@ -32,8 +33,9 @@ pub(super) struct Announced<H: Host> {
 type Answer<H> = (Coordinator<H>, BTreeSet<TopicPartition>, Result<(), TransactionError>);
 
 impl<H: Host> Announced<H> {
-    pub(super) fn new(cluster: Cluster<H>, id: Arc<str>, fatal: Fatal) -> Announced<H> {
-        let coordinator = Some(Coordinator::of_transactions(cluster.clone(), &id));
+    pub(super) fn new(cluster: Cluster<H>, transactions: &InTransactions) -> Announced<H> {
+        let (id, fatal) = (transactions.id.clone(), transactions.fatal.clone());
+        let coordinator = Some(Coordinator::of_transactions(cluster.clone(), &id, transactions.discovered.clone()));
         let (known, wanted) = (BTreeSet::new(), BTreeSet::new());
         Announced { cluster, id, fatal, known, wanted, coordinator, asking: None, answers: mpsc::unbounded_channel() }
     }

@@ -187,6 +187,7 @@ pub enum Reason {
 /// The transactional context of a producer.
 #[derive(Clone)]
 struct InTransactions {
+    discovered: crate::group::Discovered,
     id: Arc<str>,
     version: TransactionVersion,
     fatal: transactions::Fatal,

@@ -102,8 +102,7 @@ impl<H: Host> Sender<H> {
     ) -> Sender<H> {
         let sequences = config.is_idempotent().then(Sequences::default);
         let announces = transactions.as_ref().filter(|transactions| transactions.version == TransactionVersion::One);
-        let announced = announces
-            .map(|transactions| Announced::new(cluster.clone(), transactions.id.clone(), transactions.fatal.clone()));
+        let announced = announces.map(|transactions| Announced::new(cluster.clone(), transactions));
         Sender {
             retries_max: u32::MAX,
             retry_backoff: cluster.backoff(),

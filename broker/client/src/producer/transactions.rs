@@ -23,7 +23,7 @@ use thiserror::Error;
 
 use super::sequences::Identity;
 use super::{InTransactions, Message, Producer, ProducerConfig, SendError, Sent};
-use crate::group::{Coordinator, by_topic};
+use crate::group::{Coordinator, Discovered, by_topic};
 use crate::{ClientError, Cluster, GroupOffset, TopicPartition, fatal};
 
 /// Why a transactional operation failed.
@@ -90,9 +90,9 @@ impl<H: Host> TransactionalProducer<H> {
         version: TransactionVersion,
     ) -> Result<TransactionalProducer<H>, TransactionError> {
         let cluster = Cluster::with_transactions(host.clone(), config.client.clone(), version);
-        let coordinator = Coordinator::of_transactions(cluster.clone(), id);
-        let fatal = Fatal::default();
-        let transactions = InTransactions { id: id.into(), version, fatal: fatal.clone() };
+        let (fatal, discovered) = (Fatal::default(), Discovered::default());
+        let coordinator = Coordinator::of_transactions(cluster.clone(), id, discovered.clone());
+        let transactions = InTransactions { id: id.into(), version, fatal: fatal.clone(), discovered };
         let producer = Producer::in_transactions(host, config, transactions);
         let (id, identity) = (id.to_owned(), Identity { id: ProducerId(-1), epoch: -1 });
         let mut begun = TransactionalProducer {
