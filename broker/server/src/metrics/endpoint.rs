@@ -141,6 +141,9 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
     if replicas.are_all_stalled() {
         return Err("the disks of all log directories are stalled".into());
     }
+    if replicas.is_metadata_held_up() {
+        return Err("new metadata waits for a disk that does not finish a sync".into());
+    }
     if replicas.has_stale_metadata() {
         return Err("the disk of the metadata log is stalled, and this broker may be fenced".into());
     }

@@ -140,6 +140,7 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
             if let Err(error) = result {
                 replicas.handle_error(partition.id, &error);
             }
+            replicas.check_sync(&partition);
             let (responses, fetches) = partition.waiting();
             now = (now.0 + responses, now.1 + fetches);
             state += partition.state_bytes();

@@ -4,7 +4,8 @@
 //! ```text
 //!  damaged log ─┐                  ┌─ out of the in-sync set, in a new leader epoch ── log is reset ───┐
 //!               ├─ stops fetching ─┤                                                                   ├─ follows
-//!  full disk ───┘                  └─ out of the in-sync set ───────────────────────── space is freed ─┘
+//!  full disk ───┤                  ├─ out of the in-sync set ───────────────────────── space is freed ─┤
+//!  hung sync ───┘                  └─ out of the in-sync set ───────────────────────── the sync ends ──┘
 //! ```
 //! A replica removes itself from the set with AlterPartition, even if it is the leader; another replica then leads. It
 //! resets a damaged log only once the metadata shows it out of the set in a leader epoch in which it never fetched: its
@@ -40,6 +41,8 @@ const BACKOFF: Duration = Duration::from_millis(200);
 const REFUSED_BACKOFF: Duration = Duration::from_secs(10);
 /// How long a replica on a full disk stays in the in-sync set: retention may free space.
 const DISK_FULL_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a replica stays in the in-sync set while one of its syncs has not ended. A busy disk takes far less.
+pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The replicas of one broker that cannot do their part.
 pub(crate) struct FailedReplicas {
@@ -69,6 +72,8 @@ enum Cause {
     Incomplete { is_reported: bool },
     /// A write failed because the disk is full.
     Full { since: Time },
+    /// A sync has run for [`SYNC_TIMEOUT`].
+    HungSync,
 }
 
 impl FailedReplica {
@@ -99,6 +104,7 @@ impl Cause {
             Cause::Damaged { .. } => !self.may_reset(own, state, eligible),
             Cause::Incomplete { .. } => false,
             Cause::Full { since } => state.in_sync.contains(&own) && DISK_FULL_TIMEOUT <= now.since(since),
+            Cause::HungSync => state.in_sync.contains(&own),
         }
     }
 }
@@ -160,7 +166,7 @@ impl FailedReplicas {
         let known = self.known.lock();
         let incomplete = known.iter().filter_map(|(&id, failed)| match failed.cause {
             Cause::Incomplete { is_reported } => Some((id, failed.directory, is_reported)),
-            Cause::Damaged { .. } | Cause::Full { .. } => None,
+            Cause::Damaged { .. } | Cause::Full { .. } | Cause::HungSync => None,
         });
         incomplete.collect()
     }
@@ -171,7 +177,7 @@ impl FailedReplicas {
     }
 
     fn has_full(&self) -> bool {
-        self.known.lock().values().any(|failed| !failed.cause.is_damage())
+        self.known.lock().values().any(|failed| matches!(failed.cause, Cause::Full { .. }))
     }
 
     /// Forgets a replica that was removed or reset. Returns its log directory if it had failed.
@@ -336,7 +342,9 @@ impl<H: Host> ReplicaManager<H> {
     pub(crate) fn on_space_freed(&self, directory: usize) {
         let back: Vec<PartitionId> = {
             let mut known = self.failed.known.lock();
-            let is_back = |failed: &mut FailedReplica| failed.directory == directory && !failed.cause.is_damage();
+            let is_back = |failed: &mut FailedReplica| {
+                failed.directory == directory && matches!(failed.cause, Cause::Full { .. })
+            };
             let back: Vec<PartitionId> = known.extract_if(.., |_, failed| is_back(failed)).map(|(id, _)| id).collect();
             for partition in back.iter().filter_map(|id| self.partition(*id)) {
                 partition.resume_fetching();
@@ -344,6 +352,33 @@ impl<H: Host> ReplicaManager<H> {
             back
         };
         back.into_iter().for_each(|partition| self.host.witness(Event::RoomAgain { partition }));
+    }
+
+    /// Has a replica leave its in-sync set while its sync hangs, and lets it fetch again afterwards.
+    pub(super) fn check_sync(&self, partition: &Partition<H>) {
+        let is_hung = partition.awaited_sync_began().is_some_and(|began| SYNC_TIMEOUT <= self.host.now().since(began))
+            && !model::planted!(self.host.planted(), "hung-sync-keeps-leading",
+                missing: "A replica whose sync does not end leaves the in-sync set.",
+                had: "Trial's broker", breaks: "a leader on a hung disk acknowledges nothing, beside healthy replicas");
+        let mut known = self.failed.known.lock();
+        match known.get(&partition.id).map(|failed| failed.cause) {
+            None if is_hung => {
+                model::reached!("a replica gave way because its sync hung");
+                tracing::error!(
+                    partition = %partition.id,
+                    "a sync has not ended for {SYNC_TIMEOUT:?}; leaving the in-sync set until it does. Check the disk"
+                );
+                partition.pause_fetching();
+                known.insert(partition.id, FailedReplica::new(partition.directory(), Cause::HungSync));
+                self.failed.failures.send_replace(());
+            }
+            Some(Cause::HungSync) if !is_hung => {
+                tracing::info!(partition = %partition.id, "the sync has ended; the replica fetches again");
+                known.remove(&partition.id);
+                partition.resume_fetching();
+            }
+            _ => {}
+        }
     }
 
     /// The replica has moved to another log directory, so the space of its former one no longer concerns it.

@@ -85,12 +85,16 @@ impl<H: Host> ReplicaManager<H> {
                 }
             }
         }
+        // The recovery of one log may take long at a start, when the broker leads nothing.
+        let watch = (!is_first).then(|| self.stalls.watch_opening(self.host.now()));
         self.refuse_too_many(&mut opening).await;
         self.mark_directories(opening.iter().map(|one| one.directory).collect()).await;
         self.refuse_case_collisions(image, &mut opening).await;
         let opening: Vec<_> = opening.into_iter().map(|one| self.open_on_disk_thread(one)).collect();
         let mut open = SortedSet::new();
-        let opened: Vec<_> = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE).collect().await;
+        let opened = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE);
+        let note_progress = |_: &_| watch.iter().for_each(|watch| watch.note_progress(self.host.now()));
+        let opened: Vec<_> = opened.inspect(note_progress).collect().await;
         for (id, directory, opened) in opened {
             if let Err(error) = &opened {
                 tracing::error!(partition = %id, %error, "cannot open the log of a partition");

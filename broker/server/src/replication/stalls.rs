@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::ReplicaManager;
+use super::failed_replicas::SYNC_TIMEOUT;
 use super::partition::Partition;
 
 #[derive(Default)]
@@ -30,9 +31,32 @@ pub(super) struct Stalls {
     confirmed_at: Mutex<Option<Time>>,
     /// See [`ReplicaManager::has_stale_metadata`].
     has_stale_metadata: AtomicBool,
+    /// While new logs are opened: when that began, or when the last one was opened.
+    opened_at: Mutex<Option<Time>>,
+}
+
+/// Held while new logs are opened.
+pub(super) struct OpeningWatch<'a>(&'a Stalls);
+
+impl OpeningWatch<'_> {
+    pub(super) fn note_progress(&self, now: Time) {
+        *self.0.opened_at.lock() = Some(now);
+    }
+}
+
+impl Drop for OpeningWatch<'_> {
+    fn drop(&mut self) {
+        *self.0.opened_at.lock() = None;
+    }
 }
 
 impl Stalls {
+    pub(super) fn watch_opening(&self, now: Time) -> OpeningWatch<'_> {
+        let watch = OpeningWatch(self);
+        watch.note_progress(now);
+        watch
+    }
+
     pub(super) fn take_outdated(&self) -> impl Iterator<Item = TopicId> + use<> {
         std::mem::take(&mut *self.outdated.lock()).into_iter().map(|(topic, _)| topic)
     }
@@ -56,8 +80,16 @@ impl<H: Host> ReplicaManager<H> {
         !online.is_empty() && online.into_iter().all(|directory| self.is_stalled(directory))
     }
 
-    /// True if the metadata log's disk is stalled and the broker's session may have expired. Other brokers may lead
-    /// its partitions by now, and it cannot learn that.
+    /// True if new metadata has waited for [`SYNC_TIMEOUT`]: for a sync of its log, or for a partition's log to be
+    /// created. The only broker goes on, because no other can take over.
+    pub(crate) fn is_metadata_held_up(&self) -> bool {
+        let waits = [*self.stalls.opened_at.lock(), *self.cluster.metadata.sync_began.lock()];
+        waits.into_iter().flatten().any(|since| SYNC_TIMEOUT <= self.host.now().since(since))
+            && 1 < self.cluster.image().brokers.len()
+    }
+
+    /// True if a disk holds up the metadata and the broker's session may have expired. Other brokers may lead its
+    /// partitions by now, and it cannot learn that.
     pub(crate) fn has_stale_metadata(&self) -> bool {
         self.stalls.has_stale_metadata.load(Ordering::Relaxed)
     }
@@ -180,7 +212,7 @@ impl<H: Host> ReplicaManager<H> {
     fn check_metadata_disk(&self) {
         let directory = self.config.metadata_directory();
         let has_expired = |at: Time| at + self.config.broker_session_timeout <= self.host.now();
-        let is_stale = self.host.disk().is_stalled(directory)
+        let is_stale = (self.host.disk().is_stalled(directory) || self.is_metadata_held_up())
             && self.stalls.confirmed_at.lock().is_some_and(has_expired)
             && 1 < self.cluster.image().brokers.len();
         let was_stale = self.stalls.has_stale_metadata.swap(is_stale, Ordering::Relaxed);
@@ -188,8 +220,8 @@ impl<H: Host> ReplicaManager<H> {
             model::reached!("a broker lost its session while its metadata disk was stalled");
             tracing::warn!(
                 directory,
-                "the disk of the metadata log does not respond, and this broker may be fenced; refusing requests for \
-                 all partitions until it does"
+                "new metadata waits for a disk that does not respond, and this broker may be fenced; refusing requests \
+                 for all partitions until it does"
             );
         }
     }

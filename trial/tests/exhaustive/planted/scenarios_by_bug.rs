@@ -115,6 +115,7 @@ cases! {
     log_start_unsynced: "power-fails-with-tight-retention", 5, [RETENTION, OFFSET_ORDER, RECOVERY, READABLE]
         and "files-change-without-a-power-loss", 1, [DURABLE];
     never_elect: "controller-crashes-once", 3, [CONVERGES];
+    hung_sync_keeps_leading: "leader-never-finishes-a-sync", 1, ["a partition with enough intact replicas takes writes"];
     full_disk_keeps_leading: "leader-is-left-broken", 20, [CONVERGES];
     end_without_epoch: "two-leaders-fall-in-turn", 5, [COUNT, AGREE];
     stale_fetch_answer: "old-leader-answers-late", 5, [AGREE]

@@ -27,7 +27,8 @@ use std::time::Duration;
 
 use config::{Config, FlushPolicy};
 use host::{Host, Task, spawn, timeout};
-use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
+use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset, Time};
+use parking_lot::Mutex;
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, StrBytes, string};
 use roles::controller::{
     Command, CredentialRecord, Image, LeaderImbalance, Record, Refusal, RegisteredSettings, Reply, Settings,
@@ -76,6 +77,8 @@ pub(crate) struct Metadata<H: Host> {
     leadership: watch::Receiver<Leadership>,
     failed: watch::Receiver<Option<Failure>>,
     free_space: Arc<FreeSpace<H::Disk>>,
+    /// When the running sync of the metadata log began.
+    pub(crate) sync_began: Arc<Mutex<Option<Time>>>,
     /// Where this node's metadata log ended when the process opened it.
     pub(crate) end_at_start: Offset,
     /// The users and broker settings up to there, on a secured node.
@@ -90,6 +93,7 @@ impl<H: Host> Clone for Metadata<H> {
             node_id: self.node_id,
             cluster_id: self.cluster_id.clone(),
             marks: self.marks.clone(),
+            sync_began: self.sync_began.clone(),
             voters: self.voters.clone(),
             request_timeout: self.request_timeout,
             calls: self.calls.clone(),
@@ -359,7 +363,9 @@ pub(crate) async fn open<H: Host>(
         initial_users,
         planted: host.planted(),
     };
+    let sync_began = Arc::new(Mutex::new(None));
     let task = MetadataTask::new(Parts {
+        sync_began: sync_began.clone(),
         host: host.clone(),
         node_id: config.node_id,
         settings,
@@ -384,6 +390,7 @@ pub(crate) async fn open<H: Host>(
         node_id: config.node_id,
         cluster_id,
         marks,
+        sync_began,
         voters: voters_seen,
         request_timeout: config.request_timeout,
         calls,

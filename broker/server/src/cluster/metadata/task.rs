@@ -18,6 +18,7 @@ use std::time::Duration;
 use host::{Host, buggify};
 use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Bug, Endpoint, Event, LeaderEpoch, MetadataVersion, Offset, PartitionId, SnapshotId, Time};
+use parking_lot::Mutex;
 use roles::controller::{Command, FeatureLevel, Image, Record, RegisteredSettings, Settings};
 use roles::quorum::{
     Body, ChangeRefusal, Input, Output, Quorum, QuorumState, Refusal, Request, RequestId, Response, Standing, Ticket,
@@ -68,6 +69,7 @@ pub(super) struct MetadataTask<H: Host> {
     history: History<H>,
     checkpointing: InFlight<()>,
     syncing: InFlight<Result<SyncedTo, StorageError>>,
+    sync_began: Arc<Mutex<Option<Time>>>,
     /// What is done to the snapshots, one thing at a time.
     snapshotting: InFlight<Result<Done, StorageError>>,
     /// A snapshot that is all here, and waits until that is done.
@@ -106,6 +108,7 @@ pub(super) struct Parts<H: Host> {
     pub(super) voters: watch::Sender<VoterSet>,
     pub(super) images: watch::Sender<Arc<Image>>,
     pub(super) is_current: watch::Sender<bool>,
+    pub(super) sync_began: Arc<Mutex<Option<Time>>>,
     pub(super) is_broker: bool,
     pub(super) leadership: watch::Sender<Leadership>,
 }
@@ -132,6 +135,7 @@ impl<H: Host> MetadataTask<H> {
             changing: SortedMap::new(),
             next_ticket: 0,
             syncing: None,
+            sync_began: parts.sync_began,
             snapshotting: None,
             to_install: None,
             may_prune: false,
@@ -228,7 +232,7 @@ impl<H: Host> MetadataTask<H> {
     }
 
     fn synced(&mut self, done: SyncedTo) -> Result<(), TaskFailure> {
-        self.syncing = None;
+        (self.syncing, *self.sync_began.lock()) = (None, None);
         let end = self.log.finish_sync(done);
         self.step(Input::LogSynced { end })
     }

@@ -33,8 +33,8 @@ use model::remote::RemoteLog;
 use model::sorted::{SortedMap, SortedSet};
 use model::{
     Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, BrokerId, Bug, Event, KeySent, LeaderEpoch,
-    LogStartReason, Offset, PartitionEpoch, PartitionId, Planted, ProducerStamp, Timestamp, batch_checksum, batches,
-    patch_append_time, patch_batch,
+    LogStartReason, Offset, PartitionEpoch, PartitionId, Planted, ProducerStamp, Time, Timestamp, batch_checksum,
+    batches, patch_append_time, patch_batch,
 };
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use roles::replica::{Acks, Assignment, InSyncProposal, Input, LogView, Output, Refusal, Replica, Ticket};
@@ -160,7 +160,8 @@ enum SyncStage {
     Idle,
     /// A [`BackgroundTask::BeginSync`] is queued.
     Awaited,
-    Running,
+    /// Since this time.
+    Running(Time),
 }
 
 struct State<H: Host> {

@@ -60,7 +60,7 @@ impl<H: Host> Partition<H> {
         }
         let pause = Pause { partition: self.clone(), _turns: [checkpoints, compactions] };
         let deadline = self.host.now() + SYNC_WAIT_MAX;
-        while self.lock().sync == SyncStage::Running {
+        while matches!(self.lock().sync, SyncStage::Running(_)) {
             if deadline <= self.host.now() {
                 return None;
             }

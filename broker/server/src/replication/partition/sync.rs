@@ -3,7 +3,7 @@
 
 use config::FlushPolicy;
 use host::{Host, buggify};
-use model::Event;
+use model::{Event, Time};
 use parking_lot::MutexGuard;
 use roles::replica::Input;
 use storage::{Log, StorageError, SyncedTo};
@@ -49,7 +49,7 @@ impl<H: Host> Partition<H> {
             FlushPolicy::Commit => state.log.begin_flush()?,
             FlushPolicy::Os => state.log.begin_sync()?,
         };
-        state.sync = SyncStage::Running;
+        state.sync = SyncStage::Running(self.host.now());
         let turn = self.syncing.clone().try_lock_owned();
         let (host, metrics) = (self.host.clone(), self.counters.clone());
         Some(Box::pin(async move {
@@ -59,6 +59,14 @@ impl<H: Host> Partition<H> {
             metrics.flushed(host.now().since(began));
             synced
         }))
+    }
+
+    /// When the sync began that responses wait for, if one is running.
+    pub(crate) fn awaited_sync_began(&self) -> Option<Time> {
+        match self.lock().sync {
+            SyncStage::Running(began) if self.flush_policy == FlushPolicy::Commit => Some(began),
+            SyncStage::Running(_) | SyncStage::Idle | SyncStage::Awaited => None,
+        }
     }
 
     /// If no response waits for a sync, one is due only when recovery after a crash would have much to read.

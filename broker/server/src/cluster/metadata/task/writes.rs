@@ -26,6 +26,7 @@ impl<H: Host> MetadataTask<H> {
             && let Some(pending) = self.log.begin_sync()
         {
             self.syncing = Some(Box::pin(pending.run()));
+            *self.sync_began.lock() = Some(self.host.now());
         }
         if self.snapshotting.is_none() {
             self.snapshotting = self.next_snapshot_work();
