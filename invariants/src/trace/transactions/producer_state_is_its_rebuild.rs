@@ -165,9 +165,12 @@ impl ProducerStateIsItsRebuild {
         let Some((Written::Batch(stamp), _, _)) = log.batches.iter().rev().find(|(_, first, _)| *first == base) else {
             return;
         };
+        // A leader that has lost the producer's state accepts an old epoch too.
+        let later_epochs = (partition, stamp.id, stamp.epoch.saturating_add(1))..=(partition, stamp.id, i16::MAX);
+        self.acknowledged.extract_if(later_epochs, |_, (_, earlier)| *earlier < base).for_each(drop);
         let last = self.acknowledged.entry((partition, stamp.id, stamp.epoch)).or_insert((stamp.last_sequence, base));
-        // A retried batch may be acknowledged after later ones.
-        if comes_before(last.0, stamp.last_sequence) {
+        // A retried batch may be acknowledged after later ones. A producer that has expired may start anywhere.
+        if comes_before(last.0, stamp.last_sequence) || last.1 < base {
             *last = (stamp.last_sequence, base);
         }
     }
@@ -282,7 +285,8 @@ impl Invariant for ProducerStateIsItsRebuild {
                 };
                 self.judged += 1;
                 let expired = self.log(partition, node).expired.get(&producer);
-                let expired_at = expired.filter(|(_, end)| expected == 0 && base < *end).map(|(at, _)| *at);
+                // A broker accepts any sequence of a producer that it has expired, even one that it has had.
+                let expired_at = expired.filter(|(_, end)| base < *end).map(|(at, _)| *at);
                 if !comes_before(last, expected)
                     && !before.excuses_since(Excuse::ExpiredProducer, Some(node), Some(partition), expired_at)
                     && !before.excuses(Excuse::DamagedLog, node, partition)
