@@ -54,7 +54,8 @@ impl BatchesArePackedAsOrdered {
         for SettingChange { topic, .. } in changes.extract_if(.., is_heard) {
             let Some(&id) = world.topics_by_name().get(&topic) else { continue };
             for partition in world.partitions().filter(|partition| partition.topic == id) {
-                let end = world.replicas(partition).map(|(_, replica)| replica.end).max().unwrap_or(Offset::ZERO);
+                // A power loss can undo a truncation.
+                let end = world.replicas(partition).map(|(_, replica)| replica.reached).max().unwrap_or(Offset::ZERO);
                 from.insert(partition, (end, now));
             }
         }
