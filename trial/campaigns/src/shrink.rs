@@ -174,7 +174,7 @@ impl<E, R: FnMut(&Spec, u64) -> Result<Seen, E>> Shrinker<R> {
         Ok(None)
     }
 
-    /// The failure of a scenario, if it is the same as before with its seed or one of some further ones.
+    /// The failure of a scenario, if it is the same as before and comes no later, with its seed or one of some further ones.
     fn still(&mut self, scenario: &Spec, failure: &Failure, other_seeds: u64) -> Result<Option<Failure>, E> {
         if self.rejected.contains(&scenario.to_toml()) {
             return Ok(None);
@@ -185,7 +185,10 @@ impl<E, R: FnMut(&Spec, u64) -> Result<Seen, E>> Shrinker<R> {
             }
             self.runs += 1;
             let seen = (self.run)(scenario, seed)?;
-            if let Some(same) = Failure::such(seed, seen, |reason| reason.is_same(&failure.reason)) {
+            let is_no_later =
+                |same: &Failure| failure.ended.is_none() || same.ended.is_some() && same.ended <= failure.ended;
+            if let Some(same) = Failure::such(seed, seen, |reason| reason.is_same(&failure.reason)).filter(is_no_later)
+            {
                 return Ok(Some(same));
             }
         }
@@ -227,6 +230,19 @@ mod tests {
     fn shrinking_removes_irrelevant_parts() {
         let (before, small) = shrunk(ShrinkLimits::default());
         assert!(1 < before && small.scenario.faults.len() == 1, "{before} faults, then {:?}", small.scenario.faults);
+    }
+
+    #[test]
+    fn a_smaller_scenario_that_fails_later_is_rejected() {
+        let scenario = Spec::from(random(1, Profile::Nodes));
+        let seen = |candidate: &Spec| Seen {
+            reasons: vec![(Reason { promise: None, shape: "it fails".into(), event: None }, String::new())],
+            ended: Some(Duration::from_secs(if candidate.faults == scenario.faults { 1 } else { 2 })),
+            ..Seen::default()
+        };
+        let failure = Failure::of(1, seen(&scenario)).expect("it fails");
+        let shrunk = shrink_spec(scenario.clone(), failure, ShrinkLimits::default(), |one, _| Ok::<_, ()>(seen(one)));
+        assert_eq!(shrunk.expect("it always runs").scenario.faults, scenario.faults);
     }
 
     #[test]
