@@ -71,6 +71,8 @@ pub enum Effect {
     Unknown,
     /// The disk of its metadata log may be frozen, which blocks its part in the quorum.
     FrozenMetadata,
+    /// No sync of its disk ends. It has the effect `Disk` too.
+    HungSyncs,
 }
 
 impl From<Annotation> for What {

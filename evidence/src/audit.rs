@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use model::{Offset, PartitionId, ProducerId, Timestamp};
+use model::{BrokerId, Offset, PartitionId, ProducerId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-pub use crate::edge::{EdgeKind, EdgeRequest, EdgeResponse, Fetched};
+pub use crate::edge::{EdgeKind, EdgeRequest, EdgeResponse, Fetched, Stamp};
+use crate::episode::{Call, Episode, Fields};
 use crate::{Annotation, What};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +34,14 @@ pub enum Audit {
     EdgeRequested(EdgeRequest),
     /// The response to its last one.
     EdgeResponded(EdgeResponse),
+    /// The coordinator probe on this node begins an episode, and so ends its last one.
+    EpisodeBegan(Episode),
+    /// It sends a request. `ticket` pairs that with its response.
+    Called { ticket: u32, broker: BrokerId, call: Call },
+    /// It has got the response, or has given up.
+    Responded { ticket: u32, fields: Fields },
+    /// This idle server still holds something that it no longer needs.
+    Leaked(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,6 +103,13 @@ impl fmt::Display for Audit {
             Audit::DirectoriesSynced => f.write_str("its file system syncs all directories"),
             Audit::EdgeRequested(request) => write!(f, "sends {request}"),
             Audit::EdgeResponded(response) => write!(f, "gets {response}"),
+            Audit::EpisodeBegan(episode) => write!(f, "begins to use the id {}", episode.name),
+            Audit::Called { ticket, broker, call } => write!(f, "sends request {ticket} to broker {broker}: {call}"),
+            Audit::Responded { ticket, fields } => {
+                let fields: Vec<String> = fields.iter().map(|(name, value)| format!("{name} {value}")).collect();
+                write!(f, "gets for request {ticket}: {}", fields.join("; "))
+            }
+            Audit::Leaked(what) => f.write_str(what),
             Audit::CoordinatorFull { key } => write!(f, "has no memory for the state of {key}"),
             Audit::EndTxn { producer, is_done: false, .. } => write!(f, "sends EndTxn as producer {producer}"),
             Audit::EndTxn { producer, is_done: true, .. } => {

@@ -134,7 +134,8 @@ excuses! {
         /// and tiers. A rollback has no retention, and a restore no groups or transactions.
         OperatorAlone = "operator-alone", covers: "one scenario";
         /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator who does more
-        /// than roll, retire or move nodes, `flush.policy = os`. Nor with a bound on outages.
+        /// than roll, retire or move nodes, `flush.policy = os`. Nor with a bound on outages. A fault that
+        /// takes a whole disk beyond the atlas has no coordinator probe beside it.
         DamageAlone = "damage-alone", covers: "one scenario";
         /// The only voter keeps its metadata log, since the cluster could not recover without an operator. The
         /// exhaustive damage test covers it.
@@ -209,6 +210,13 @@ impl Excuse {
     #[doc(hidden)]
     pub fn ends_the_run(self) -> bool {
         matches!(self, Excuse::RolledBackQuorum | Excuse::LateEndTxn)
+    }
+
+    /// True if it lets committed records go, which nobody has asked to delete.
+    #[doc(hidden)]
+    pub fn is_of_a_loss(self) -> bool {
+        use Excuse::*;
+        matches!(self, UncleanElection | DestroyedRecords | NotSynced | RolledBackQuorum)
     }
 
     /// The excuses that the detail of a verdict names.

@@ -11,6 +11,8 @@ pub mod broker;
 mod claims;
 #[doc(hidden)]
 mod edge;
+#[doc(hidden)]
+pub mod episode;
 mod excuse;
 pub mod history;
 mod member;

@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 use evidence::{Entry, Key, NodeName, Seen, What};
 use model::{Event, FatalError, Offset, PartitionId, ProducerId, StateField, Time};
 
+const REJECTED: &str = "the rules do not allow this";
+
 /// By the name of a violated invariant.
 pub type Clues = BTreeMap<&'static str, Clue>;
 
@@ -24,6 +26,8 @@ pub type Clues = BTreeMap<&'static str, Clue>;
 pub enum Clue {
     /// This trace event is wrong.
     Event(u64),
+    /// The reference model rejects the response or the decision of this trace event.
+    Rejected(u64),
     /// A client got a wrong response at this time.
     Response(Time),
     /// The cluster should have acted soon after this time.
@@ -98,6 +102,11 @@ impl Link {
     pub fn is_symptom(&self) -> bool {
         symptom::ALL.contains(&self.note.as_str())
     }
+
+    /// Whether the event is a response or a decision that is wrong in itself, whatever has led to it.
+    pub fn is_rejected(&self) -> bool {
+        self.note.starts_with(REJECTED)
+    }
 }
 
 impl Clue {
@@ -116,7 +125,7 @@ impl Clue {
 
     /// Whether the failure is a fact even if the run was ended early.
     pub fn is_final(&self) -> bool {
-        self.seen().is_some() || matches!(self, Clue::Event(_))
+        self.seen().is_some() || matches!(self, Clue::Event(_) | Clue::Rejected(_))
     }
 }
 
@@ -138,6 +147,7 @@ impl<'a> Tracer<'a> {
     fn follow(&mut self, clue: &Clue) -> Option<()> {
         match clue {
             Clue::Event(index) => self.event(self.entries.get(usize::try_from(*index).ok()?)?),
+            Clue::Rejected(index) => self.link(self.entries.get(usize::try_from(*index).ok()?)?, REJECTED),
             Clue::Response(time) => self.link_time(*time, symptom::WRONG_RESPONSE),
             Clue::Waiting(time) => self.link(self.until(*time).last()?, symptom::WAIT),
             Clue::Record { key, offset, seen } => self.record(key, *offset, *seen),
@@ -223,7 +233,7 @@ impl<'a> Tracer<'a> {
 
     /// The event of the last link is itself what its node should not have done.
     fn decision(&mut self) -> Option<()> {
-        self.chain.last_mut()?.note = "this decision violates the invariant".into();
+        self.chain.last_mut()?.note = REJECTED.into();
         Some(())
     }
 

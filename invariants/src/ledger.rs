@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use evidence::history::{Row, Sent};
 use evidence::internal::{Discarded, Note, Replaced};
-use evidence::{Acks, Excuse, Outcome, Process, Table};
+use evidence::{Acks, Excuse, Excused, Outcome, Process, Table};
 use model::Time;
 use model::sorted::SortedMap;
 
@@ -30,6 +30,7 @@ pub use self::story::{Step, story};
 use crate::history::Terms;
 
 pub(crate) struct Ledger<'a> {
+    destroyed_in_use: std::cell::RefCell<std::collections::BTreeSet<(u32, Time)>>,
     table: &'a Table,
     /// By process.
     clients: Vec<Client<'a>>,
@@ -103,6 +104,7 @@ impl<'a> Ledger<'a> {
             final_read: None,
             has_workload: false,
             rereads: Vec::new(),
+            destroyed_in_use: Default::default(),
             offsets_retention: Duration::MAX,
         };
         let mut written = table.rows().iter().filter(|row| row.outcome == Outcome::Ok && !table.sends(row).is_empty());
@@ -225,7 +227,17 @@ impl<'a> Ledger<'a> {
     pub(crate) fn destroyed_at(&self, key: u32, offset: i64, record: Option<u32>) -> Option<Time> {
         let sent = || record.and_then(|record| self.send(record)).map_or(Time::ZERO, |(row, _)| period(row).start);
         let mut faults = self.logs[key as usize].destroyed.iter();
-        faults.find(|(offsets, at)| offsets.iter().any(|one| one.contains(&offset)) && sent() <= *at).map(|(_, at)| *at)
+        let (_, at) = faults.find(|(offsets, at)| offsets.iter().any(|one| one.contains(&offset)) && sent() <= *at)?;
+        self.destroyed_in_use.borrow_mut().insert((key, *at));
+        Some(*at)
+    }
+
+    /// Each answer of [`Ledger::destroyed_at`] has let a check pass, and so counts as a use of its excuse.
+    pub(crate) fn excused_as_destroyed(&self) -> Vec<Excused> {
+        let excused = |&(key, at): &(u32, Time)| {
+            Excused::new(Excuse::DestroyedRecords, None, Some(self.table.keys.get(key).into()), at, at)
+        };
+        self.destroyed_in_use.borrow().iter().map(excused).collect()
     }
 
     /// When a fault destroyed all copies of a record but the last. A broker must then take its retry for a new record.

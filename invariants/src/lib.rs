@@ -32,4 +32,5 @@ pub use watch::{Expectations, Watch};
 pub mod internal {
     pub use crate::history::available_after_healing::{PAUSE, Waits, waits};
     pub use crate::ledger::{Failure, Figures, Loss, Reading, Service, Step, Unread, Wait, Writing, story, totals};
+    pub use crate::trace::Timeouts;
 }

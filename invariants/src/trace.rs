@@ -6,6 +6,7 @@
 mod admin;
 mod consumers;
 mod converges_after_healing;
+mod episodes;
 mod fates;
 mod frequent;
 mod groups;
@@ -31,6 +32,7 @@ pub(crate) use fates::Fates;
 pub(crate) use frequent::Frequent;
 pub(crate) use storage::{COMPACTION, RETENTION};
 pub(crate) use whereabouts::whereabouts;
+pub use world::Timeouts;
 pub(crate) use world::{Excusable, NodeId, World};
 
 /// One invariant over the trace.
@@ -195,5 +197,8 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
         Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)),
         Box::<responses::ResponsesAreAllowed>::default(),
+        Box::<episodes::CoordinatorsFollowTheProtocol>::default(),
+        Box::<replication::FollowersAreDroppedOnTime>::default(),
+        Box::<quorum::BrokersAreFencedOnTime>::default(),
     ]
 }

@@ -13,7 +13,8 @@ use model::{BrokerId, Event, Offset, PartitionId, Time, TopicId};
 use crate::both_sides;
 use crate::history::{Calm, Case, consumers_keep_up, groups_settle, judge, members_go_on};
 use crate::trace::{
-    COMPACTION, ConvergesAfterHealing, Fates, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
+    COMPACTION, ConvergesAfterHealing, Fates, Frequent, Invariant, NodeId, RETENTION, Timeouts, World, invariants,
+    whereabouts,
 };
 use crate::{Clue, Clues, Outcome, Report, Verdict, Violation};
 
@@ -166,6 +167,12 @@ impl Watch {
         self.world.has_rare_paths = true;
     }
 
+    /// Deadlines are judged by these settings.
+    #[doc(hidden)]
+    pub fn expect_timeouts(&mut self, timeouts: Timeouts) {
+        self.world.timeouts = Some(timeouts);
+    }
+
     /// Lets [`Excuse::RolledBackQuorum`] apply. The caller must end the run once [`Watch::must_end`].
     #[doc(hidden)]
     pub fn allow_quorum_rollback(&mut self) {
@@ -216,11 +223,11 @@ impl Watch {
         self.world.orphaned_transactions().into_iter().map(|(id, first)| (self.world.words(id), first)).collect()
     }
 
-    /// The offline partitions that have never committed a record, and whose last in-sync replica lost its disk: topic
-    /// and index.
+    /// The topic and index of each offline partition whose last in-sync replica lost its disk, if the operator may
+    /// request an unclean election.
     #[doc(hidden)]
-    pub fn empty_partitions_on_replaced_disks(&self) -> Vec<(String, i32)> {
-        let partitions = self.convergence.invariant.empty_on_replaced_disks(&self.world);
+    pub fn partitions_awaiting_election(&self) -> Vec<(String, i32)> {
+        let partitions = self.convergence.invariant.awaiting_election(&self.world);
         partitions.filter_map(|id| Some((self.world.topic_names().get(&id.topic)?.clone(), id.index))).collect()
     }
 
@@ -288,6 +295,7 @@ impl Watch {
         if let Some(Annotation::Avoided { excuse, node }) = &self.world.annotation {
             self.note_avoided(*excuse, &node.clone(), entry.time);
         }
+        self.world.now = entry.time;
         let kind = Frequent::of(&entry.what);
         // Every subscribed invariant sees the entry, even if another has just failed.
         let mut first = None;
@@ -432,7 +440,7 @@ impl Watch {
                 excused,
             );
             clues.extend(case.clues(history));
-            excused.extend(case.excused.values().cloned());
+            excused.extend(case.excused.values().cloned().chain(case.ledger.excused_as_destroyed()));
             [resumed].into_iter().chain(case.into_report().verdicts).collect()
         })
     }

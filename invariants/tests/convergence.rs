@@ -216,7 +216,7 @@ fn wipe() -> What {
 fn a_stall_names_the_replaced_disk_of_the_last_in_sync_replica() {
     let leaderless = |builder: TraceBuilder| builder.state(1, 9, None, 9, &[2]).state(2, 9, None, 9, &[2]);
     let offline = leaderless(served().what(2, wipe()));
-    assert_eq!(offline.watch.empty_partitions_on_replaced_disks(), []);
+    assert_eq!(offline.watch.partitions_awaiting_election(), []);
     broken(
         offline,
         "orders/0 has no leader: only broker 2 was in sync, and its disk was replaced; `elect_unclean` gives up what \
@@ -243,7 +243,7 @@ fn a_new_partition_is_on_a_replaced_disk_only_until_its_broker_registers() {
         let (leader_epoch, partition_epoch) = (LeaderEpoch(1), PartitionEpoch(1));
         let created = Event::PartitionChanged { partition, leader: None, leader_epoch, partition_epoch, in_sync };
         let wiped = served().says(1, registered(4)).what(2, wipe()).says(1, registered(broker_epoch));
-        wiped.says(1, created).watch.empty_partitions_on_replaced_disks()
+        wiped.says(1, created).watch.partitions_awaiting_election()
     };
     // A node that replays the metadata log reports the old registration again.
     assert_eq!(created_after(4), [("orders".to_owned(), 1)]);

@@ -9,7 +9,15 @@ use crate::trace_builder::{P, TraceBuilder, brokers};
 const NAME: &str = "responses agree with the log";
 
 fn request(broker: i32, epoch: i32, kind: EdgeKind) -> EdgeRequest {
-    EdgeRequest { broker: BrokerId(broker), partition: P, epoch: LeaderEpoch(epoch), read_committed: true, kind }
+    EdgeRequest {
+        broker: BrokerId(broker),
+        partition: P,
+        epoch: LeaderEpoch(epoch),
+        read_committed: true,
+        kind,
+        wait: Default::default(),
+        wants_all: false,
+    }
 }
 
 fn exchange(trace: TraceBuilder, request: EdgeRequest, response: EdgeResponse) -> TraceBuilder {

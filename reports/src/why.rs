@@ -135,9 +135,12 @@ impl Explanation {
         self.chain.last().is_some_and(|link| !link.is_symptom())
     }
 
-    /// Whether forks confirm the end of the chain: the probability of the failure jumps at exactly that event.
-    /// Otherwise [`Explanation::cause`] is just a place to start.
+    /// Whether the chain ends with a response or a decision that the rules forbid, or forks confirm its end: the
+    /// probability of the failure jumps at exactly that event. Otherwise [`Explanation::cause`] is just a place to start.
     pub fn is_cause_known(&self) -> bool {
+        if self.chain.last().is_some_and(Link::is_rejected) {
+            return true;
+        }
         // Every fork after `failed_at` has failed already, so a jump there confirms nothing.
         let suspect = self.chain.last().filter(|link| link.is_event && link.event < self.failed_at);
         let is_confirmed =

@@ -80,7 +80,10 @@ invariants! {
     "Responses" {
         "responses agree with the log":
             "Each field of a response to the [edge probe](scenarios.md#traffic) is one that the broker's log allowed \
-             during the request, and each error code has a cause.",
+             during the request, each error code has a cause, and a Fetch that waits ends on time.",
+        "coordinators respond as the protocol allows":
+            "Each response to the [coordinator probe](scenarios.md#traffic) is one that a model of its group or \
+             transaction can give. Sessions, rebalances and transactions end neither early nor late.",
         "listed offsets are true" as "ListOffsets returns correct offsets":
             "ListOffsets returns offsets that a leader's log had during the request.",
         "lookups by time find the first record":
@@ -114,6 +117,8 @@ invariants! {
              allows.",
         "without a fault the in-sync set does not shrink":
             "No follower is removed without a fault, however busy the producers are.",
+        "a follower is dropped when its lag is up":
+            "A leader drops a follower from the in-sync set neither before `replica.lag.time.max.ms` nor much later.",
         "leaders count what followers have" as "leaders track follower offsets correctly":
             "A leader counts a follower only up to the end of that follower's log.",
         "nothing comes from nowhere" as "every batch comes from a client":
@@ -174,6 +179,9 @@ invariants! {
             "A change of the voters adds or removes one, after the last change is committed (KIP-853).",
         "every broker reads the metadata" as "every broker supports the metadata.version in use":
             "No record needs a `metadata.version` that a registered broker does not support.",
+        "a broker is fenced when its session is up":
+            "The controller fences a running broker only after `broker.session.timeout.ms`, and a silent one not much \
+             later.",
         "a deposed controller steps down":
             "A controller from which no majority fetches gives up within its timeout.",
     }
@@ -243,6 +251,7 @@ invariants! {
         "accounted memory stays within its budget":
             "A broker keeps to `memory.budget.bytes`, however many or slow its clients are.",
         "resource use levels off":
-            "Under a constant workload, disk use, accounted memory and the logs of coordinators stop growing.",
+            "Under a constant workload, disk use, accounted memory and the logs of coordinators stop growing. \
+             An idle server has not leaked tasks, open files or files on its disk.",
     }
 }

@@ -29,7 +29,7 @@ pub(crate) const ALL: &[Nest] = &[
     ("pipelines", "Pipeline", &["rack", "racks"]),
     ("workers", "Worker", &["rack", "racks"]),
     ("applications", "Application", &["rack", "racks"]),
-    ("expect", "Expect", &["quorum_may_roll_back", "end_txn_may_be_late"]),
+    ("expect", "Expect", &["quorum_may_roll_back", "end_txn_may_be_late", "strict"]),
 ];
 
 /// Those that a `Scenario` can hold in another form.
@@ -90,6 +90,9 @@ pub(crate) struct ExpectKeys {
     /// Nothing after that is checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) end_txn_may_be_late: bool,
+    /// The cluster must survive the faults: the run fails if a loss of committed records is excused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) strict: bool,
 }
 
 impl Nested {

@@ -113,6 +113,18 @@ impl Spec {
         self.nested.expect.end_txn_may_be_late
     }
 
+    /// The key `expect.strict`.
+    #[doc(hidden)]
+    pub fn is_strict(&self) -> bool {
+        self.nested.expect.strict
+    }
+
+    /// True if messages between some racks take longer than those within one.
+    #[doc(hidden)]
+    pub fn has_rack_latency(&self) -> bool {
+        self.nested.cluster.rack_latency.is_some() || !self.nested.cluster.rack_links.is_empty()
+    }
+
     /// Replaces all faults.
     pub fn set_faults(&mut self, faults: impl IntoIterator<Item = FaultSpec>) {
         (self.base.faults, self.slots) = Default::default();

@@ -118,6 +118,8 @@ struct State {
     names: Names,
     /// Bytes of all files that have a name.
     used: u64,
+    /// Bytes that were ever written.
+    written: u64,
     capacity: u64,
     limits: Limits,
     /// The count of writes and syncs, and its value when all files were last found clean. Nothing else makes a file
@@ -131,6 +133,7 @@ struct State {
     busy_until: SortedMap<String, Time>,
     trouble: Trouble,
     frozen: frozen::Frozen,
+    opened: file::OpenFiles,
     /// The device lies about what it wrote to these files.
     lying: Option<(Scope, Lying)>,
 }
@@ -190,6 +193,7 @@ impl DiskState {
         let state = State {
             names: Names::default(),
             used: 0,
+            written: 0,
             capacity: CAPACITY,
             limits: Limits::default(),
             changes: 0,
@@ -199,6 +203,7 @@ impl DiskState {
             busy_until: SortedMap::new(),
             trouble: Trouble::default(),
             frozen: frozen::Frozen::default(),
+            opened: file::OpenFiles::default(),
             lying: None,
         };
         let (node, hooks) = (seam.node, seam.hooks.clone());
@@ -235,6 +240,11 @@ impl DiskState {
             state.used += content.length();
         }
         seam.digest.event(Kind::DiskTorn, seam.node, kept, lost);
+    }
+
+    /// The bytes of all writes so far.
+    pub fn bytes_written(&self) -> u64 {
+        self.0.state.lock().written
     }
 
     /// Existing data stays, even if it exceeds the new capacity.

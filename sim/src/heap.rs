@@ -20,19 +20,35 @@ pub fn count_freed(bytes: usize) {
 
 /// The measurements of one run. They are complete once the run has returned. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Heaps(Arc<Mutex<BTreeMap<String, usize>>>);
+pub struct Heaps(Arc<Mutex<BTreeMap<String, Measured>>>);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Measured {
+    largest: usize,
+    last: usize,
+}
 
 impl Heaps {
     /// The largest measurement of a node, in bytes.
     pub fn largest(&self, node: &str) -> usize {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(node).copied().unwrap_or(0)
+        self.of(node).largest
+    }
+
+    /// That of its last process.
+    pub fn last(&self, node: &str) -> usize {
+        self.of(node).last
+    }
+
+    fn of(&self, node: &str) -> Measured {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(node).copied().unwrap_or_default()
     }
 
     pub(crate) fn measure(&self, node: &str, drop_process: impl FnOnce()) {
         let before = FREED.get();
         drop_process();
-        let largest = FREED.get().wrapping_sub(before).max(self.largest(node));
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node.into(), largest);
+        let last = FREED.get().wrapping_sub(before);
+        let measured = Measured { largest: last.max(self.largest(node)), last };
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node.into(), measured);
     }
 }
 

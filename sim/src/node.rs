@@ -167,6 +167,16 @@ impl Node {
         self.state.machine.lock().process.as_ref().map(|process| process.id)
     }
 
+    /// How many tasks its process has.
+    pub fn tasks(&self) -> usize {
+        self.process().map_or(0, |process| self.core.tasks.count(process.0))
+    }
+
+    /// How many connections to it are open at its end, without those that their clients have closed.
+    pub fn accepted_connections(&self) -> usize {
+        self.core.fabric.accepted_connections(self.index())
+    }
+
     pub fn is_paused(&self) -> bool {
         self.state.machine.lock().process.as_ref().is_some_and(|running| running.is_paused)
     }

@@ -222,6 +222,16 @@ impl Tasks {
         Arc::downgrade(&self.0)
     }
 
+    pub(crate) fn count(&self, crew: TaskGroup) -> usize {
+        self.0
+            .state
+            .lock()
+            .tasks
+            .iter()
+            .filter(|task| task.crew == crew && !matches!(task.future, Progress::Over))
+            .count()
+    }
+
     /// Task polls so far.
     pub(crate) fn polls(&self) -> u64 {
         self.0.state.lock().polls

@@ -7,6 +7,7 @@ mod features;
 mod forks;
 mod links;
 mod new;
+mod response_fields;
 mod sources;
 mod traffic;
 mod triggers;

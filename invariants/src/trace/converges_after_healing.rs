@@ -103,10 +103,18 @@ impl ConvergesAfterHealing {
         stalls
     }
 
-    /// The partitions that only an unclean election brings online, although they have never committed a record.
-    pub(crate) fn empty_on_replaced_disks(&self, world: &World) -> impl Iterator<Item = PartitionId> {
+    /// The partitions that only an unclean election brings online, and for which the operator may request one: they have
+    /// never committed a record, or the controller distrusts the other replicas because they have crashed with
+    /// `flush.policy=os`. Those must be complete, unless the claims allow the election.
+    pub(crate) fn awaiting_election(&self, world: &World) -> impl Iterator<Item = PartitionId> {
         let offline = self.partitions.iter().filter(|(id, state)| self.is_on_replaced_disks(**id, state));
-        offline.map(|(id, _)| *id).filter(|id| world.high_watermark(*id) == Offset::ZERO)
+        offline.filter_map(move |(&id, state)| {
+            let mut others = state.replicas.iter().filter(|broker| !self.replaced.holds(id, **broker)).peekable();
+            let may_elect = !world.flush_on_commit
+                && others.peek().is_some()
+                && (world.unclean_election || others.all(|broker| world.is_complete(id, *broker)));
+            (may_elect || world.high_watermark(id) == Offset::ZERO).then_some(id)
+        })
     }
 
     /// The partitions whose leader has lost its disk, which the controller has not noticed yet.

@@ -424,6 +424,7 @@ fn holds(world: &World, partition: PartitionId, node: NodeId, batch: &Batch) -> 
 fn may_hand_over(world: &World, partition: PartitionId, leader: NodeId, batch: &Batch) -> bool {
     world.replica(partition, leader).is_some_and(|log| log.rolled_back_at.is_some() && log.high_watermark <= batch.base)
         && world.replicas(partition).any(|(node, _)| holds(world, partition, node, batch) == Some(true))
+        && world.excuses(Excuse::RolledBackDisk, leader, partition)
 }
 
 /// Whether `node` still leads an older epoch than the last of `leaders`.

@@ -6,12 +6,16 @@
 //! ```text
 //! fetch      the offsets, batches and aborted transactions of a Fetch
 //! offsets    ListOffsets and OffsetForLeaderEpoch
+//! produce    Produce, for new, repeated and misplaced batches of an idempotent producer
+//! waits      when a Fetch that may wait is due
 //! refusals   which error code a request may get, and which it must get
 //! ```
 
 mod fetch;
 mod offsets;
+mod produce;
 mod refusals;
+mod waits;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -22,7 +26,8 @@ use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use super::world::Replica;
-use super::{Excusable, Invariant, NodeId, World};
+use super::{Excusable, Frequent, Invariant, NodeId, World};
+use crate::Clue;
 
 /// A broker reports metadata when it applies it, and may serve the previous state until its replicas have the new one.
 const PUBLISHING_MAX: Duration = Duration::from_secs(1);
@@ -31,8 +36,21 @@ const PUBLISHING_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct ResponsesAreAllowed {
     /// The recent states that each node's process has applied, the oldest first.
     applied: SortedMap<(NodeId, PartitionId), Vec<Applied>>,
-    open: Option<(EdgeRequest, Time, Option<Snapshot>)>,
+    /// By the node of the probe.
+    open: SortedMap<NodeId, Open>,
+    written: produce::Written,
+    clue: Option<Clue>,
     judged: u64,
+}
+
+/// A request without a response.
+#[derive(Clone)]
+struct Open {
+    request: EdgeRequest,
+    sent: Time,
+    before: Option<Snapshot>,
+    /// When something happened after which a Fetch may wait no longer, and what.
+    woken: Option<(Time, &'static str)>,
 }
 
 #[derive(Clone)]
@@ -64,7 +82,9 @@ struct Role {
 /// A request, with the replica before it and after its response.
 struct Exchange<'a> {
     request: &'a EdgeRequest,
+    sent: Time,
     node: NodeId,
+    written: &'a produce::Written,
     before: Snapshot,
     replica: &'a Replica,
     world: &'a World,
@@ -85,7 +105,9 @@ impl Exchange<'_> {
         match transactions.summary() {
             None => Offset::ZERO..=high_watermark,
             Some(_) => {
-                let highest = transactions.stable_offset(high_watermark).max(*self.log_starts().end());
+                // Only stable segments go to the object store, and a restart can lower the high watermark again.
+                let deleted = self.replica.start.max(*self.log_starts().end());
+                let highest = transactions.stable_offset(high_watermark).max(deleted);
                 transactions.stable_offset(self.before.high_watermark)..=highest.min(high_watermark)
             }
         }
@@ -98,7 +120,10 @@ impl Exchange<'_> {
             EdgeResponse::Offset { offset, epoch } => {
                 self.judge_success().and_then(|()| self.judge_offset(*offset, *epoch))
             }
-            EdgeResponse::Described { .. } => Ok(()),
+            EdgeResponse::Produced { base, log_start } => {
+                self.judge_success().and_then(|()| self.judge_produced(*base, *log_start))
+            }
+            EdgeResponse::Described { .. } | EdgeResponse::Missing => Ok(()),
         }
     }
 }
@@ -125,15 +150,18 @@ impl ResponsesAreAllowed {
         Some(Snapshot { role, start, high_watermark, end }).filter(|_| !world.is_removed(partition.topic))
     }
 
-    fn judge(&mut self, response: &EdgeResponse, world: &World) -> Option<Result<(), String>> {
-        let (request, sent, before) = self.open.take()?;
+    fn judge(&mut self, probe: NodeId, response: &EdgeResponse, world: &World) -> Option<Result<(), String>> {
+        let open = self.open.remove(&probe)?;
+        let (late, Open { request, sent, before, .. }) = (open.lateness(world), open);
         let (partition, node) = (request.partition, world.node_of(request.broker)?);
-        let result = if request.kind == EdgeKind::Metadata {
+        let result = if let Some(why) = late {
+            Err(why)
+        } else if request.kind == EdgeKind::Metadata {
             self.judge_metadata(response, (node, partition), sent, world)?
         } else {
             let (before, after) = before.zip(self.snapshot(&request, world))?;
             let replica = world.replica(partition, node).filter(|_| before.role == after.role)?;
-            Exchange { request: &request, node, before, replica, world }.judge(response)
+            Exchange { request: &request, sent, node, written: &self.written, before, replica, world }.judge(response)
         };
         self.judged += 1;
         let is_excused = || {
@@ -178,7 +206,15 @@ impl Invariant for ResponsesAreAllowed {
         "responses agree with the log"
     }
 
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::HighWatermarkAdvanced, Frequent::ProducerAppended]
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(event) = &entry.what {
+            self.open.values_mut().for_each(|open| open.observe(event, node, entry.time, before));
+            self.written.observe(event, node, before);
+        }
         match (&entry.what, before.audit()) {
             (What::Witnessed(Event::PartitionChanged { partition, leader, leader_epoch, in_sync, .. }), _) => {
                 let state = Applied { at: entry.time, leader: *leader, epoch: *leader_epoch, in_sync: in_sync.clone() };
@@ -186,12 +222,21 @@ impl Invariant for ResponsesAreAllowed {
             }
             (What::NodeStarted, _) => self.applied.retain(|(of, _), _| *of != node),
             (_, Some(Audit::EdgeRequested(request))) => {
-                self.open = Some((request.clone(), entry.time, self.snapshot(request, before)));
+                self.written.expect(request.kind);
+                let (sent, snapshot) = (entry.time, self.snapshot(request, before));
+                self.open.insert(node, Open { request: request.clone(), sent, before: snapshot, woken: None });
             }
-            (_, Some(Audit::EdgeResponded(response))) => return self.judge(response, before).unwrap_or(Ok(())),
+            (_, Some(Audit::EdgeResponded(response))) => {
+                let result = self.judge(node, response, before).unwrap_or(Ok(()));
+                return result.inspect_err(|_| self.clue = Some(Clue::Rejected(entry.index)));
+            }
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

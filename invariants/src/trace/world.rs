@@ -13,6 +13,7 @@
 //! apply       how each entry of the trace changes the world
 //! orders      admin requests
 //! faults      what the simulator has done to each node
+//! deadlines   the timeouts of the scenario, and from when a deadline counts
 //! destroyed   the records of which a fault has left no copy
 //! electable   the replicas that a correct controller can elect
 //! elections   whether a new leader may lack committed records
@@ -22,6 +23,7 @@
 
 mod apply;
 mod clues;
+mod deadlines;
 mod destroyed;
 mod electable;
 mod elections;
@@ -45,6 +47,8 @@ use model::remote::RemoteEvent;
 use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, LeaderEpoch, MetadataVersion, Offset, PartitionId, Time, TopicId};
 
+pub(crate) use self::deadlines::Punctual;
+pub use self::deadlines::Timeouts;
 pub(crate) use self::excuses::Excusable;
 use self::faults::Faults;
 pub(crate) use self::kept::{Doomed, Kept};
@@ -74,7 +78,7 @@ pub(crate) struct World {
     pub(crate) annotation: Option<Annotation>,
     /// The partitions of `__transaction_state` that may have each producer's state.
     transaction_logs: SortedMap<model::ProducerId, SortedSet<PartitionId>>,
-    unclean_election: bool,
+    pub(crate) unclean_election: bool,
     pub(crate) flush_on_commit: bool,
     /// A stated claim: so many replicas have each record that is acknowledged with `acks=all`.
     pub(crate) claimed_in_sync: usize,
@@ -87,6 +91,8 @@ pub(crate) struct World {
     pub(crate) has_programs: bool,
     /// Brokers take rare paths (`buggify`).
     pub(crate) has_rare_paths: bool,
+    /// Without them no deadline is judged.
+    pub(crate) timeouts: Option<Timeouts>,
     /// The scenario has `expect.quorum_may_roll_back`.
     pub(crate) quorum_may_roll_back: bool,
     /// The scenario has `expect.end_txn_may_be_late`.
@@ -135,7 +141,7 @@ pub(crate) struct World {
     pub(crate) orders: Orders,
     pub(crate) kept: Vec<Kept>,
     pub(crate) doomed: Vec<Doomed>,
-    /// When the last entry was written.
+    /// The time of the entry that is being observed, or of the last one.
     pub(crate) now: Time,
 }
 

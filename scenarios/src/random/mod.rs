@@ -34,14 +34,16 @@
 //!   streams           some groups become streams groups
 //!   log_dir_moves     replicas move between log directories
 //!   returns           instead of all that: after an outage, the node that lacks records is back first
-//!   traffic           fewer records between faults
+//!   long_failure      instead of all other faults: one node is paused, or its disk is full or hangs, for a minute
+//!   traffic           fewer records between faults; the probes
+//!   modes             flush.policy = os, short expiration times, and whether a loss may be excused
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! users               the profile of that name: scenario files as people write them
 //! incidents           the profile of that name: racks, Kafka's defaults and client properties, deployments
 //! variation           changes to a scenario that must not hide its bug
 //! ```
-//! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
-//! permanently.
+//! A correct cluster must pass every generated scenario: no machine is lost permanently, and a loss needs a setting that
+//! allows it.
 
 mod added_faults;
 mod admin_requests;
@@ -67,7 +69,9 @@ mod handover;
 mod incidents;
 mod jobs;
 mod log_dir_moves;
+mod long_failure;
 mod memory;
+mod modes;
 mod old;
 mod operator;
 mod outage;
@@ -138,11 +142,13 @@ impl Spec {
         damaged_files::add_to(&mut scenario, seed, profile);
         returns::add_to(&mut scenario, seed, profile);
         coordinators::spare_quorum(&mut scenario);
+        long_failure::add_to(&mut scenario, seed, profile);
         traffic::add_to(&mut scenario, seed, profile);
         streams::add_to(&mut scenario, seed, profile);
         log_dir_moves::add_to(&mut scenario, seed, profile);
         tiering::add_to(&mut scenario, seed, profile);
         frozen_disks::add_to(&mut scenario, seed, profile);
+        modes::add_to(&mut scenario, seed, profile);
         // A network fault can deliver a request after its client has given it up.
         let versions = scenario.pipelines.iter().map(|pipeline| pipeline.transaction_version);
         let has_version_1 =

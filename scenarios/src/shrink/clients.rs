@@ -21,7 +21,10 @@ pub(super) fn fewer(table: &Table) -> Vec<Table> {
     }
     tables.extend(without_parts(table, "streams_groups"));
     tables.extend(with_items_changed(table, "streams_groups", |group| simpler(group, &["stateful", "threads"])));
-    tables.extend(drop_key(table, "traffic"));
+    // Without `between_faults` a run has more requests.
+    let traffic = table.get("traffic").and_then(Value::as_table);
+    let probes = ["edge_probe_every", "coordinator_probe_every"].into_iter().filter_map(|key| drop_key(traffic?, key));
+    tables.extend(probes.map(|traffic| with(table, "traffic", traffic.into())));
     tables
 }
 

@@ -1,4 +1,4 @@
-//! When producers send at their full rate, and how often the edge probe sends a request.
+//! When producers send at their full rate, and how often the probes send a request.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,9 @@ pub struct Traffic {
     /// The pause between the requests of a client that asks around the boundaries of each log. Default: no such client.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edge_probe_every: Option<Span>,
+    /// The same for a client that plays the members of groups and transactional producers. Default: no such client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub coordinator_probe_every: Option<Span>,
 }
 
 impl Traffic {

@@ -1,12 +1,12 @@
 //! An open file, as one process sees it.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use host::FileRange;
 
 use super::content::{SECTOR, SyncId};
-use super::{Inode, Operation, SimDisk};
+use super::{DiskState, Inode, Operation, SimDisk};
 use crate::digest::Kind;
 use crate::heap::Uncounted;
 use crate::hooks::Step;
@@ -36,7 +36,31 @@ impl Drop for Running<'_> {
 
 impl SimFile {
     pub(super) fn new(disk: SimDisk, path: &str, inode: Inode) -> SimFile {
-        SimFile(Arc::new(Opened { disk, path: path.to_owned(), inode: Uncounted::new(inode) }))
+        let opened = Arc::new(Opened { disk, path: path.to_owned(), inode: Uncounted::new(inode) });
+        if !opened.disk.is_observer {
+            let all = &mut opened.disk.state.0.state.lock().opened.0;
+            if all.len() == all.capacity() {
+                all.retain(|file| 0 < file.strong_count());
+                all.reserve(all.len());
+            }
+            all.push(Arc::downgrade(&opened));
+        }
+        SimFile(opened)
+    }
+}
+
+/// The files that processes have opened, some of which are closed by now.
+#[derive(Default)]
+pub(super) struct OpenFiles(Vec<Weak<Opened>>);
+
+impl DiskState {
+    /// The paths of the files that the running process holds open, although they have no name any more.
+    pub fn removed_files_in_use(&self) -> Vec<String> {
+        let open: Vec<Arc<Opened>> = self.0.state.lock().opened.0.iter().filter_map(Weak::upgrade).collect();
+        let mut named: Vec<_> = self.0.state.lock().names.files().map(Arc::as_ptr).collect();
+        named.sort_unstable();
+        let is_removed = |file: &&Arc<Opened>| named.binary_search(&Arc::as_ptr(&*file.inode)).is_err();
+        open.iter().filter(|file| file.disk.life.is_on()).filter(is_removed).map(|file| file.path.clone()).collect()
     }
 }
 
@@ -90,6 +114,7 @@ impl host::File for SimFile {
         let taken = &bytes[..bytes.len() - refused];
         if !taken.is_empty() {
             state.used += content.write(position, taken);
+            state.written += taken.len() as u64;
         }
         drop(content);
         self.0.disk.state.charge(Kind::DiskWrote, position, taken.len() as u64);

@@ -93,6 +93,13 @@ pub enum Knock {
 }
 
 impl Fabric {
+    pub(crate) fn accepted_connections(&self, node: NodeIndex) -> usize {
+        let is_open = |Connection { ends: [client, server], is_stranded, .. }: &&Connection| {
+            server.node == node && !server.is_over() && (client.state != EndState::Closed || *is_stranded)
+        };
+        self.state().connections.iter().flatten().filter(is_open).count()
+    }
+
     pub(crate) fn new(clock: Clock, digest: Digest, hooks: Hooks, stream: Stream) -> Fabric {
         let state = State {
             clock: clock.clone(),

@@ -94,3 +94,23 @@ fn a_damaged_snapshot_may_return_with_its_log_from_another_directory() {
 fn a_log_keeps_its_start_offset_if_the_source_of_its_move_is_wiped_during_the_switch() {
     assert_passes(include_str!("found/source-of-a-move-is-wiped.toml"));
 }
+
+#[test]
+fn a_transactional_producer_does_not_return_to_a_deposed_coordinator() {
+    assert_passes(include_str!("found/deposed-coordinator-accepts-a-partition.toml"));
+}
+
+#[test]
+fn recovery_elects_a_replica_that_only_a_crash_has_made_suspect() {
+    assert_passes(include_str!("found/eligible-replica-is-wiped-beside-a-crash.toml"));
+}
+
+#[test]
+fn a_response_may_depend_on_batches_that_a_power_loss_brings_back() {
+    assert_passes(include_str!("found/power-loss-undoes-a-truncation.toml"));
+}
+
+#[test]
+fn lifting_a_throttle_keeps_the_earlier_orders() {
+    assert_passes(include_str!("found/slow-throttle-beside-a-short-lag-limit.toml"));
+}

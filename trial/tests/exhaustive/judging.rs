@@ -1,7 +1,7 @@
 //! Scenarios on which the verdict could go wrong: legal behaviour that looks like a bug, and bugs beside an excuse.
 
 use evidence::What;
-use model::Bug;
+use model::{BrokerId, Bug, Event, Time};
 use reports::Run;
 use runner::Runner;
 use scenarios::{Spec, catalogue};
@@ -59,6 +59,72 @@ fn a_leader_with_a_full_disk_must_give_way() {
     );
     passes(&text);
     finds(&scenario(&text), "full-disk-keeps-leading", "a partition with enough intact replicas takes writes");
+}
+
+#[test]
+fn a_hung_sync_on_the_active_controller_holds_up_no_partition() {
+    passes(&format!(
+        r#"cluster = {{ duration = "70s" }}
+           faults = [{{ at = "5s", stalled_disk = "controller", for = "62s" }}]
+           expect = {{ unavailable_at_most = "25s" }}{ONE_TOPIC}"#
+    ));
+}
+
+#[test]
+fn a_broker_that_cannot_apply_metadata_gives_way() {
+    // The late group has its topic created during the fault.
+    let run = passes(
+        r#"cluster = { duration = "70s", config."offsets.topic.num.partitions" = 3 }
+           topics = [{ name = "a", assignment = [[2, 3]] }]
+           producers = [{ topic = "a", rate = "10/s" }]
+           consumers = [{ topics = ["a"], group = "g", starts = "8s" }]
+           faults = [{ at = "5s", stalled_disk = "broker 1", for = "62s" }]"#,
+    );
+    let fenced = What::Witnessed(Event::BrokerFenced { broker: BrokerId(1) });
+    let at = run.entries.iter().find(|entry| entry.what == fenced).unwrap().time;
+    assert!(at.since(Time::ZERO).as_secs() < 35, "{at:?}");
+}
+
+#[test]
+fn the_coordinator_probe_alone_finds_wrong_responses() {
+    let probed = scenario(
+        r#"cluster = { duration = "60s" }
+           topics = [{ name = "a" }]
+           consumers = [{ topics = ["a"] }]
+           traffic = { coordinator_probe_every = "40ms" }"#,
+    );
+    assert_eq!(run(&probed, None, 1).disappointments(), Vec::<String>::new());
+    for bug in [
+        "silent-member-stays",
+        "zombie-commits",
+        "generation-stays",
+        "anybody-assigns",
+        "heartbeat-unheard",
+        "producer-not-fenced",
+        "transaction-never-times-out",
+    ] {
+        finds(&probed, bug, "coordinators respond as the protocol allows");
+    }
+}
+
+#[test]
+fn a_session_is_judged_during_a_fault() {
+    let text = format!(
+        r#"cluster = {{ controllers = 3, duration = "30s" }}
+           faults = [{{ at = "5s", pause = "broker 3", for = "20s" }}]{ONE_TOPIC}"#
+    );
+    passes(&text);
+    finds(&scenario(&text), "never-fence", "a broker is fenced when its session is up");
+}
+
+#[test]
+fn a_strict_run_allows_no_loss() {
+    let lossy = catalogue().iter().find(|file| file.name() == "operator-gives-up-what-is-lost").unwrap();
+    assert_eq!(run(&lossy.spec().unwrap(), None, 1).disappointments(), Vec::<String>::new());
+    let mut table: toml::Table = lossy.spec().unwrap().to_toml().parse().unwrap();
+    table["expect"].as_table_mut().unwrap().insert("strict".into(), true.into());
+    let missed = run(&Spec::parse("strict.toml", &table.to_string()).unwrap(), None, 1).disappointments();
+    assert!(missed.iter().any(|one| one.contains("expect.strict allows no loss")), "{missed:?}");
 }
 
 #[test]

@@ -5,8 +5,9 @@
 //! a producer id and epoch in a partition differs from the one between backup and restore: two producers share the id,
 //! and one's records pass for duplicates.
 
+use evidence::audit::{Audit, EdgeKind, EdgeRequest};
 use evidence::{Entry, OperatorStep, What};
-use model::sorted::SortedMap;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Event, LeaderEpoch, PartitionId, ProducerId};
 
 use crate::Clue;
@@ -17,6 +18,8 @@ pub(crate) struct RestoresReuseNothing {
     current: Used,
     before_restore: Used,
     has_backup: bool,
+    /// The producer ids of the edge probe, which sends a sequence number again with other records.
+    probes: SortedSet<ProducerId>,
     judged: u64,
 }
 
@@ -41,6 +44,9 @@ impl Invariant for RestoresReuseNothing {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let Some(Audit::EdgeRequested(EdgeRequest { kind: EdgeKind::Produce(stamp), .. })) = before.audit() {
+            self.probes.insert(stamp.producer);
+        }
         match entry.what {
             What::Operator(OperatorStep::BackupTaken) => self.has_backup = true,
             What::Operator(OperatorStep::BackupRestored) => self.before_restore = self.current.clone(),
@@ -64,7 +70,7 @@ impl Invariant for RestoresReuseNothing {
                 first_sequence: 0,
                 base,
                 ..
-            }) if self.has_backup => {
+            }) if self.has_backup && !self.probes.contains(&producer) => {
                 let batch = before.replica(partition, node).and_then(|replica| replica.log.starting_at(base));
                 let Some(batch) = batch else { return Ok(()) };
                 let id = (partition, producer, producer_epoch);

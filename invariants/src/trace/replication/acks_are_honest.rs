@@ -72,10 +72,8 @@ impl AcksAreHonest {
             // A replica that has left the set may reset its log, or lose what it had synced to a disk fault or a
             // rollback, before the leader learns that it has left.
             let has_left = || {
-                let was_destroyed =
-                    follower.damaged_at.or(follower.rolled_back_at).is_some() && end <= follower.reached_safely;
                 world.has_let_go(partition, broker)
-                    || was_destroyed && state.newest().is_some_and(|newest| !newest.members.contains(&broker))
+                    || world.node_of(broker).is_some_and(|node| world.excuses_lost_copy(node, partition, end))
             };
             if let Some(on_disk) = follower.on_disk.filter(|&on_disk| on_disk < end && !has_left()) {
                 return Err(format!(

@@ -1,16 +1,19 @@
 //! Without a fault the in-sync set does not shrink, however busy the producers are.
 //!
-//! Violated if a leader proposes to drop a follower although no fault has held up a server for [`AFTER_FAULTS`].
+//! Violated if a leader proposes to drop a follower although no fault has held up a server for [`AFTER_FAULTS`], or
+//! although the follower knows its leader and no fault has concerned the two for as long as it can have lagged.
 
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
-use model::Event;
+use model::{Event, PartitionId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
 /// A follower may wait on a dead connection until its request times out. `replica.lag.time.max.ms` is added.
 const AFTER_FAULTS: Duration = Duration::from_secs(45);
+/// A new follower may have to truncate or to copy a backlog first.
+const RECOVERY: Duration = Duration::from_secs(2);
 const LAG_MAX: &str = "replica.lag.time.max.ms";
 /// Traced if the nodes differ.
 const SHORTEST_LAG_MAX: &str = "replica.lag.time.shortest.ms";
@@ -38,6 +41,13 @@ fn is_calm(entry: &Entry, world: &World) -> bool {
     !world.orders.is_empty() && world.faults.are_over() && world.faults.changed_at.is_none_or(is_long_ago)
 }
 
+fn are_both_undisturbed(partition: PartitionId, leader: NodeId, follower: NodeId, world: &World) -> Option<bool> {
+    let (led, following) = (world.replica(partition, leader)?, world.replica(partition, follower)?);
+    let lagging_since = Time::ZERO + world.now.since(Time::ZERO + *world.timeouts.as_ref()?.replica_lag.end());
+    let punctual = world.punctual_together([leader, follower]).filter(|_| following.following == led.leading)?;
+    Some(punctual.not_before(following.role_changed_at + RECOVERY).covers(lagging_since))
+}
+
 impl Invariant for InSyncSetIsStable {
     fn name(&self) -> &'static str {
         "without a fault the in-sync set does not shrink"
@@ -48,13 +58,16 @@ impl Invariant for InSyncSetIsStable {
             What::OrderDone { .. } | What::Witnessed(Event::InSyncKnown { .. }) if is_calm(entry, before) => {
                 self.judged += 1
             }
-            What::Witnessed(Event::InSyncProposed { partition, members, .. }) if is_calm(entry, before) => {
+            What::Witnessed(Event::InSyncProposed { partition, members, .. }) => {
                 let mut in_sync = before.replica(*partition, node).into_iter().flat_map(|leader| &leader.in_sync);
                 let is_sound =
                     |follower| before.faults.is_up(follower) && before.faults.disk_failed_at(follower).is_none();
                 if let Some(dropped) = in_sync.find(|follower| members.iter().all(|(member, _)| member != *follower))
+                    && let Some(follower) = before.node_of(*dropped)
+                    && (is_calm(entry, before)
+                        || are_both_undisturbed(*partition, node, follower, before) == Some(true))
                     && is_sound(node)
-                    && before.node_of(*dropped).is_some_and(is_sound)
+                    && is_sound(follower)
                     && !before.excuses_since(
                         Excuse::ShortLagLimit,
                         before.node_of(*dropped),

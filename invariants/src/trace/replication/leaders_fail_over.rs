@@ -2,7 +2,7 @@
 //!
 //! Violated if it has no working leader for [`bound`], although all that time these were healthy: a majority of the
 //! voters, and `min.insync.replicas` replicas with every committed record, one of which is electable. A replica on a
-//! full or failing disk counts as working only while the records that clients send are committed. Slow disks and
+//! full, failing or hung disk counts as working only while the records that clients send are committed. Frozen disks and
 //! partial network faults can stall a partition for as long as they last, so the time counts from their end.
 
 use std::time::Duration;
@@ -38,7 +38,7 @@ fn bound(partition: PartitionId, world: &World) -> Duration {
     let is_leader = |node| world.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
     let is_only_leader =
         world.servers().all(|one| is_healthy(one, world) || is_reachable(one, world) && is_leader(one))
-            && world.faults.effects().any(|effect| effect == Effect::DiskFailure);
+            && world.faults.effects().any(|effect| matches!(effect, Effect::DiskFailure | Effect::Disk));
     let keys = TIMEOUTS.iter().chain(if is_only_leader { &[] } else { &TIMEOUTS_OF_OTHERS[..] });
     BOUND + 2 * keys.filter_map(|key| world.orders.configured_duration(key)).sum::<Duration>()
 }
@@ -102,8 +102,7 @@ impl Invariant for LeadersFailOver {
             return Ok(());
         };
         let healthy = voters.iter().filter_map(|voter| before.node_of(*voter)).filter(|node| is_healthy(*node, before));
-        let is_clear_cut = |effect| matches!(effect, Effect::Process | Effect::Isolation | Effect::DiskFailure);
-        if healthy.count() <= voters.len() / 2 || !before.faults.effects().all(is_clear_cut) {
+        if healthy.count() <= voters.len() / 2 || !before.faults.are_clear_cut() {
             return Ok(());
         }
         for (&partition, writable_at) in self.writable_at.iter_mut().filter(|(id, _)| !before.is_removed(id.topic)) {

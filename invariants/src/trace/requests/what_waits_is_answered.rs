@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use evidence::audit::Audit;
 use evidence::{Entry, What};
 use model::sorted::{SortedMap, SortedSet};
 use model::{Event, Time};
@@ -20,6 +21,9 @@ const WAITING_MAX: u32 = 100_000;
 
 /// A node checks twice a second, and owes no response to a client that it knows is gone.
 const LOOKED: Duration = Duration::from_secs(1);
+
+/// The sessions and transactions that the probe leaves behind end, and are written, within this time.
+const PROBE_TIMERS_MAX: Duration = Duration::from_secs(3);
 
 /// What was written this long ago has been synced.
 const SYNCED: Duration = Duration::from_secs(2);
@@ -74,7 +78,11 @@ impl Invariant for WhatWaitsIsAnswered {
                 }
             }
             What::Witnessed(Event::TransactionAppended { .. } | Event::TransactionMarked { .. }) => {
-                self.written_at = entry.time;
+                self.written_at = self.written_at.max(entry.time);
+            }
+            // The coordinator probe goes on after the quiet phase.
+            What::Note { .. } if matches!(before.audit(), Some(Audit::Called { .. })) => {
+                self.written_at = entry.time + PROBE_TIMERS_MAX;
             }
             What::NodeStarted => {
                 self.up.insert(node);

@@ -14,6 +14,7 @@ impl Exchange<'_> {
             let (start, end) = (self.before.start, self.replica.end);
             return Err(format!("the error must be OffsetOutOfRange: the log has the offsets {start}..{end}"));
         }
+        self.judge_wait(fetched)?;
         within("the log start offset", fetched.log_start, self.log_starts())?;
         within("the high watermark", fetched.high_watermark, self.high_watermarks())?;
         let stable = self.last_stable_offsets(fetched.high_watermark);
@@ -38,7 +39,9 @@ impl Exchange<'_> {
     /// or a repair leaves.
     fn has_records(&self, from: Offset, to: Offset) -> bool {
         let Some(state) = self.world.partition(self.request.partition).filter(|_| from < to) else { return false };
-        let is_emptied = |batch: &Batch| batch.is_compacted() || state.has_destroyed(batch.base, batch.end);
+        let is_emptied = |batch: &Batch| {
+            batch.is_compacted() || self.world.excuses_missing(self.node, self.request.partition, batch.base..batch.end)
+        };
         let mut kept = state.gone.gaps(&(from..to)).collect::<Vec<_>>().into_iter();
         !self.replica.is_compacting()
             && kept.any(|part| state.canonical.overlapping(part.start, part.end).any(|batch| !is_emptied(batch)))

@@ -25,6 +25,15 @@ impl Exchange<'_> {
                 within("the offset", offset, if self.request.read_committed { stable() } else { committed.clone() })?;
                 current..=current
             }
+            // `lookups by time find the first record` judges which record it is.
+            EdgeKind::AtTime(_) if offset == Offset(-1) => LeaderEpoch::NONE..=LeaderEpoch::NONE,
+            EdgeKind::AtTime(_) => {
+                let committed = *self.high_watermarks().end();
+                let end =
+                    if self.request.read_committed { *self.last_stable_offsets(committed).end() } else { committed };
+                within("the offset", offset, self.before.start..=end.plus(-1))?;
+                log.holding(offset).map_or(LeaderEpoch::NONE..=current, |batch| batch.epoch..=batch.epoch)
+            }
             EdgeKind::EndOf(asked) if current < asked => {
                 within("the offset", offset, Offset(-1)..=Offset(-1))?;
                 LeaderEpoch::NONE..=LeaderEpoch::NONE
@@ -42,7 +51,7 @@ impl Exchange<'_> {
                 // An epoch without records may lie between them.
                 last.epoch..=asked
             }
-            EdgeKind::Fetch(_) | EdgeKind::Metadata => return Ok(()),
+            EdgeKind::Fetch(_) | EdgeKind::Metadata | EdgeKind::Produce(_) => return Ok(()),
         };
         let number = |epoch: &LeaderEpoch| Offset(epoch.0.into());
         within("the epoch", number(&epoch), number(allowed_epochs.start())..=number(allowed_epochs.end()))

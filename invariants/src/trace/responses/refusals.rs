@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use evidence::audit::EdgeKind;
-use model::LeaderEpoch;
+use model::{LeaderEpoch, Offset};
 
 use super::Exchange;
 
@@ -31,11 +31,23 @@ impl Exchange<'_> {
         let (before, faults) = (self.before, &self.world.faults);
         let has_cause = match (error, self.request.kind) {
             _ if self.required_error() == Some(error) => true,
+            (_, EdgeKind::Produce(stamp)) if self.explains_refusal(stamp, error) => true,
             ("OffsetOutOfRange", EdgeKind::Fetch(offset)) => offset < *self.log_starts().end() || before.end < offset,
             ("OffsetNotAvailable", EdgeKind::Fetch(offset)) => !before.role.is_leader && before.high_watermark < offset,
             // One of them has a leader refuse any ListOffsets request.
-            ("OffsetNotAvailable", EdgeKind::Earliest | EdgeKind::Latest) if self.world.has_rare_paths => true,
+            ("OffsetNotAvailable", EdgeKind::Earliest | EdgeKind::Latest | EdgeKind::AtTime(_))
+                if self.world.has_rare_paths =>
+            {
+                true
+            }
             ("OffsetNotAvailable", EdgeKind::Latest) => before.high_watermark < self.replica.leading_from,
+            // The record may be deleted just now, or be in an object store that fails.
+            ("OffsetNotAvailable" | "KafkaStorageError" | "RequestTimedOut", EdgeKind::AtTime(_))
+                if Offset::ZERO < self.replica.start.max(*self.log_starts().end()) =>
+            {
+                true
+            }
+            ("OffsetNotAvailable", EdgeKind::AtTime(_)) => before.high_watermark < self.replica.leading_from,
             ("NotLeaderOrFollower", _) if !before.role.is_leader => true,
             ("KafkaStorageError", EdgeKind::Fetch(offset)) if offset < self.replica.start => true,
             // Its disk stalls, or it has lost touch with the controller.

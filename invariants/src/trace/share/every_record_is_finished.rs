@@ -74,10 +74,10 @@ fn first_record(&Leader { world, partition, node }: &Leader<'_>, offsets: Range<
         world.replica(partition, node).filter(|_| !world.replicas(partition).any(|(_, one)| one.is_compacting()))?;
     let first = Some(offsets.start.max(world.furthest_start(partition))).filter(|first| *first < offsets.end)?;
     let state = world.partition(partition)?;
-    let batches =
-        replica.log.overlapping(first, offsets.end).filter(|batch| !state.has_destroyed(batch.base, batch.end));
+    let batches = replica.log.overlapping(first, offsets.end);
     let mut visible = batches.filter(|batch| {
         matches!(replica.transactions.visibility(batch.base, replica.end), Some(Visibility::Visible | Visibility::Open))
+            && !world.excuses_missing(node, partition, batch.base..batch.end)
     });
     let compacted = &state.gone;
     visible.find_map(|batch| Some(compacted.gaps(&(batch.base.max(first)..batch.end.min(offsets.end))).next()?.start))

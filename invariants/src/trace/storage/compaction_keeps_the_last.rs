@@ -283,7 +283,7 @@ impl CompactionKeepsTheLast {
                     continue;
                 }
                 if let Some(why) = keys.must_stay(record, now, &committed)
-                    && !world.partition(partition).is_some_and(|state| state.has_destroyed(offset, offset.plus(1)))
+                    && !world.excuses_missing(node, partition, offset..offset.plus(1))
                     && !(offset < high_watermark && keys.has_untraced_after(offset, partition, node, world))
                     && !(keys.depends_on_lost_records(record, &committed)
                         && world.excuses_loss_after(node, partition, offset))

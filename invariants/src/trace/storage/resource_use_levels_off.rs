@@ -6,7 +6,10 @@
 //!
 //! Each directory is judged by itself, so that a small log cannot grow in the shadow of a large one. Computing takes no
 //! simulated time, so the load time of a coordinator is measured as the size of the log that it replays.
+//!
+//! Also violated, in any run, if the simulator finds that an idle server has leaked tasks or files.
 
+use evidence::audit::Audit;
 use evidence::{Entry, What};
 use model::Event;
 use model::sorted::SortedMap;
@@ -70,6 +73,12 @@ impl Invariant for ResourceUseLevelsOff {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Witnessed(Event::StateMeasured { bytes }) => self.nodes.entry(node).or_default().state_bytes = *bytes,
+            What::Note { .. } => {
+                if let Some(Audit::Leaked(what)) = before.audit() {
+                    self.clue = Some(Clue::Rejected(entry.index));
+                    return Err(format!("{} is idle, but {what}", before.name(node)));
+                }
+            }
             What::NodeStarted => self.nodes.entry(node).or_default().state_bytes = 0,
             What::DiskMeasured { directories, remaining } => {
                 let samples = self.nodes.entry(node).or_default();

@@ -174,6 +174,7 @@ impl Invariant for ATransactionHasOneDecision {
                 // A repair restores a lost marker with the epoch of the records that it ends.
                 let is_restored = replica.and_then(|one| one.log.holding(offset)).is_some_and(|one| one.is_compacted());
                 if is_restored && !leads && decision_of(epoch.saturating_add(1)) == Some(is_commit) {
+                    before.excuses_missing(node, partition, offset..offset.plus(1));
                     return Ok(());
                 }
                 let bumped = decision_of(epoch);

@@ -209,6 +209,7 @@ impl World {
             Event::InSyncKnown { partition, ref in_sync, ref at_most, .. } => {
                 let replica = self.replica_mut(partition, node);
                 replica.in_sync = in_sync.iter().copied().collect();
+                replica.in_sync_known_at = entry.time;
                 replica.in_sync_at_most = at_most.iter().copied().collect();
             }
             Event::BecameLeader { partition, epoch, log_end, high_watermark } => {

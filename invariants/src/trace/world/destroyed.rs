@@ -26,7 +26,7 @@ impl Batch {
 
 impl Partition {
     /// The destroyed batches at these offsets. One does not count once another batch is committed in its place.
-    pub(crate) fn destroyed_in(&self, offsets: Range<Offset>) -> impl Iterator<Item = &Destroyed> {
+    pub(super) fn destroyed_in(&self, offsets: Range<Offset>) -> impl Iterator<Item = &Destroyed> {
         self.destroyed.iter().filter(move |Destroyed { batch, .. }| {
             let first = batch.base.max(offsets.start);
             first < batch.end.min(offsets.end)
@@ -35,7 +35,7 @@ impl Partition {
     }
 
     /// True if a fault has left no copy of a record in `from..to`.
-    pub(crate) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
+    pub(super) fn has_destroyed(&self, from: Offset, to: Offset) -> bool {
         self.destroyed_in(from..to).next().is_some()
     }
 

@@ -76,11 +76,17 @@ impl World {
             Event::LevelFinalized { level } => self.lowest_level = Some(self.lowest_level.unwrap_or(level).min(level)),
             Event::PartitionChanged { partition, leader, partition_epoch, ref in_sync, .. } => {
                 self.lowest_level.get_or_insert(MetadataVersion::OLDEST);
+                // A replica whose sync has hung leaves the set by itself, and so is not eligible.
+                let has_hung = |node: &NodeId| self.faults.has_hung_lately(*node, self.now);
+                let hung: Vec<BrokerId> =
+                    self.servers().filter(has_hung).filter_map(|node| self.broker(node)).collect();
                 let state = self.partition_mut(partition);
                 if let Some(before) = &state.newest {
                     if partition_epoch <= before.partition_epoch {
                         return;
                     }
+                    let leaves = |broker: &BrokerId| before.members.contains(broker) && !in_sync.contains(broker);
+                    state.electable.suspects.extend(hung.into_iter().filter(leaves));
                     let joins = |broker: &BrokerId| in_sync.contains(broker) && !before.members.contains(broker);
                     if leader.as_ref().is_some_and(joins) {
                         state.electable.members.clear();
@@ -104,11 +110,15 @@ impl World {
                     self.keep_electable(partition, partition_epoch, &members);
                 }
             }
-            Event::StorageFailed { partition } | Event::LogDamaged { partition } => {
+            Event::StorageFailed { partition } | Event::LogDamaged { partition }
+                if self.has_disk_fault(partition, node) =>
+            {
                 let (Some(broker), now) = (self.broker(node), self.now) else { return };
                 self.partition_mut(partition).electable.failed.entry(broker).or_insert(now);
             }
-            Event::NoRoom { partition } => self.suspect(node, |id| id == partition),
+            Event::NoRoom { partition } if self.has_disk_fault(partition, node) => {
+                self.suspect(node, |id| id == partition)
+            }
             _ => {}
         }
     }

@@ -2,6 +2,8 @@
 //!
 //! Call these only after a check has failed: a use makes the invariant's verdict `allowed`.
 
+use std::ops::Range;
+
 use evidence::{Effect, Excuse, Excused};
 use model::{LeaderEpoch, Offset, PartitionId, Time};
 
@@ -66,6 +68,23 @@ impl World {
     pub(crate) fn excuses_destroyed(&self, node: NodeId, partition: PartitionId, offset: Offset) -> bool {
         let since = self.partition(partition).and_then(|state| state.destroyed_at(offset));
         self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
+    }
+
+    /// True if a committed batch need not have a record at these offsets, because a fault has destroyed every copy.
+    pub(crate) fn excuses_missing(&self, node: NodeId, partition: PartitionId, offsets: Range<Offset>) -> bool {
+        let since = self.partition(partition).and_then(|state| Some(state.destroyed_in(offsets).next()?.at));
+        self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
+    }
+
+    /// True if a follower had synced up to `end`, lost that to a fault, and has left the in-sync set. Its leader may not
+    /// know yet.
+    pub(crate) fn excuses_lost_copy(&self, node: NodeId, partition: PartitionId, end: Offset) -> bool {
+        let newest = self.partition(partition).and_then(|state| state.newest());
+        let has_left = newest.zip(self.broker(node)).is_some_and(|(newest, id)| !newest.members.contains(&id));
+        self.replica(partition, node).filter(|log| has_left && end <= log.reached_safely).is_some_and(|log| {
+            self.excuses_since(Excuse::RolledBackDisk, Some(node), Some(partition), log.rolled_back_at)
+                || self.excuses_since(Excuse::DamagedLog, Some(node), Some(partition), log.damaged_at)
+        })
     }
 
     /// The elections of this partition that have lost committed records, and were allowed to.

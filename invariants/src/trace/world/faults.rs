@@ -29,6 +29,18 @@ pub(crate) struct Faults {
     down: SortedSet<NodeId>,
     /// When a server last stopped or started, or a fault that can hold servers up began or ended.
     pub(crate) changed_at: Option<Time>,
+    /// The same for what concerned only one server.
+    changed: SortedMap<NodeId, Time>,
+    /// The same for a fault or a step of the operator that may concern any server.
+    all_changed_at: Time,
+    /// Those of `down` that are paused.
+    paused: SortedSet<NodeId>,
+    /// The index and the time of the last entry that may have changed any of this.
+    pub(crate) last_entry: (u64, Time),
+    /// Servers that are in a controlled shutdown.
+    stopping: SortedSet<NodeId>,
+    /// When the brokers stopped taking rare paths.
+    pub(super) healed_at: Option<Time>,
 }
 
 impl Faults {
@@ -45,9 +57,44 @@ impl Faults {
         self.active.values().flatten().map(|(effect, _)| *effect)
     }
 
+    /// True if each active fault only takes some servers, or their disks, out of the cluster.
+    pub(crate) fn are_clear_cut(&self) -> bool {
+        self.active.values().all(|effects| {
+            effects.iter().any(|(effect, _)| *effect == Effect::HungSyncs)
+                || effects
+                    .iter()
+                    .all(|(effect, _)| matches!(effect, Effect::Process | Effect::Isolation | Effect::DiskFailure))
+        })
+    }
+
     /// True if no active fault can hold a server up.
     pub(crate) fn are_over(&self) -> bool {
         self.active.is_empty()
+    }
+
+    /// Since when no fault has concerned any of these servers. None while one does.
+    pub(crate) fn undisturbed_since(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<Time> {
+        let start = self.effects().all(|effect| effect != Effect::Unknown).then_some(self.all_changed_at)?;
+        nodes.into_iter().try_fold(start, |since, node| {
+            let is_disturbed = !self.is_up(node)
+                || self.stopping.contains(&node)
+                || self.disk_failed_at(node).is_some()
+                || self.active.values().flatten().any(|(_, of)| *of == node);
+            (!is_disturbed).then(|| since.max(self.changed.get(&node).copied().unwrap_or_default()))
+        })
+    }
+
+    pub(crate) fn is_paused(&self, node: NodeId) -> bool {
+        self.paused.contains(&node)
+    }
+
+    /// True if its process has ended, and no other has started.
+    pub(crate) fn has_ended(&self, node: NodeId) -> bool {
+        !self.is_up(node) && !self.is_paused(node)
+    }
+
+    pub(crate) fn is_stopping(&self, node: NodeId) -> bool {
+        self.stopping.contains(&node)
     }
 
     pub(crate) fn first(&self, effect: Effect, node: NodeId) -> Option<Time> {
@@ -60,6 +107,12 @@ impl Faults {
 
     pub(crate) fn wrong_clocks(&self) -> Vec<Range<Time>> {
         self.clocks.values().cloned().collect()
+    }
+
+    /// True if its broker may still act on a sync that has hung.
+    pub(super) fn has_hung_lately(&self, node: NodeId, now: Time) -> bool {
+        let is_recent = || self.disk_resumed_at(node).is_some_and(|at| now.since(at) < NOTICING_MAX);
+        self.first(Effect::HungSyncs, node).is_some() && (self.has_ailing_disk(node) || is_recent())
     }
 
     pub(crate) fn disk_resumed_at(&self, node: NodeId) -> Option<Time> {
@@ -82,12 +135,25 @@ impl Faults {
 
 impl World {
     pub(super) fn apply_fault(&mut self, entry: &Entry, node: NodeId) {
+        // Only the annotation that follows `FaultBegan` says what the fault does.
+        if self.audit().is_none() && !matches!(entry.what, What::FaultBegan { .. }) {
+            self.faults.last_entry = (entry.index, entry.time);
+        }
         if let Some(Annotation::Fault { id, ref effects }) = self.annotation {
             let effects = effects.clone().iter().map(|(effect, name)| (*effect, self.node(name))).collect();
             return self.begin_fault(id, effects);
         }
         let is_server = self.broker(node).is_some();
         let faults = &mut self.faults;
+        match entry.what {
+            What::Operator(_) => faults.all_changed_at = entry.time,
+            What::QuietBegan { .. } => _ = faults.healed_at.get_or_insert(entry.time),
+            What::NodeStarted => _ = faults.stopping.remove(&node),
+            What::NodePaused => _ = faults.paused.insert(node),
+            What::NodeResumed | What::NodeCrashed | What::PowerLost => _ = faults.paused.remove(&node),
+            _ if self.annotation == Some(Annotation::ShutdownRequested) => _ = faults.stopping.insert(node),
+            _ => {}
+        }
         let has_changed = match entry.what {
             What::FaultBegan { id, .. } => {
                 faults.active.insert(id, vec![(Effect::Unknown, node)]);
@@ -105,6 +171,12 @@ impl World {
                 faults
                     .disks_resumed
                     .extend(ended.iter().flatten().filter(is_of_disk).map(|(_, node)| (*node, entry.time)));
+                for &(effect, node) in ended.iter().flatten() {
+                    match effect {
+                        Effect::Unknown => faults.all_changed_at = entry.time,
+                        _ => _ = faults.changed.insert(node, entry.time),
+                    }
+                }
                 ended.is_some()
             }
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
@@ -129,19 +201,23 @@ impl World {
         };
         if has_changed {
             faults.changed_at = Some(entry.time);
+            faults.changed.insert(node, entry.time);
         }
     }
 
     /// A broker has reported that a replica failed. That excuses something only if a fault can have caused it.
     pub(super) fn note_trouble(&mut self, partition: PartitionId, node: NodeId) {
-        let faults = &self.faults;
-        let is_caused = faults.disk_failed_at(node).is_some()
-            || faults.has_ailing_disk(node)
-            || faults.disk_resumed_at(node).is_some_and(|at| self.now.since(at) < NOTICING_MAX)
-            || self.replica(partition, node).is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
-        if is_caused {
+        if self.has_disk_fault(partition, node) {
             self.troubled.entry((partition, node)).or_insert(self.now);
         }
+    }
+
+    pub(super) fn has_disk_fault(&self, partition: PartitionId, node: NodeId) -> bool {
+        let faults = &self.faults;
+        faults.disk_failed_at(node).is_some()
+            || faults.has_ailing_disk(node)
+            || faults.disk_resumed_at(node).is_some_and(|at| self.now.since(at) < NOTICING_MAX)
+            || self.replica(partition, node).is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some())
     }
 
     fn begin_fault(&mut self, id: u32, mut effects: Vec<(Effect, NodeId)>) {

@@ -39,6 +39,8 @@ pub(crate) struct Replica {
     pub(crate) proposed: Option<(Time, SortedSet<BrokerId>)>,
     /// The in-sync set that it uses as leader.
     pub(crate) in_sync: SortedSet<BrokerId>,
+    /// When it last reported that set, or the one below.
+    pub(crate) in_sync_known_at: Time,
     /// How many must be in sync for it to commit as leader.
     pub(crate) in_sync_min: usize,
     /// The replicas that it waits for as leader: all that may be in sync.
@@ -50,7 +52,7 @@ pub(crate) struct Replica {
     /// The lowest truncation since the last sync. A power loss may bring the old tail back in place of later appends.
     pub(crate) cut_unsafely: Option<Offset>,
     /// A power loss may have brought truncated records back from here on.
-    pub(super) uncut_from: Option<Offset>,
+    pub(crate) uncut_from: Option<Offset>,
     /// The batches in the file that compaction is writing, each with its remaining offsets.
     pub(super) compacting: Vec<(Batch, Vec<Offset>)>,
     /// A fault has damaged its files: records may be lost, and its reported syncs no longer hold.

@@ -36,10 +36,14 @@ impl Inquiry<'_> {
         let (entries, results) = (&original.run.entries, &original.branch);
         let clue = reason.promise.as_deref().map_or(results.missed.as_ref(), |name| results.clues.get(name));
         let symptom = symptom(original, &reason, clue);
+        let mut chain = clue.map(|clue| invariants::trace_back(clue, entries, &results.changes)).unwrap_or_default();
+        if let Some(rejected) = chain.last_mut().filter(|link| link.is_rejected()) {
+            rejected.note += &format!(": {details}");
+        }
         let explanation = Explanation {
             failure: reason.promise.as_ref().map_or(details, |name| format!("violated: {name}")),
             failed_at: symptom.or(entries.last()).map_or(0, |entry| entry.index),
-            chain: clue.map(|clue| invariants::trace_back(clue, entries, &results.changes)).unwrap_or_default(),
+            chain,
             ..Explanation::default()
         };
         let until = symptom.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));

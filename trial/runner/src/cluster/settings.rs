@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use invariants::internal::Timeouts;
 use model::sorted::SortedMap;
 use scenarios::internal::{Properties, default_values, node_configs};
 use scenarios::{Cluster, Scenario, Spec};
@@ -31,6 +32,27 @@ pub(crate) fn convergence_max(scenario: &Scenario) -> Duration {
     };
     let default = || CONVERGENCE_DEFAULT + 2 * node_configs(scenario).iter().map(added).max().unwrap_or_default();
     scenario.quiet.within.map_or_else(default, |span| span.0)
+}
+
+/// The settings by which the invariants judge deadlines.
+pub(crate) fn timeouts_of(scenario: &Spec) -> Timeouts {
+    let configs = node_configs(scenario);
+    let range = |of: fn(&Config) -> Duration| {
+        configs.iter().map(of).min().unwrap_or_default()..=configs.iter().map(of).max().unwrap_or_default()
+    };
+    let mut changes = scenario.security.iter().flat_map(|security| &security.changes);
+    Timeouts {
+        broker_session: range(|config| config.broker_session_timeout),
+        broker_heartbeat: range(|config| config.broker_heartbeat_interval),
+        replica_lag: range(|config| config.replica_lag_time_max),
+        replica_fetch_wait: range(|config| config.replica_fetch_wait_max),
+        request: range(|config| config.request_timeout),
+        initial_rebalance_delay: range(|config| config.groups.initial_rebalance_delay),
+        consumer_session: range(|config| config.groups.consumer_session_timeout),
+        may_hold_back: changes.any(|change| change.quota.is_some())
+            || configs.iter().any(|config| config.memory_bytes_max < Config::default().memory_bytes_max)
+            || scenario.has_rack_latency(),
+    }
 }
 
 /// By how much the clients that behave like Java's may be slower than the simulator's own. All zero without them.

@@ -6,12 +6,12 @@ use evidence::{Order, What};
 use model::Time;
 use scenarios::Fault;
 
-use super::Simulation;
 use super::setup::ReadyCluster;
+use super::{Simulation, probes};
 use crate::cluster;
 use crate::faults::Faults;
 use crate::faults::operator::Operator;
-use crate::nodes::{Nodes, disk_use, durability, log_samples};
+use crate::nodes::{Nodes, disk_use, durability, leaks, log_samples};
 use crate::results::WORKLOAD_BEGINS;
 use crate::view::ClusterView;
 use crate::workload::admin_log::{self, AdminLog};
@@ -20,7 +20,7 @@ use crate::workload::clients::{Readers, Running, Starter};
 use crate::workload::phases::Windows;
 use crate::workload::streams::StreamsGroups;
 use crate::workload::written::Written;
-use crate::workload::{WorkloadContext, edge_probe, log_dir_moves, tasks};
+use crate::workload::{WorkloadContext, log_dir_moves};
 
 /// A cluster under its workload and its faults.
 pub struct Workload {
@@ -28,9 +28,13 @@ pub struct Workload {
     pub faults: Faults,
     pub(super) operator: Operator,
     pub(super) changes: Changes,
+    /// It numbers the orders of a run, so there is only one.
+    pub(super) admin_log: AdminLog,
     pub context: WorkloadContext,
     /// Those that have not finished.
     pub(super) clients: Vec<Running>,
+    /// What the servers held before the workload.
+    pub(super) levels: leaks::Levels,
     start: Time,
     end: Time,
 }
@@ -64,6 +68,7 @@ impl Workload {
             scenarios::ChangeKind::Reassign(reassign) => Some(reassign.clone()),
             _ => None,
         }));
+        let levels = leaks::levels(&nodes);
         let (monitor, surges) = (monitor.clone(), monitor.surges());
         let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
         let windows = Windows::new(scenario, start, world);
@@ -93,6 +98,9 @@ impl Workload {
             streams: StreamsGroups::new(scenario),
             applications: applications.clone(),
             compacted: Arc::new(scenarios::internal::topics_with(scenario, "cleanup.policy", "compact")),
+            lasting_topic: scenario.topics.iter().map(|topic| topic.name.clone()).find(|name| {
+                scenario.changes.iter().all(|change| !change.loses_topic() || change.topic() != Some(name))
+            }),
             session_timeout: cluster::session_timeout(scenario),
         };
         let mut starter = Starter {
@@ -111,16 +119,15 @@ impl Workload {
             // Linux keeps writes in memory for 30 s, so a lucky seed would be a wrong prediction.
             nodes.survivors = sim::Survivors::Names;
         }
-        if let Some(interval) = scenario.traffic.edge_probe_every {
-            let context = context.clone();
-            tasks::start(world, edge_probe::NAME, move |host| edge_probe::run(host, context.clone(), interval.0, end));
+        if nodes.real.is_none() {
+            probes::start(world, scenario, &context, end);
         }
         if scenario.expect.levels_off {
             world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
         }
         sleepers.into_iter().for_each(|sleeper| faults.add_sleeper(sleeper, &nodes));
         (progress.workload, progress.readers) = (Some((start, end)), readers);
-        Workload { nodes, faults, operator, changes, context, clients, start, end }
+        Workload { nodes, faults, operator, changes, context, clients, levels, admin_log: log, start, end }
     }
 
     /// Injects each fault when it is due, until the scenario's time is up.

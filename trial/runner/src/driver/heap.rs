@@ -1,9 +1,10 @@
-//! Checks the real heap use of each server against what its memory budget allows, whatever the server accounts for.
+//! Checks the real heap use of each server against its memory budget and its data, whatever the server accounts for.
 
 use scenarios::Spec;
 use sim::Heaps;
 
 use crate::cluster::{self, Plan};
+use crate::nodes::Nodes;
 
 /// The limits of coordinators do not shrink below those of this budget.
 const BUDGET_MIN: usize = 1 << 20;
@@ -11,16 +12,49 @@ const BUDGET_MIN: usize = 1 << 20;
 const BUDGETS: usize = 3;
 /// For each partition, and for the connections of each client.
 const ITEM_BYTES: usize = 32 << 10;
+/// What an idle server needs without any data, and its spare buffers.
+const IDLE_BYTES: usize = 1 << 20;
+/// The cache of recent batches, indexes and the state of coordinators take at most this multiple of what was written.
+const CACHED: usize = 2;
 
-/// A sentence about the first server that took too much.
-pub(super) fn exceeded(scenario: &Spec, heaps: &Heaps) -> Option<String> {
+/// A server that was idle at the end of the run.
+pub(super) struct IdleServer {
+    name: String,
+    bytes_written: usize,
+    /// Those of a peer that has lost power stay until `connections.max.idle.ms`.
+    connections: usize,
+}
+
+impl IdleServer {
+    pub(super) fn all(nodes: &Nodes) -> Vec<IdleServer> {
+        let running = nodes.servers().filter(|member| nodes.is_up(*member)).map(|member| nodes.node(member));
+        let idle = running.map(|node| IdleServer {
+            name: node.name().into(),
+            bytes_written: node.disk().bytes_written() as usize,
+            connections: node.accepted_connections(),
+        });
+        idle.collect()
+    }
+}
+
+/// A sentence about the first server that took too much, or has kept too much.
+pub(super) fn exceeded(scenario: &Spec, heaps: &Heaps, idle: &[IdleServer]) -> Option<String> {
     let partitions = scenario.topics.iter().map(|topic| topic.partitions);
     let items = partitions.chain(scenario.workloads().map(|workload| workload.count)).sum::<u32>() as usize;
     cluster::plans_of(scenario).into_iter().find_map(|Plan { name, config, .. }| {
         let internal = (config.groups.partitions + config.transactions.partitions + config.shares.partitions) as usize;
         let (used, budget) = (heaps.largest(&name), config.memory_bytes_max.max(config.added().state_budget_bytes));
         let bound = budget.max(BUDGET_MIN).saturating_mul(BUDGETS).saturating_add((items + internal) * ITEM_BYTES);
-        (bound < used)
-            .then(|| format!("{name} held {used} bytes of heap, but a memory.budget.bytes of {budget} allows {bound}"))
+        if bound < used {
+            return Some(format!(
+                "{name} held {used} bytes of heap, but a memory.budget.bytes of {budget} allows {bound}"
+            ));
+        }
+        let idle = idle.iter().find(|server| server.name == name)?;
+        let bound = IDLE_BYTES + (items + internal + idle.connections) * ITEM_BYTES + CACHED * idle.bytes_written;
+        let kept = heaps.last(&name);
+        (bound < kept).then(|| {
+            format!("{name} keeps {kept} bytes of heap when it is idle, but its data and its clients explain {bound}")
+        })
     })
 }

@@ -18,7 +18,7 @@ use super::{Clients, Options, Progress};
 use crate::results::records::Records;
 use crate::results::{Finished, bounds};
 use crate::workload::clients::Processes;
-use crate::workload::tasks;
+use crate::workload::{edge_probe, tasks};
 
 /// `wall` is the real time that the run took.
 pub(super) fn judge(
@@ -45,16 +45,20 @@ pub(super) fn judge(
         shared_group,
         mut branch,
         heaps,
+        idle_servers,
     } = progress;
     let Observations { mut invariants, mut reached, violation, unexpected_stops, first_stop, restores } = observations;
     missed.extend(unexpected_stops);
     missed.extend(invariants.unreadable_event());
-    missed.extend(super::heap::exceeded(scenario, &heaps));
+    // The scenario does not say how many partitions and connections external clients have.
+    let idle_servers = if external.is_some() { &[][..] } else { &idle_servers };
+    missed.extend(super::heap::exceeded(scenario, &heaps, idle_servers));
 
     let topic_names = invariants.names_of_topics();
     topics.iter().for_each(|(name, info)| invariants.name_topic(name, info.id));
     let mut notes = recorder.take_notes();
     notes.extend(tasks::NODES.map(|name| Note::Probe { client: name.into() }));
+    notes.extend(scenario.traffic.edge_probe_every.map(|_| Note::Probe { client: edge_probe::NAME.into() }));
     notes.extend(last_reader.map(|process| Note::FinalRead { process: evidence::Process::Number(process) }));
     let mut history = recorder.into_history();
     for (key, from, to) in invariants.holes() {
@@ -150,6 +154,9 @@ pub(super) fn judge(
         |excuse, topic: &str| Excused::new(excuse, None, Some(topic.into()), Time::ZERO, outcome.world_time);
     excuses.extend(lost_topics(scenario).map(|(_, topic)| forgotten(Excuse::DeletedTopic, topic)));
     excuses.extend(unjudged.iter().map(|(excuse, topic)| forgotten(*excuse, topic)));
+    if let Some(loss) = excuses.iter().find(|one| one.excuse.is_of_a_loss() && scenario.is_strict()) {
+        missed.push(format!("expect.strict allows no loss, but one is {loss}"));
+    }
     branch.excuses = excuses;
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {

@@ -18,6 +18,7 @@ mod heap;
 pub mod incomplete;
 mod judge;
 mod monitor;
+mod probes;
 pub mod recover;
 pub mod setup;
 
@@ -191,6 +192,7 @@ struct Progress {
     shared_group: Option<String>,
     branch: BranchResults,
     heaps: sim::Heaps,
+    idle_servers: Vec<heap::IdleServer>,
 }
 
 /// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.

@@ -80,6 +80,10 @@ impl Monitor {
         if scenario.end_txn_may_be_late() {
             invariants.allow_late_end_txn();
         }
+        // Requests of other clients can change the settings, and the real machine can hold them up.
+        if matches!(clients, Clients::Simulated(..)) && scenario.applications.is_empty() {
+            invariants.expect_timeouts(cluster::timeouts_of(scenario));
+        }
         if scenario.cluster.buggify {
             invariants.expect_rare_paths();
         }
@@ -228,9 +232,9 @@ impl Monitor {
             .map_or(Vec::new(), |observations| observations.invariants.orphaned_transactions())
     }
 
-    pub(super) fn empty_partitions_on_replaced_disks(&self) -> Vec<(String, i32)> {
+    pub(super) fn partitions_awaiting_election(&self) -> Vec<(String, i32)> {
         let state = self.0.lock();
-        state.observations.iter().flat_map(|all| all.invariants.empty_partitions_on_replaced_disks()).collect()
+        state.observations.iter().flat_map(|all| all.invariants.partitions_awaiting_election()).collect()
     }
 
     pub(super) fn has_leader_on_replaced_disk(&self, topic: &str) -> bool {

@@ -15,16 +15,17 @@ use model::Time;
 use model::remote::RemoteEvent;
 use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
-use scenarios::{Change, ChangeKind, FaultAction, FaultSpec, Scenario, SecurityAction, Spec, StoreFault, Throughput};
+use scenarios::{
+    Change, ChangeKind, FaultAction, FaultSpec, FlushPolicy, Scenario, SecurityAction, Spec, StoreFault, Throughput,
+};
 
 use super::Simulation;
 use super::degraded::{self, Conditions};
 use super::drive::Workload;
-use super::setup;
+use super::{probes, setup};
 use crate::cluster::{client_timeouts, convergence_max};
 use crate::faults::{intact_records, operator, restart_if_failed};
-use crate::nodes::{disk_use, stored_logs};
-use crate::workload::admin_log::AdminLog;
+use crate::nodes::{disk_use, leaks, stored_logs};
 use crate::workload::clients::{Finishing, IN_FLIGHT_MAX, READING_MAX, Stage, Unfinished};
 use crate::workload::consumer::EndOffsets;
 use crate::workload::tasks::{self, Probed, ReadAll, probe, read_all};
@@ -59,6 +60,7 @@ pub(super) fn duration_max(scenario: &Spec) -> Duration {
         + clients.reading()
         + settling_time(scenario).map_or(Duration::ZERO, |wait| wait + SETTLING_MAX)
         + drain
+        + probes::duration(scenario)
         + slowest_client(scenario)
         + unprobed
         + 5 * IN_FLIGHT_MAX
@@ -108,7 +110,15 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
         simulation.progress.missed.extend(converged.err());
     }
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
-    simulation.world.sleep(if has_groups { IDLE_WITH_GROUPS } else { IDLE }).await;
+    let mut idle = if has_groups { IDLE_WITH_GROUPS } else { IDLE };
+    if simulation.real.is_none() {
+        idle =
+            idle.saturating_sub(probes::after_faults(&simulation.world, &simulation.scenario, &workload.context).await);
+    }
+    simulation.world.sleep(idle.saturating_sub(IDLE)).await;
+    let held = leaks::find(&workload.nodes, &workload.levels);
+    simulation.world.sleep(IDLE).await;
+    leaks::record_lasting(&workload.nodes, &workload.levels, &held);
     read_everything(simulation, &mut workload).await;
     simulation.read_logs_of_applications(&workload.context).await;
 
@@ -132,6 +142,7 @@ pub async fn recover(simulation: &mut Simulation, mut workload: Workload) {
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());
+    simulation.progress.idle_servers = super::heap::IdleServer::all(&workload.nodes);
 }
 
 /// If they take long, a probe measures meanwhile when each partition takes writes again.
@@ -180,16 +191,22 @@ async fn abort_orphaned_transactions(simulation: &Simulation, workload: &Workloa
     }
 }
 
-/// Does what an operator must do for a partition whose only in-sync replica lost its disk before any record was
-/// committed: the controller cannot know that it was empty. This is not recorded as an order, so it excuses no loss.
-async fn elect_in_empty_partitions(simulation: &Simulation, workload: &Workload) {
-    let (partitions, context) = (simulation.monitor.empty_partitions_on_replaced_disks(), workload.context.clone());
+/// Does what an operator must do for a partition whose only in-sync replica lost its disk, if the controller
+/// cannot know that another replica is complete. Only with `flush.policy=os` is this recorded as an order, which
+/// can excuse a loss.
+async fn elect_where_disks_were_replaced(simulation: &Simulation, workload: &Workload) {
+    let (partitions, context) = (simulation.monitor.partitions_awaiting_election(), workload.context.clone());
     if partitions.is_empty() {
         return;
     }
     let names: Vec<String> = partitions.iter().map(|(topic, index)| format!("{topic}/{index}")).collect();
-    let text = format!("the operator requests an unclean election of the empty {}", names.join(", "));
+    let text = format!("the operator requests an unclean election of {}", names.join(", "));
     simulation.world.note(What::Note { text });
+    if simulation.scenario.cluster.flush_policy == FlushPolicy::Os {
+        for (topic, index) in partitions.clone() {
+            workload.admin_log.requested(Order::Rescue { topic, partitions: vec![index] });
+        }
+    }
     let elect = move |host| tasks::elect_unclean(host, context.clone(), partitions.clone());
     tasks::run(&simulation.world, tasks::AUDITOR, IN_FLIGHT_MAX, elect).await;
 }
@@ -207,7 +224,7 @@ async fn lift_slow_throttles(simulation: &Simulation, workload: &Workload) {
         });
         // A throttle lets a whole fetch pass, and then waits for as long as that would have taken.
         if bytes_per_second.saturating_mul(within.as_secs()) < 2 * bytes.sum::<u64>() {
-            let log = AdminLog::new(&simulation.world, &simulation.recorder);
+            let log = &workload.admin_log;
             let order = log.requested(Order::LiftThrottle { topic: reassign.topic.clone() });
             let (context, topic) = (workload.context.clone(), reassign.topic.clone());
             let lift = move |host| tasks::lift_throttle(host, context.clone(), topic.clone());
@@ -318,7 +335,7 @@ async fn wait_for_convergence(
         if deadline <= world.now() && !is_committing_backlog() || down == 0 && has_converged() && unread().is_none() {
             break;
         }
-        elect_in_empty_partitions(simulation, workload).await;
+        elect_where_disks_were_replaced(simulation, workload).await;
         world.sleep(CONVERGENCE_POLL).await;
     }
     prober.crash();

@@ -1,7 +1,7 @@
 //! Tells the invariants what a fault does, and where the simulator has weakened one.
 
 use evidence::{Annotation, Effect, Excuse, NodeName};
-use scenarios::{Cut, Direction, FaultKind, NetworkFault};
+use scenarios::{Cut, Direction, DiskFault, FaultKind, NetworkFault};
 
 use crate::nodes::Nodes;
 
@@ -13,6 +13,7 @@ pub(super) fn of(kind: &FaultKind) -> Effect {
             Effect::Isolation
         }
         FaultKind::Disk(fault) if fault.may_stop_a_node() => Effect::DiskFailure,
+        FaultKind::Disk(DiskFault::Stalled(_)) => Effect::HungSyncs,
         FaultKind::Disk(_) => Effect::Disk,
         FaultKind::Clock(_) => Effect::Clock,
         FaultKind::Network(_) | FaultKind::Operator(_) => Effect::Unknown,
@@ -22,7 +23,9 @@ pub(super) fn of(kind: &FaultKind) -> Effect {
 /// Follows the `FaultBegan` of fault `id`.
 pub(super) fn announce(id: u32, effect: Effect, targets: &[String], nodes: &Nodes) {
     if effect != Effect::Unknown {
-        let effects = targets.iter().map(|name| (effect, NodeName(name.as_str().into()))).collect();
+        let effects = (effect == Effect::HungSyncs).then_some(Effect::Disk).into_iter().chain([effect]);
+        let on_targets = |effect| targets.iter().map(move |name| (effect, NodeName(name.as_str().into())));
+        let effects = effects.flat_map(on_targets).collect();
         nodes.world.note(Annotation::Fault { id, effects }.into());
     }
 }

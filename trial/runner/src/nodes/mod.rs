@@ -5,6 +5,7 @@
 mod client_status;
 pub(crate) mod disk_use;
 pub(crate) mod durability;
+pub(crate) mod leaks;
 mod log_files;
 pub(crate) mod log_samples;
 mod scaling;

@@ -1,7 +1,10 @@
 //! A client that asks around the boundaries of each log: its start, its last stable offset, its high watermark, its end
 //! and its leader epochs. It traces each request and each response, which `responses agree with the log` judges.
 //!
-//! It aims by what the last responses have said, and sends one request at a time, to leaders and to other brokers.
+//! It aims by what the last responses have said, and sends one request at a time, to leaders and to other brokers. It
+//! also writes, and repeats old batches. A second node sends the fetches that wait.
+
+mod writer;
 
 use std::time::Duration;
 
@@ -10,7 +13,7 @@ use evidence::StoredBatch;
 use evidence::audit::{Audit, EdgeKind, EdgeRequest, EdgeResponse, Fetched};
 use host::Host;
 use model::sorted::SortedMap;
-use model::{BatchHeader, BrokerId, LeaderEpoch, Offset, PartitionId, ProducerId, Time};
+use model::{BatchHeader, BrokerId, LeaderEpoch, Offset, PartitionId, ProducerId, Time, Timestamp};
 use protocol::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -19,14 +22,28 @@ use protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartiti
 use protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest, OffsetForLeaderEpochRequest, topic_name};
 use sim::SimHost;
 
+use self::writer::{Sequences, Writer};
 use super::WorkloadContext;
 
 pub(crate) const NAME: &str = "edge probe";
+pub(crate) const WAITING_NAME: &str = "waiting edge probe";
+/// The `max_wait_ms` of its fetches.
+const WAITS: [Duration; 3] = [Duration::from_millis(400), Duration::from_secs(2), Duration::from_secs(4)];
 /// It is short, so that a broker that does not respond keeps the probe from the others only briefly.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
+/// Which requests a node of the probe sends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Part {
+    Reads,
+    ReadsAndWrites,
+    WaitingFetches,
+}
+
 struct Probe {
     host: SimHost,
+    part: Part,
+    writer: Writer,
     /// Only for the addresses of the brokers.
     cluster: Cluster<SimHost>,
     channels: SortedMap<BrokerId, Channel<SimHost>>,
@@ -39,25 +56,33 @@ struct Known {
     epoch: i32,
     /// The start of the log, its last stable offset, its high watermark, and where an epoch ends.
     edges: [i64; 4],
+    /// The largest timestamp of a batch that was fetched.
+    time: Timestamp,
+    sequences: Sequences,
 }
 
-pub(crate) async fn run(host: SimHost, context: WorkloadContext, interval: Duration, end: Time) {
+pub(crate) async fn run(host: SimHost, context: WorkloadContext, part: Part, interval: Duration, end: Time) {
     let partitions = context.all_of(&Vec::from_iter(context.topics.keys().cloned()));
     let mut known: Vec<Known> = partitions.iter().map(|_| Known::default()).collect();
     let cluster = Cluster::new(host.clone(), context.client(&host));
-    let mut probe = Probe { host, cluster, channels: SortedMap::new() };
+    let mut probe = Probe { host, part, writer: Writer::new(&context), cluster, channels: SortedMap::new() };
     while probe.host.world_time() + interval + 3 * TIMEOUT < end && !partitions.is_empty() {
         probe.host.sleep(interval).await;
         let index = probe.below(partitions.len() as i64) as usize;
         let (partition, known) = (&partitions[index], &mut known[index]);
         let id = PartitionId { topic: context.topics[&*partition.topic].id, index: partition.partition };
-        let request = probe.aim(id, known);
-        match probe.exchange(partition, &request).await {
+        let mut request = probe.aim(id, known);
+        request.wait = request.wait.min(end.since(probe.host.world_time() + TIMEOUT) / 2);
+        request.wait = Duration::from_millis(request.wait.as_millis() as u64);
+        match probe.exchange(partition, &request, &mut known.time).await {
             Ok(Some(response)) => {
                 known.learn(request.kind, &response);
                 probe.host.note(Audit::EdgeResponded(response).into());
             }
-            Ok(None) | Err(_) => {
+            failed => {
+                if failed == Err(CallError::Timeout) {
+                    probe.host.note(Audit::EdgeResponded(EdgeResponse::Missing).into());
+                }
                 probe.channels.remove(&request.broker);
                 known.leader = None;
                 let _unreachable = host::timeout(&probe.host, TIMEOUT, probe.cluster.refresh(Some(&[]))).await;
@@ -76,8 +101,10 @@ impl Known {
             (EdgeResponse::Offset { offset, .. }, EdgeKind::Earliest) => self.edges[0] = offset.0,
             (EdgeResponse::Offset { offset, .. }, EdgeKind::Latest) => self.edges[2] = offset.0,
             (EdgeResponse::Offset { offset, .. }, _) => self.edges[3] = offset.0.max(0),
-            (EdgeResponse::Refused(error), _) if error == "OffsetOutOfRange" => {}
-            (EdgeResponse::Refused(_), _) => self.leader = None,
+            (EdgeResponse::Produced { .. }, EdgeKind::Produce(stamp)) => self.sequences.note_accepted(stamp),
+            (EdgeResponse::Refused(error), _)
+                if matches!(&**error, "OffsetOutOfRange" | "OutOfOrderSequenceNumber" | "InvalidProducerEpoch") => {}
+            _ => self.leader = None,
         }
     }
 }
@@ -92,8 +119,26 @@ impl Probe {
         let any = brokers.keys().nth(self.below(brokers.len() as i64) as usize);
         let broker = known.leader.filter(|_| 0 < self.below(5)).or(any.copied()).unwrap_or(BrokerId(1));
         let [start, _, high_watermark, _] = known.edges;
-        let kind = match self.below(12) {
-            _ if known.leader.is_none() => EdgeKind::Metadata,
+        let plain = EdgeRequest {
+            broker,
+            partition,
+            epoch: LeaderEpoch(known.epoch),
+            read_committed: self.below(2) == 0,
+            kind: EdgeKind::Metadata,
+            wait: Duration::ZERO,
+            wants_all: false,
+        };
+        if known.leader.is_none() {
+            return plain;
+        } else if self.part == Part::WaitingFetches {
+            let (kind, wait) = (EdgeKind::Fetch(Offset(high_watermark)), WAITS[self.below(3) as usize]);
+            return EdgeRequest { kind, wait, wants_all: self.below(3) == 0 && 0 < high_watermark, ..plain };
+        } else if let Some(producer) = self.writer.producer.filter(|_| self.below(5) == 0) {
+            let kind = EdgeKind::Produce(known.sequences.aim(producer, |limit| self.below(limit)));
+            return EdgeRequest { kind, epoch: LeaderEpoch::NONE, wait: TIMEOUT * 4 / 5, ..plain };
+        }
+        let kind = match self.below(13) {
+            12 => EdgeKind::AtTime(Timestamp(known.time.0.saturating_add(self.below(3) - 1).max(0))),
             0 => EdgeKind::Metadata,
             1 => EdgeKind::Earliest,
             2 | 3 => EdgeKind::Latest,
@@ -107,7 +152,7 @@ impl Probe {
             2..6 => -1,
             _ => known.epoch,
         };
-        EdgeRequest { broker, partition, epoch: LeaderEpoch(epoch.max(-1)), read_committed: self.below(2) == 0, kind }
+        EdgeRequest { epoch: LeaderEpoch(epoch.max(-1)), kind, ..plain }
     }
 
     /// None if the response does not have the partition.
@@ -115,6 +160,7 @@ impl Probe {
         &mut self,
         partition: &TopicPartition,
         request: &EdgeRequest,
+        time: &mut Timestamp,
     ) -> Result<Option<EdgeResponse>, CallError> {
         if !self.channels.contains_key(&request.broker) {
             let Some(endpoint) = self.cluster.brokers().remove(&request.broker) else { return Ok(None) };
@@ -123,6 +169,9 @@ impl Probe {
         }
         let bytes_max = [1, 300, 3_000][self.below(3) as usize];
         let Some(channel) = self.channels.get_mut(&request.broker) else { return Ok(None) };
+        if self.part == Part::ReadsAndWrites && request.kind == EdgeKind::Earliest {
+            self.writer.get_producer_id(channel).await.map_err(|_| CallError::Closed)?;
+        }
         let (name, index) = (topic_name(&partition.topic), partition.partition);
         let (epoch, isolation) = (request.epoch.0, i8::from(request.read_committed));
         self.host.note(Audit::EdgeRequested(request.clone()).into());
@@ -133,13 +182,18 @@ impl Probe {
                     .with_partition(index)
                     .with_current_leader_epoch(epoch)
                     .with_fetch_offset(at.0)
-                    .with_partition_max_bytes(bytes_max);
+                    .with_partition_max_bytes(if request.wants_all { 1 << 20 } else { bytes_max });
                 let topics = vec![FetchTopic::default().with_topic(name).with_partitions(vec![one])];
                 let fetch = FetchRequest::default().with_isolation_level(isolation).with_topics(topics);
-                let topic = channel.call(12, &fetch, TIMEOUT).await?.responses.pop();
+                let fetch = fetch
+                    .with_max_wait_ms(request.wait.as_millis() as i32)
+                    .with_min_bytes(if request.wants_all { 1 << 20 } else { 1 });
+                let topic = channel.call(12, &fetch, TIMEOUT + 2 * request.wait).await?.responses.pop();
                 // A leader that sends the consumer to a follower returns no records.
                 let own = topic.and_then(|mut topic| topic.partitions.pop());
                 own.filter(|one| one.preferred_read_replica.0 < 0).map(|one| {
+                    let first = one.records.as_deref().and_then(|bytes| BatchHeader::parse(bytes).ok());
+                    *time = first.map_or(*time, |header| header.max_timestamp);
                     let aborted = one.aborted_transactions.iter().flatten();
                     let fetched = Fetched {
                         log_start: Offset(one.log_start_offset),
@@ -151,11 +205,16 @@ impl Probe {
                     (one.error_code, EdgeResponse::Fetched(fetched))
                 })
             }
-            EdgeKind::Earliest | EdgeKind::Latest => {
+            EdgeKind::Produce(stamp) => self.writer.produce(&self.host, channel, partition, request, stamp).await?,
+            EdgeKind::Earliest | EdgeKind::Latest | EdgeKind::AtTime(_) => {
                 let one = ListOffsetsPartition::default()
                     .with_partition_index(index)
                     .with_current_leader_epoch(epoch)
-                    .with_timestamp(if request.kind == EdgeKind::Latest { -1 } else { -2 });
+                    .with_timestamp(match request.kind {
+                        EdgeKind::AtTime(time) => time.0,
+                        EdgeKind::Latest => -1,
+                        _ => -2,
+                    });
                 let topics = vec![ListOffsetsTopic::default().with_name(name).with_partitions(vec![one])];
                 let list = ListOffsetsRequest::default().with_replica_id((-1).into()).with_isolation_level(isolation);
                 let topic = channel.call(7, &list.with_topics(topics), TIMEOUT).await?.topics.pop();

@@ -8,6 +8,7 @@ mod automatic_commits;
 pub mod changes;
 pub(crate) mod clients;
 pub mod consumer;
+pub(crate) mod coordinator_probe;
 pub(crate) mod edge_probe;
 pub(crate) mod extremes;
 pub mod final_logs;
@@ -90,6 +91,8 @@ pub struct WorkloadContext {
     pub(crate) probes: Arc<AtomicI64>,
     /// Topics that take only records with keys, sooner or later.
     pub(crate) compacted: Arc<BTreeSet<String>>,
+    /// A topic that is never deleted.
+    pub(crate) lasting_topic: Option<String>,
     /// Of the members of classic groups.
     pub(crate) session_timeout: Duration,
     /// In other groups: the session timeout less one heartbeat interval.

@@ -18,14 +18,16 @@ use crate::commands::{Exit, cores, parse_span, print, print_stderr, write_file, 
 /// A run with at most this many trace events is forked as it is.
 const SHORT_RUN_EVENTS: usize = 5_000;
 
+const FORKS: u64 = 12;
+
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The folder of a failed run, as `trial run --report` or `trial fuzz` wrote it
     #[arg(value_name = "RUN")]
     run: PathBuf,
-    /// The number of forks per event; more give narrower intervals
-    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u64).range(6..=10_000))]
-    forks: u64,
+    /// The number of forks per event; more give narrower intervals [default: 12, or none if the trace shows the cause]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(6..=10_000))]
+    forks: Option<u64>,
     /// Only trace the failure back through the run, which takes a moment
     #[arg(long, conflicts_with = "forks")]
     no_forks: bool,
@@ -71,15 +73,18 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
         replay.scenario.expect.allowed.clear();
         original = replay.run(&branch);
     }
-    // A program that reads the JSON expects the event numbers of the run that it named.
-    let is_worth_shrinking = !arguments.no_forks && !arguments.json && SHORT_RUN_EVENTS < original.run.entries.len();
+    // A program that reads the JSON expects the event numbers of the run that it named, and its curves.
+    let is_known = Inquiry::trace(&original).is_some_and(|inquiry| inquiry.explanation.is_cause_known());
+    let has_forks = !arguments.no_forks && (!is_known || arguments.json || arguments.forks.is_some());
+    let is_worth_shrinking = has_forks && !arguments.json && SHORT_RUN_EVENTS < original.run.entries.len();
     let mut time = arguments.time;
     if arguments.shrink || is_worth_shrinking && !arguments.no_shrink {
         #[allow(clippy::disallowed_methods, reason = "--for is real time")]
         let started = Instant::now();
-        if let Some(shrunk) = shrink_run(&replay, &original, time / 3, &out)? {
-            let before = original.run.entries.len();
-            (original, replay) = (shrunk.run(&branch), shrunk);
+        let before = original.run.entries.len();
+        let shrunk = shrink_run(&replay, &original, time / 3, &out)?.map(|shrunk| (shrunk.run(&branch), shrunk));
+        if let Some(shorter) = shrunk.filter(|(run, _)| run.run.entries.len() <= before) {
+            (original, replay) = shorter;
             let (after, folder) = (original.run.entries.len(), out.join("failing"));
             print_stderr(&format!(
                 "shrunk from {before} events to {after}; event numbers refer to {}",
@@ -93,11 +98,11 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
         return Err(miette!(help = help, "the run in {} went as expected", folder.display()));
     };
     let mut passing = None;
-    if !arguments.no_forks {
+    if has_forks {
         let mut pool = Pool::new(&replay, arguments.jobs.unwrap_or_else(cores));
         let progress = Progress::new(None, "{pos} forks in {elapsed}").bar;
         let run_all = |branches: &[Branch]| pool.run_all(branches).inspect(|all| progress.inc(all.len() as u64));
-        passing = inquiry.fork(&replay, arguments.forks, time, run_all)?;
+        passing = inquiry.fork(&replay, arguments.forks.unwrap_or(FORKS), time, run_all)?;
         progress.finish_and_clear();
     }
     present(&inquiry, &original, passing.as_ref(), &out, arguments.json)?;
