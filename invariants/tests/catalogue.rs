@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::audits::{fenced, looks_up, syncs, unavailable};
+use crate::deadlines::{drops_after, fences_after, responds_to_a_stranger};
 use crate::ground_truth::{lists, outage, shrinks_during};
 use crate::responses::fetches;
 use crate::trace_builder::shared::holding;
@@ -27,6 +28,13 @@ use model::{
 type Pair = (&'static str, fn() -> TraceBuilder, fn() -> TraceBuilder);
 
 const PAIRS: &[Pair] = &[
+    ("a follower is dropped when its lag is up", || drops_after(5), || drops_after(10)),
+    ("a broker is fenced when its session is up", || fences_after(5), || fences_after(10)),
+    (
+        "coordinators respond as the protocol allows",
+        || responds_to_a_stranger("IllegalGeneration"),
+        || responds_to_a_stranger("UnknownMemberId"),
+    ),
     (
         "one leader an epoch",
         || TraceBuilder::begin().leads(1, 3, 0).leads(2, 3, 0),

@@ -17,7 +17,7 @@ pub(crate) fn fault(trace: TraceBuilder, effect: Effect, broker: i32) -> TraceBu
     began.what(9, Annotation::Fault { id: 1, effects: vec![(effect, name(broker))] }.into())
 }
 
-fn proposes_to_be_alone(trace: TraceBuilder, state: i32) -> TraceBuilder {
+pub(crate) fn proposes_to_be_alone(trace: TraceBuilder, state: i32) -> TraceBuilder {
     let (epoch, partition_epoch, members) = (LeaderEpoch(1), PartitionEpoch(state), vec![(BrokerId(1), None)]);
     trace.says(1, Event::InSyncProposed { partition: P, epoch, partition_epoch, members })
 }
@@ -87,8 +87,10 @@ fn a_verdict_names_an_excuse_only_if_a_check_needed_it() {
 
 #[test]
 fn a_replica_that_reported_an_unreadable_log_need_not_be_elected() {
-    let fails = |trace: TraceBuilder| trace.says(2, Event::StorageFailed { partition: P });
+    let reports = |trace: TraceBuilder| trace.says(2, Event::StorageFailed { partition: P });
+    let fails = |trace| reports(fault(trace, Effect::Disk, 2).what(9, What::FaultEnded { id: 1 }));
     outage_after(fails).keeps();
+    outage_after(reports).breaks("a partition with enough intact replicas takes writes");
     let directory = Event::LogDirectoryFailed { directory: "data2".into(), replicas: Vec::new() };
     outage_after(|trace| fails(trace).at_once().says(2, directory))
         .breaks("a partition with enough intact replicas takes writes");

@@ -6,6 +6,7 @@ mod catalogue;
 mod cluster;
 mod compacted_transactions;
 mod convergence;
+mod deadlines;
 mod fatal_errors;
 mod ground_truth;
 mod model;

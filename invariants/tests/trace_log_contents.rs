@@ -217,6 +217,7 @@ fn producer_state_must_equal_its_rebuild_from_the_log() {
     let excused = expires(acked(), 1).questions(1, 0).refuses(1).keeps();
     assert_eq!(outcome(&excused, INVARIANT), Outcome::Allowed);
     expires(acked(), 1).questions(1, 2).refuses(1).breaks(INVARIANT);
+    expires(acked(), 1).appends(1, 1, 4, 12).numbers(1, 4, 0).questions(1, 2).refuses(1).keeps();
     expires(acked(), 2).questions(1, 0).refuses(1).breaks(INVARIANT);
     let rewritten =
         expires(acked(), 1).appends(1, 1, 4, 12).numbers(1, 4, 4).syncs(1, 6).appends(2, 1, 4, 12).syncs(2, 6);

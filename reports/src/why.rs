@@ -136,7 +136,8 @@ impl Explanation {
     }
 
     /// Whether the chain ends with a response or a decision that the rules forbid, or forks confirm its end: the
-    /// probability of the failure jumps at exactly that event. Otherwise [`Explanation::cause`] is just a place to start.
+    /// probability of the failure jumps at exactly that event. Otherwise [`Explanation::cause`] is just a place to
+    /// start.
     pub fn is_cause_known(&self) -> bool {
         if self.chain.last().is_some_and(Link::is_rejected) {
             return true;

@@ -18,7 +18,8 @@ struct Row {
     /// The key of an invariant.
     by: Option<String>,
     reason: Option<String>,
-    /// Each is `API FIELD FIELD …`. A field is the end of its path. `*` is any API, or all fields that no earlier row has.
+    /// Each is `API FIELD FIELD …`. A field is the end of its path. `*` is any API, or all fields that no earlier row
+    /// has.
     fields: Vec<String>,
 }
 
@@ -28,7 +29,7 @@ fn served_fields() -> BTreeSet<(&'static str, String)> {
     for line in include_str!("../conform/src/wire/protocol.txt").lines() {
         let (depth, words) = ((line.len() - line.trim_start().len()) / 2, Vec::from_iter(line.split_whitespace()));
         match words[..] {
-            ["api", name, key, ..] if depth == 0 => api = protocol::api(key.parse().unwrap()).map(|_| name),
+            ["api", name, key, ..] if depth == 0 => api = protocol::wire::api(key.parse().unwrap()).map(|_| name),
             [section, ..] if depth == 0 => is_response = section == "response",
             [name, kind, ..] if is_response => {
                 path.truncate(depth - 1);

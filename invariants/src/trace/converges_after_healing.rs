@@ -103,8 +103,8 @@ impl ConvergesAfterHealing {
         stalls
     }
 
-    /// The partitions that only an unclean election brings online, and for which the operator may request one: they have
-    /// never committed a record, or the controller distrusts the other replicas because they have crashed with
+    /// The partitions that only an unclean election brings online, and for which the operator may request one: they
+    /// have never committed a record, or the controller distrusts the other replicas because they have crashed with
     /// `flush.policy=os`. Those must be complete, unless the claims allow the election.
     pub(crate) fn awaiting_election(&self, world: &World) -> impl Iterator<Item = PartitionId> {
         let offline = self.partitions.iter().filter(|(id, state)| self.is_on_replaced_disks(**id, state));

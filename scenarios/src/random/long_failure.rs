@@ -31,9 +31,10 @@ pub(super) fn add_to(scenario: &mut Spec, seed: u64, profile: Profile) {
         _ => FaultKind::Disk(DiskFault::Stalled(of)),
     };
     let at = Duration::from_millis(dice.draw(3_000..6_000_u64));
+    let duration = scenario.length().max(at + LASTS);
     keep_faults(&mut scenario.base, 0);
     scenario.set_faults([once(kind, at, LASTS).into()]);
-    scenario.base.cluster.duration = Some(Span(at + LASTS));
+    scenario.base.cluster.duration = Some(Span(duration));
     for producer in scenario.base.producers.iter_mut().filter(|one| one.lasts == Some(Range::exactly(LENGTH))) {
         producer.lasts = Some(Range::exactly(at + LASTS));
     }

@@ -42,8 +42,8 @@
 //! incidents           the profile of that name: racks, Kafka's defaults and client properties, deployments
 //! variation           changes to a scenario that must not hide its bug
 //! ```
-//! A correct cluster must pass every generated scenario: no machine is lost permanently, and a loss needs a setting that
-//! allows it.
+//! A correct cluster must pass every generated scenario: no machine is lost permanently, and a loss needs a setting
+//! that allows it.
 
 mod added_faults;
 mod admin_requests;

@@ -25,6 +25,8 @@ pub(super) fn fewer(table: &Table) -> Vec<Table> {
     let traffic = table.get("traffic").and_then(Value::as_table);
     let probes = ["edge_probe_every", "coordinator_probe_every"].into_iter().filter_map(|key| drop_key(traffic?, key));
     tables.extend(probes.map(|traffic| with(table, "traffic", traffic.into())));
+    let lenient = table.get("expect").and_then(Value::as_table).and_then(|expect| drop_key(expect, "strict"));
+    tables.extend(lenient.map(|expect| with(table, "expect", expect.into())));
     tables
 }
 

@@ -119,7 +119,8 @@ pub fn shrink_spec<E>(
 ) -> Result<Shrunk, E> {
     #[allow(clippy::disallowed_methods, reason = "a shrink has its time in the real world")]
     let began = Instant::now();
-    let mut shrinker = Shrinker { run, limits, began, runs: 0, rejected: SortedSet::new() };
+    let ends_by = failure.ended.map(|ended| ended + JITTER);
+    let mut shrinker = Shrinker { run, limits, began, ends_by, runs: 0, rejected: SortedSet::new() };
     let (mut best, mut found) = shrinker.fixpoint(scenario, failure)?;
     // The faults as they came, one by one: often one or two of many were enough.
     if let Some(once) = best.unroll(&found.happened, UNROLLED_MAX)
@@ -139,11 +140,16 @@ pub fn shrink_spec<E>(
     Ok(Shrunk { scenario: best, reason: found.reason, runs: shrinker.runs })
 }
 
+/// Any change to a scenario moves its failure by a few round trips.
+const JITTER: Duration = Duration::from_millis(100);
+
 struct Shrinker<R> {
     run: R,
     limits: ShrinkLimits,
     began: Instant,
     runs: u32,
+    /// No smaller scenario may run for longer than this.
+    ends_by: Option<Duration>,
     /// Scenarios that were tried in vain, with their seeds.
     rejected: SortedSet<String>,
 }
@@ -174,7 +180,8 @@ impl<E, R: FnMut(&Spec, u64) -> Result<Seen, E>> Shrinker<R> {
         Ok(None)
     }
 
-    /// The failure of a scenario, if it is the same as before and comes no later, with its seed or one of some further ones.
+    /// The failure of a scenario, if it is the same as before and comes no later, with its seed or one of some further
+    /// ones.
     fn still(&mut self, scenario: &Spec, failure: &Failure, other_seeds: u64) -> Result<Option<Failure>, E> {
         if self.rejected.contains(&scenario.to_toml()) {
             return Ok(None);
@@ -185,8 +192,7 @@ impl<E, R: FnMut(&Spec, u64) -> Result<Seen, E>> Shrinker<R> {
             }
             self.runs += 1;
             let seen = (self.run)(scenario, seed)?;
-            let is_no_later =
-                |same: &Failure| failure.ended.is_none() || same.ended.is_some() && same.ended <= failure.ended;
+            let is_no_later = |same: &Failure| self.ends_by.is_none_or(|by| same.ended.is_some_and(|at| at <= by));
             if let Some(same) = Failure::such(seed, seen, |reason| reason.is_same(&failure.reason)).filter(is_no_later)
             {
                 return Ok(Some(same));

@@ -144,7 +144,7 @@ fn an_automatic_commit_must_not_be_lost() {
 #[test]
 fn a_removed_index_does_not_excuse_a_coordinator() {
     let text = r#"cluster = { brokers = 1, config = { "offsets.topic.num.partitions" = 1 } }
-        topics = [{ name = "a", replicas = 1 }]
+        topics = [{ name = "a", replicas = 1, min_insync_replicas = 1 }]
         producers = [{ topic = "a", rate = "10/s" }]
         consumers = [{ topics = ["a"], group = "g", protocol = "consumer" }]
         [[faults]]

@@ -143,7 +143,8 @@ async fn send_heartbeats<H: Host>(
     // The controller must see the old directory epochs before they are replaced, and the new before this broker leads.
     let mut has_written_epochs = false;
     loop {
-        // A broker that can serve no partition, or apply no metadata, lets its session expire: other replicas take over.
+        // A broker that can serve no partition, or apply no metadata, lets its session expire: other replicas take
+        // over.
         while replicas.are_all_stalled() || replicas.is_metadata_held_up() {
             replicas.host.sleep(FAST_HEARTBEAT_INTERVAL).await;
         }

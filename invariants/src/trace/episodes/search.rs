@@ -1,8 +1,9 @@
 //! The states that a model may be in.
 //!
-//! The probe does not know when a coordinator has handled a request, nor when a timer has fired. Each is a *step* with a
-//! window of time. For every response, the search tries all orders of the open steps that fit their windows, until the
-//! model gives that response, as a check of linearizability does. It keeps the states in which the response is right.
+//! The probe does not know when a coordinator has handled a request, nor when a timer has fired. Each is a *step* with
+//! a window of time. For every response, the search tries all orders of the open steps that fit their windows, until
+//! the model gives that response, as a check of linearizability does. It keeps the states in which the response is
+//! right.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

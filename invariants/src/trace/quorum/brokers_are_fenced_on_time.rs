@@ -64,11 +64,12 @@ impl BrokersAreFencedOnTime {
         let has_quorum = self.punctual_quorum(world).is_some();
         for (id, session) in self.unfenced.iter_mut() {
             let Some(node) = world.node_of(*id) else { continue };
+            // `damaged_file` stops its broker too.
+            let is_hit = faults.is_active(Effect::Process, node) || faults.is_active(Effect::Disk, node);
             let is_at_once = faults.undisturbed_since([]).is_none_or(|since| since == now)
                 || faults.has_ended(node)
                 || faults.is_stopping(node)
-                // `damaged_file` stops its broker too.
-                || [Effect::Process, Effect::Disk].iter().any(|one| faults.is_active(*one, node)) && !faults.is_paused(node)
+                || is_hit && !faults.is_paused(node)
                 || timeouts.may_hold_back;
             if is_at_once {
                 session.allow_end(now, now);

@@ -122,7 +122,8 @@ impl Exchange<'_> {
                 self.replica.in_sync.len() < self.replica.in_sync_min || self.sent <= self.replica.in_sync_known_at
             }
             "NotLeaderOrFollower" => world.had_rare_paths(self.sent),
-            // Settings of the topic, a wrong clock and the memory budget refuse batches too. `trial conform` checks them.
+            // Settings of the topic, a wrong clock and the memory budget refuse batches too. `trial conform` checks
+            // them.
             "MessageTooLarge" | "InvalidTimestamp" | "InvalidRecord" | "ThrottlingQuotaExceeded" => true,
             _ => false,
         }

@@ -284,9 +284,15 @@ impl Invariant for ProducerStateIsItsRebuild {
                     return Ok(());
                 };
                 self.judged += 1;
-                let expired = self.log(partition, node).expired.get(&producer);
+                let log = self.log(partition, node);
+                let expired = log.expired.get(&producer);
                 // A broker accepts any sequence of a producer that it has expired, even one that it has had.
-                let expired_at = expired.filter(|(_, end)| base < *end).map(|(at, _)| *at);
+                let has_restarted = |end: Offset| {
+                    let mut later = log.batches.iter().filter(|(_, first, _)| end <= *first);
+                    later.any(|(written, ..)| matches!(written, Written::Batch(stamp) if stamp.id == producer))
+                };
+                let expired = expired.filter(|(_, end)| base < *end && (expected == 0 || has_restarted(*end)));
+                let expired_at = expired.map(|(at, _)| *at);
                 if !comes_before(last, expected)
                     && !before.excuses_since(Excuse::ExpiredProducer, Some(node), Some(partition), expired_at)
                     && !before.excuses(Excuse::DamagedLog, node, partition)

@@ -76,8 +76,8 @@ impl World {
         self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
     }
 
-    /// True if a follower had synced up to `end`, lost that to a fault, and has left the in-sync set. Its leader may not
-    /// know yet.
+    /// True if a follower had synced up to `end`, lost that to a fault, and has left the in-sync set. Its leader may
+    /// not know yet.
     pub(crate) fn excuses_lost_copy(&self, node: NodeId, partition: PartitionId, end: Offset) -> bool {
         let newest = self.partition(partition).and_then(|state| state.newest());
         let has_left = newest.zip(self.broker(node)).is_some_and(|(newest, id)| !newest.members.contains(&id));

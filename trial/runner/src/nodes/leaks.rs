@@ -31,7 +31,9 @@ pub(crate) fn find(nodes: &Nodes, levels: &Levels) -> Found {
     for (&member, &before) in levels.iter().filter(|(member, _)| nodes.is_up(**member)) {
         let (disk, roots) = (nodes.node(member).disk(), nodes.log_dirs(member));
         let logs = log_files::directories(disk, &roots, "");
-        let allowed = before + TASKS_PER_REPLICA * logs.len() + TASKS_PER_PEER * levels.len() * roots.len();
+        // A deleted replica keeps a directory and a task for `file.delete.delay.ms`.
+        let directories: usize = roots.iter().map(|root| disk.names_in(root).len()).sum();
+        let allowed = before + TASKS_PER_REPLICA * directories + TASKS_PER_PEER * levels.len() * roots.len();
         let tasks = own_tasks(nodes, member);
         if allowed < tasks {
             let what = format!("it has {tasks} tasks beside those of its connections, and had {before} at the start");

@@ -1,6 +1,6 @@
-//! A client that plays all members of a group, or all producers of a transactional id. It mostly does what a real client
-//! would do next, and otherwise repeats a request, uses an old generation or epoch, or falls silent. It traces each
-//! request and each response, which `coordinators respond as the protocol allows` judges.
+//! A client that plays all members of a group, or all producers of a transactional id. It mostly does what a real
+//! client would do next, and otherwise repeats a request, uses an old generation or epoch, or falls silent. It traces
+//! each request and each response, which `coordinators respond as the protocol allows` judges.
 //!
 //! ```text
 //! players   what to send next
@@ -90,7 +90,8 @@ impl Probe {
                 Some((call, fields)) = open.next() => {
                     if is_indefinite(&fields) {
                         // The model does not follow a group to its next coordinator.
-                        let is_lost = matches!(call, Call::TxnOffsetCommit { .. }) || is_of_group && fields != failure(DISCONNECTED);
+                        let is_lost = matches!(call, Call::TxnOffsetCommit { .. })
+                            || is_of_group && fields != failure(DISCONNECTED);
                         Some(()).filter(|()| !is_lost)?;
                         coordinators = if is_of_group { coordinators } else { [None, None] };
                     }

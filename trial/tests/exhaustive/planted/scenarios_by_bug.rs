@@ -73,6 +73,7 @@ const FINISHED: &str = "a share group finishes every record";
 const PANICKED: &str = "panicked";
 const GIVEN_BACK: &str = "leaders are given back";
 const ERASED: &str = "deleted records stay deleted";
+const TAKES_WRITES: &str = "a partition with enough intact replicas takes writes";
 const ONE_FAILURE: &str = "one failure stays one failure";
 const NODES: &str = "nodes come and go as ordered";
 const UNDONE: &str = "not done";
@@ -115,7 +116,7 @@ cases! {
     log_start_unsynced: "power-fails-with-tight-retention", 5, [RETENTION, OFFSET_ORDER, RECOVERY, READABLE]
         and "files-change-without-a-power-loss", 1, [DURABLE];
     never_elect: "controller-crashes-once", 3, [CONVERGES];
-    hung_sync_keeps_leading: "leader-never-finishes-a-sync", 1, ["a partition with enough intact replicas takes writes"];
+    hung_sync_keeps_leading: "leader-never-finishes-a-sync", 1, [TAKES_WRITES];
     full_disk_keeps_leading: "leader-is-left-broken", 20, [CONVERGES];
     end_without_epoch: "two-leaders-fall-in-turn", 5, [COUNT, AGREE];
     stale_fetch_answer: "old-leader-answers-late", 5, [AGREE]
@@ -133,7 +134,7 @@ cases! {
     requests_ignore_budget: "memory-runs-short", 16, [BUDGET];
     fetches_ignore_budget: "memory-runs-short", 3, [BUDGET];
     throttle_in_sync: "move-leaves-room", 3, ["throttles spare those in sync"];
-    never_fence: "leader-never-comes-back", 2, [CONVERGES];
+    never_fence: "leader-never-comes-back", 2, ["a broker is fenced when its session is up"];
     isr_join_too_early: "follower-back-too-early", 5, [IN_SYNC];
     broker_epoch_unchecked: "member-is-another-process", 5, [IN_SYNC];
     resume_old_epoch: "leader-is-back-before-it-was-missed", 5, [COMPLETE, IN_SYNC, AGREE, RECOVERY, LIES];

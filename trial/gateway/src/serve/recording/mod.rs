@@ -276,7 +276,8 @@ impl Recorded {
         folder.join(FILE).metadata().is_ok_and(|file| 0 < file.len())
     }
 
-    /// Whether the recording in this folder is of a test that was interrupted, so that its application cannot be judged.
+    /// Whether the recording in this folder is of a test that was interrupted, so that its application cannot be
+    /// judged.
     pub fn was_interrupted(folder: &Path) -> bool {
         folder.join(INTERRUPTED).exists()
     }
