@@ -8,7 +8,7 @@
 //! tail lost in a power loss existed when the leader counted it. For the metadata log, see `the quorum commits by
 //! majority`.
 
-use evidence::{Entry, Excuse, What};
+use evidence::{Effect, Entry, Excuse, What};
 use model::sorted::SortedSet;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
@@ -95,6 +95,19 @@ impl HighWatermarkWaitsForInSync {
     }
 }
 
+/// Eligible replicas return to the set of a partition without a leader, even if the controller does not know yet that
+/// their disks have failed. Their election is judged.
+fn excuses_returning(partition: PartitionId, newest: &InSyncState, in_sync: &[BrokerId], world: &World) -> bool {
+    let joining = in_sync.iter().filter(|broker| !newest.members.contains(broker));
+    let mut incomplete = joining.filter(|broker| !world.is_complete(partition, **broker)).peekable();
+    incomplete.peek().is_some()
+        && incomplete.all(|broker| {
+            let node = world.node_of(*broker);
+            let failed_at = node.and_then(|node| world.faults.first(Effect::DiskFailure, node));
+            world.excuses_since(Excuse::DiskFault, node, Some(partition), failed_at)
+        })
+}
+
 impl Invariant for HighWatermarkWaitsForInSync {
     fn name(&self) -> &'static str {
         "the high watermark waits for every in-sync replica"
@@ -125,6 +138,7 @@ impl Invariant for HighWatermarkWaitsForInSync {
                     before.excuses_since(Excuse::UncleanElection, None, Some(*partition), since)
                         || before.has_two_histories(*partition)
                             && before.excuses(Excuse::UncleanElection, node, *partition)
+                        || leader.is_none() && excuses_returning(*partition, newest, in_sync, before)
                 })
             }
             _ => Ok(()),
