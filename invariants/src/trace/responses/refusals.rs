@@ -29,6 +29,7 @@ impl Exchange<'_> {
 
     pub(super) fn judge_refusal(&self, error: &str) -> Result<(), String> {
         let (before, faults) = (self.before, &self.world.faults);
+        let newest = self.world.partition(self.request.partition).and_then(|state| state.newest());
         let has_cause = match (error, self.request.kind) {
             _ if self.required_error() == Some(error) => true,
             (_, EdgeKind::Produce(stamp)) if self.explains_refusal(stamp, error) => true,
@@ -49,6 +50,8 @@ impl Exchange<'_> {
             }
             ("OffsetNotAvailable", EdgeKind::AtTime(_)) => before.high_watermark < self.replica.leading_from,
             ("NotLeaderOrFollower", _) if !before.role.is_leader => true,
+            // A broker that has been unregistered learns that before it gets the metadata.
+            ("NotLeaderOrFollower", _) if newest.is_some_and(|state| before.role.epoch < state.leader_epoch) => true,
             ("KafkaStorageError", EdgeKind::Fetch(offset)) if offset < self.replica.start => true,
             // Its disk stalls, or it has lost touch with the controller.
             ("KafkaStorageError" | "NotLeaderOrFollower", _) => {

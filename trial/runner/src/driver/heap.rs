@@ -12,8 +12,10 @@ const BUDGET_MIN: usize = 1 << 20;
 const BUDGETS: usize = 3;
 /// For each partition, and for the connections of each client.
 const ITEM_BYTES: usize = 32 << 10;
-/// What an idle server needs without any data, and its spare buffers.
+/// What an idle server needs without any data.
 const IDLE_BYTES: usize = 1 << 20;
+/// A broker keeps the buffers of eight large requests, also if it has refused them.
+const SPARE_BYTES: usize = 16 << 20;
 /// The cache of recent batches, indexes and the state of coordinators take at most this multiple of what was written.
 const CACHED: usize = 2;
 
@@ -41,6 +43,8 @@ impl IdleServer {
 pub(super) fn exceeded(scenario: &Spec, heaps: &Heaps, idle: &[IdleServer]) -> Option<String> {
     let partitions = scenario.topics.iter().map(|topic| topic.partitions);
     let items = partitions.chain(scenario.workloads().map(|workload| workload.count)).sum::<u32>() as usize;
+    let has_large_requests = scenario.producers.iter().any(|producer| producer.large.is_some());
+    let fixed = if has_large_requests { IDLE_BYTES + SPARE_BYTES } else { IDLE_BYTES };
     cluster::plans_of(scenario).into_iter().find_map(|Plan { name, config, .. }| {
         let internal = (config.groups.partitions + config.transactions.partitions + config.shares.partitions) as usize;
         let (used, budget) = (heaps.largest(&name), config.memory_bytes_max.max(config.added().state_budget_bytes));
@@ -51,7 +55,7 @@ pub(super) fn exceeded(scenario: &Spec, heaps: &Heaps, idle: &[IdleServer]) -> O
             ));
         }
         let idle = idle.iter().find(|server| server.name == name)?;
-        let bound = IDLE_BYTES + (items + internal + idle.connections) * ITEM_BYTES + CACHED * idle.bytes_written;
+        let bound = fixed + (items + internal + idle.connections) * ITEM_BYTES + CACHED * idle.bytes_written;
         let kept = heaps.last(&name);
         (bound < kept).then(|| {
             format!("{name} keeps {kept} bytes of heap when it is idle, but its data and its clients explain {bound}")
