@@ -58,8 +58,8 @@ pub(crate) fn responds_to_a_stranger(error: &str) -> TraceBuilder {
 #[test]
 fn a_follower_that_is_silent_for_too_long_must_be_dropped() {
     let paused = |seconds| {
-        let noticed = timed().replicate().what(2, What::NodePaused).after(Duration::from_secs(1)).syncs(1, 4);
-        noticed.after(Duration::from_secs(seconds)).syncs(1, 4)
+        let noticed = timed().replicate().what(2, What::NodePaused).after(Duration::from_secs(1)).applied(1, 1, 1);
+        noticed.after(Duration::from_secs(seconds)).applied(1, 2, 2)
     };
     paused(9).keeps();
     paused(14).breaks("a follower is dropped when its lag is up");

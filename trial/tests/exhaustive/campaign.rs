@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use scenarios::Scenario;
+use scenarios::{Scenario, Spec};
 use serde_json::Value;
 
 /// A bug that every run shows, and soon.
@@ -50,7 +50,7 @@ fn fuzz_reports_a_bug_once_and_its_replay_reproduces_it() {
     let sound: Vec<&str> = words[1..].iter().copied().take_while(|word| *word != "--plant").collect();
     json(&[&sound[..], &["--json"]].concat(), 1);
 
-    let small = Scenario::parse("small", &read(Path::new(words[2]))).unwrap();
+    let small = Spec::parse("small", &read(Path::new(words[2]))).unwrap();
     assert_eq!(small.expect.broken[0], PROMISE);
     // Its kind depends on which seed has failed first.
     let clients =
