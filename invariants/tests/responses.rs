@@ -39,7 +39,8 @@ pub(crate) fn fetches(change: fn(&mut Fetched)) -> TraceBuilder {
 
 #[test]
 fn each_field_of_a_fetch_is_judged() {
-    let changes: [(fn(&mut Fetched), &str); 8] = [
+    type Change = fn(&mut Fetched);
+    let changes: [(Change, &str); 8] = [
         (|one| one.log_start = Offset(1), "the log start offset must be 0"),
         (|one| one.high_watermark = Offset(4), "the high watermark must be 2"),
         (|one| one.high_watermark = Offset(0), "the high watermark must be 2"),
