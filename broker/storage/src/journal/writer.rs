@@ -168,7 +168,8 @@ impl<D: Disk> Writer<'_, D> {
         }
         // Register the segments before notifying the logs, which may drop their markers at once.
         let mut state = self.journal.state.lock();
-        for Request { source, bytes, .. } in &requests {
+        // A segment may have been synced and have lost its marker meanwhile. Nothing would release its file then.
+        for Request { source, bytes, .. } in requests.iter().filter(|one| one.source.lacks(one.bytes.end)) {
             state.current.insert(source.id, (Arc::clone(source), bytes.end));
             if source.lags(bytes.end) && state.lagging.insert(source.id) {
                 self.journal.has_lagging_segments.notify_one();
