@@ -163,6 +163,10 @@ impl CoordinatorsFollowTheProtocol {
         if followed.is_of_group() && followed.first != epoch.map(|epoch| (node, epoch)) {
             return None;
         }
+        // TxnOffsetCommit can begin a transaction, which can time out before the offset is written.
+        if matches!(call, Call::TxnOffsetCommit { .. }) && followed.episode.timeout <= world.now.since(sent) {
+            return None;
+        }
         let is_deposed = epoch != Some(world.partition(partition)?.newest()?.leader_epoch);
         let error = fields.get(ERROR_CODE)?.as_str();
         let result = if INDEFINITE.contains(&error) || is_deposed {

@@ -114,3 +114,23 @@ fn a_response_may_depend_on_batches_that_a_power_loss_brings_back() {
 fn lifting_a_throttle_keeps_the_earlier_orders() {
     assert_passes(include_str!("found/slow-throttle-beside-a-short-lag-limit.toml"));
 }
+
+#[test]
+fn the_journal_does_not_keep_a_deleted_segment_open() {
+    assert_passes(include_str!("found/segment-is-synced-while-it-is-journaled.toml"));
+}
+
+#[test]
+fn a_transaction_may_time_out_during_the_request_that_begins_it() {
+    assert_passes(include_str!("found/transaction-times-out-during-its-first-commit.toml"));
+}
+
+#[test]
+fn a_high_watermark_of_a_given_up_epoch_counts_if_nothing_was_lost() {
+    assert_passes(include_str!("found/follower-catches-up-in-a-given-up-epoch.toml"));
+}
+
+#[test]
+fn a_wiped_replica_may_return_to_a_set_without_a_leader() {
+    assert_passes(include_str!("found/wiped-eligible-replica-returns.toml"));
+}

@@ -33,7 +33,8 @@ impl FollowersAreDroppedOnTime {
     fn judge_drop(&self, partition: PartitionId, node: NodeId, dropped: BrokerId, world: &World) -> Option<String> {
         let (leader, lag_min) = (world.replica(partition, node)?, *world.timeouts.as_ref()?.replica_lag.start());
         // A leader that hands over to a follower with a longer log drops all others.
-        if world.replicas(partition).any(|(_, other)| other.divergence_from(leader).is_some()) {
+        if world.replicas(partition).any(|(_, other)| leader.end < other.end || other.divergence_from(leader).is_some())
+        {
             return None;
         }
         let caught_up = self.caught_up.get(&(partition, node, dropped)).copied().unwrap_or_default();

@@ -574,6 +574,8 @@ impl World {
                 for (_, later) in state.replaced.range_mut(epoch.next()..) {
                     (later.offsets.end, later.until) = (to.max(later.offsets.end), entry.time);
                 }
+            } else if !is_lost {
+                replica.high_watermark = replica.high_watermark.max(to);
             }
             return;
         }
