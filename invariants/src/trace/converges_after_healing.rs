@@ -196,7 +196,7 @@ impl ConvergesAfterHealing {
                     "the log of {name} on broker {member} differs from that of its leader, broker {leader}"
                 ));
             }
-            if replica.high_watermark != led.end {
+            if replica.high_watermark.max(replica.given_up_watermark) != led.end {
                 return Some(format!(
                     "broker {member}'s high watermark for {name} is {}, but the log ends at {}",
                     replica.high_watermark, led.end

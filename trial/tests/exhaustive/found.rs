@@ -126,7 +126,7 @@ fn a_transaction_may_time_out_during_the_request_that_begins_it() {
 }
 
 #[test]
-fn a_high_watermark_of_a_given_up_epoch_counts_if_nothing_was_lost() {
+fn a_high_watermark_of_a_given_up_epoch_counts_if_its_records_are_committed_again() {
     assert_passes(include_str!("found/follower-catches-up-in-a-given-up-epoch.toml"));
 }
 

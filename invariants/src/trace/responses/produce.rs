@@ -87,10 +87,11 @@ impl Exchange<'_> {
         within("the log start offset", log_start, self.log_starts())?;
         // A producer that has expired may have written the batch twice.
         let named = appended.iter().position(|one| (one.stamp, one.base) == (stamp, base));
-        let Some(last) = named.or(appended.iter().rposition(|one| one.stamp == stamp)) else {
-            let is_unknown = base < self.before.end && !self.is_whole(&appended);
-            return if is_unknown { Ok(()) } else { Err("the batch is not in the log".into()) };
-        };
+        if named.is_none() && base < self.before.end && !self.is_whole(&appended) {
+            return Ok(());
+        }
+        let last = named.or(appended.iter().rposition(|one| one.stamp == stamp));
+        let last = last.ok_or("the batch is not in the log")?;
         within("the base offset", base, appended[last].base..=appended[last].base)?;
         match appended[..last].last().filter(|_| self.before.end <= base && self.is_whole(&appended)) {
             Some(previous) if !follows(stamp, previous.stamp) => Err(format!(

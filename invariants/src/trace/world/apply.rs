@@ -163,7 +163,7 @@ impl World {
         for replica in self.replicas_of(node) {
             replica.leads_no_more();
             replica.following = None;
-            replica.high_watermark = Offset::ZERO;
+            (replica.high_watermark, replica.given_up_watermark) = (Offset::ZERO, Offset::ZERO);
         }
     }
 
@@ -278,6 +278,7 @@ impl World {
                 replica.reached = to;
                 replica.reached_safely = replica.reached_safely.min(to);
                 replica.high_watermark = replica.high_watermark.min(to);
+                replica.given_up_watermark = replica.given_up_watermark.min(to);
                 replica.synced = replica.synced.map(|synced| synced.min(to));
                 replica.on_disk = replica.on_disk.map(|on_disk| on_disk.min(to));
                 replica.uncut_from.take_if(|from| to <= *from);
@@ -518,6 +519,7 @@ impl World {
             state.unclean_at.get_or_insert(now);
             state.lose_from(end, epoch);
             for replica in known.replicas.iter_mut().flatten() {
+                replica.given_up_watermark = replica.given_up_watermark.max(replica.high_watermark);
                 replica.high_watermark = replica.high_watermark.min(end);
             }
         }
@@ -574,9 +576,8 @@ impl World {
                 for (_, later) in state.replaced.range_mut(epoch.next()..) {
                     (later.offsets.end, later.until) = (to.max(later.offsets.end), entry.time);
                 }
-            } else if !is_lost {
-                replica.high_watermark = replica.high_watermark.max(to);
             }
+            replica.given_up_watermark = to;
             return;
         }
         replica.high_watermark = replica.high_watermark.max(to);

@@ -29,6 +29,9 @@ pub(crate) struct Replica {
     pub(crate) reached_safely: Offset,
     /// Reset when the process ends.
     pub(crate) high_watermark: Offset,
+    /// What it has reported for records that an election has given up. If a handover commits them again, it has
+    /// nothing new to report.
+    pub(crate) given_up_watermark: Offset,
     pub(crate) leading: Option<LeaderEpoch>,
     /// Where its log ended when it began to lead.
     pub(crate) leading_from: Offset,
