@@ -40,7 +40,10 @@ struct Log {
     /// Batches that were acknowledged after their producer's coordinator lost its state, though written before. The
     /// producer may have got the same epoch again, and sent other records that the leader took for a retry.
     repeated: Vec<Replaced>,
-    /// This many of them were committed or discarded at the last election.
+    /// For a transaction log: the times at which one of its producers, back at an epoch that the log had lost, wrote to
+    /// the open transaction of that epoch. The leader then does not add its partition, and so gets no marker.
+    continued: Vec<Replaced>,
+    /// This many acknowledged batches were committed or discarded at the last election.
     settled: usize,
     /// Each leader's node, and the time and the event of its start.
     leaders: SortedMap<LeaderEpoch, (NodeId, Time, u64)>,
@@ -122,22 +125,21 @@ impl Fates {
                     (*first, *at) = (base, entry.time);
                 }
             }
+            Event::TransactionAppended { partition, producer, producer_epoch, base } => {
+                let leader = world.replica(partition, node).filter(|replica| replica.leading.is_some());
+                let last = leader.and_then(|leader| leader.transactions.last(producer, base));
+                let open = last.filter(|last| !last.is_marker() && last.epoch == producer_epoch);
+                if let Some((excuse, log, _)) = open.and_then(|open| world.loss_since(producer, open.at, None)) {
+                    self.log(log).continued.push(aftermath(base..base.plus(1), entry.time..entry.time, excuse));
+                }
+            }
             Event::BatchSent { partition, crc } => self.log(partition).sent.push((node, entry.time, crc)),
             Event::BatchRecompressed { partition, sent, crc } => self.log(partition).recompressed.push((sent, crc)),
             Event::Acked { partition, epoch, base, end, acks } => {
                 let (Some(replica), log) = (world.replica(partition, node), self.log(partition)) else { return };
                 let loss =
                     replica.transactions.batch(base).and_then(|one| world.loss_since(one.producer, one.at, None));
-                log.repeated.extend(loss.map(|(excuse, _, at)| Replaced {
-                    key: String::new(),
-                    offsets: base.0..end.0,
-                    undeleted: 0..0,
-                    since: at,
-                    stable: base.0,
-                    at,
-                    until: entry.time,
-                    excuse,
-                }));
+                log.repeated.extend(loss.map(|(excuse, _, at)| aftermath(base..end, at..entry.time, excuse)));
                 for batch in replica.log.overlapping(base, end) {
                     // A deposed leader goes on until it hears of the election.
                     // Its successor may have deleted the batch by then.
@@ -252,10 +254,11 @@ impl Fates {
                 offsets: offsets.iter().map(numbers).collect(),
                 at,
             }));
+            let later = if world.is_internal(id) { &log.continued } else { &log.repeated };
+            notes.extend(later.iter().map(|one| Note::Replaced(Replaced { key: key.clone(), ..one.clone() })));
             if world.is_internal(id) {
                 continue;
             }
-            notes.extend(log.repeated.iter().map(|one| Note::Replaced(Replaced { key: key.clone(), ..one.clone() })));
             notes.extend(log.copies(state).map(|(length, bases)| Note::Copies { key: key.clone(), bases, length }));
             notes.extend(
                 log.skipped_producers.iter().map(|idle| Note::ProducerExpired { key: key.clone(), idle: idle.clone() }),
@@ -412,6 +415,12 @@ impl Log {
         dropped.values_mut().for_each(|times| times.reverse());
         dropped
     }
+}
+
+/// A later effect of a loss in a transaction log, which the ledger treats as a loss of its own.
+fn aftermath(offsets: Range<Offset>, during: Range<Time>, excuse: Excuse) -> Replaced {
+    let (offsets, at, until) = (offsets.start.0..offsets.end.0, during.start, during.end);
+    Replaced { key: String::new(), stable: offsets.start, offsets, undeleted: 0..0, since: at, at, until, excuse }
 }
 
 /// Whether the log of `node` has this batch. None if it has deleted those offsets, or the trace does not cover them.
