@@ -40,6 +40,8 @@ pub enum Audit {
     Called { ticket: u32, broker: BrokerId, call: Call },
     /// It has got the response, or has given up.
     Responded { ticket: u32, fields: Fields },
+    /// The segments on this node's disk contradict the reason for which it deletes some. `by_size` tells the reason.
+    DeletedEarly { partition: PartitionId, by_size: bool, found: String },
     /// This idle server still holds something that it no longer needs.
     Leaked(String),
 }
@@ -109,7 +111,7 @@ impl fmt::Display for Audit {
                 let fields: Vec<String> = fields.iter().map(|(name, value)| format!("{name} {value}")).collect();
                 write!(f, "gets for request {ticket}: {}", fields.join("; "))
             }
-            Audit::Leaked(what) => f.write_str(what),
+            Audit::Leaked(what) | Audit::DeletedEarly { found: what, .. } => f.write_str(what),
             Audit::CoordinatorFull { key } => write!(f, "has no memory for the state of {key}"),
             Audit::EndTxn { producer, is_done: false, .. } => write!(f, "sends EndTxn as producer {producer}"),
             Audit::EndTxn { producer, is_done: true, .. } => {

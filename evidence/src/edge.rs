@@ -66,6 +66,8 @@ pub enum EdgeResponse {
         leader: Option<BrokerId>,
         epoch: LeaderEpoch,
         in_sync: Vec<BrokerId>,
+        replicas: Vec<BrokerId>,
+        offline: Vec<BrokerId>,
     },
 }
 
@@ -110,10 +112,11 @@ impl fmt::Display for EdgeResponse {
                 batches.len()
             ),
             EdgeResponse::Offset { offset, epoch } => write!(f, "offset {offset} of epoch {epoch}"),
-            EdgeResponse::Described { leader, epoch, in_sync } => {
+            EdgeResponse::Described { leader, epoch, in_sync, replicas, .. } => {
                 let leader = leader.map_or("none".into(), |leader| leader.to_string());
-                let in_sync: Vec<String> = in_sync.iter().map(ToString::to_string).collect();
-                write!(f, "leader {leader} in epoch {epoch}, and the in-sync set {{{}}}", in_sync.join(" "))
+                let [in_sync, replicas] =
+                    [in_sync, replicas].map(|ids| Vec::from_iter(ids.iter().map(ToString::to_string)).join(" "));
+                write!(f, "leader {leader} in epoch {epoch}, the replicas {replicas} and the in-sync set {{{in_sync}}}")
             }
         }
     }

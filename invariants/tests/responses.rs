@@ -2,7 +2,7 @@
 
 use evidence::StoredBatch;
 use evidence::audit::{Audit, EdgeKind, EdgeRequest, EdgeResponse, Fetched};
-use model::{BrokerId, LeaderEpoch, Offset, ProducerId};
+use model::{BrokerId, Event, LeaderEpoch, Offset, ProducerId};
 
 use crate::trace_builder::{P, TraceBuilder, brokers};
 
@@ -64,6 +64,8 @@ fn offsets_epochs_and_error_codes_are_judged() {
         leader: Some(BrokerId(1)),
         epoch: LeaderEpoch(1),
         in_sync: brokers(in_sync),
+        replicas: Vec::new(),
+        offline: Vec::new(),
     };
     let fetch = |offset| EdgeKind::Fetch(Offset(offset));
     for (request, right, wrong) in [
@@ -83,4 +85,19 @@ fn offsets_epochs_and_error_codes_are_judged() {
         exchange(TraceBuilder::replicated(), request, wrong).breaks(NAME);
     }
     exchange(TraceBuilder::replicated(), request(1, 1, fetch(4)), refused("OffsetOutOfRange")).breaks(NAME);
+}
+
+#[test]
+fn metadata_lists_a_fenced_replica_as_offline() {
+    let described = |replicas, offline| {
+        let trace = TraceBuilder::begin().assigns(1, 0, &[1, 2]).state(1, 0, 1, 1, &[1]);
+        let trace = trace.says(1, Event::BrokerFenced { broker: BrokerId(2) });
+        let (leader, epoch, in_sync) = (Some(BrokerId(1)), LeaderEpoch(1), brokers(&[1]));
+        let (replicas, offline) = (brokers(replicas), brokers(offline));
+        let response = EdgeResponse::Described { leader, epoch, in_sync, replicas, offline };
+        exchange(trace, request(1, 1, EdgeKind::Metadata), response)
+    };
+    described(&[1, 2], &[2]).keeps();
+    assert!(described(&[1], &[]).breaks(NAME).why.contains("the replicas 1 2"));
+    assert!(described(&[1, 2], &[]).breaks(NAME).why.contains("must be offline"));
 }

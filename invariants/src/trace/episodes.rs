@@ -16,6 +16,8 @@ mod consumer_group;
 mod search;
 mod transaction;
 
+use std::time::Duration;
+
 use evidence::audit::Audit;
 use evidence::episode::{
     Call, DISCONNECTED, ERROR_CODE, Episode, Fields, NO_RESPONSE, Subject, offset_fields, success,
@@ -31,6 +33,9 @@ use crate::Clue;
 
 const GROUPS: &str = "__consumer_offsets";
 const TRANSACTIONS: &str = "__transaction_state";
+
+/// A request for a transaction may wait for a decision, its markers and its completion, which are committed in turn.
+const COMPLETION_MAX: Duration = Duration::from_millis(400);
 
 /// After these the client does not know whether its request has taken effect, or still will.
 const INDEFINITE: [&str; 8] = [
@@ -128,6 +133,21 @@ impl Followed {
         Some(world.punctual(node)?.not_before(leader.role_changed_at + self.episode.timeout))
     }
 
+    /// A request for a transaction is due once every log that can get one of its markers commits on time.
+    fn judge_delay(&self, sent: Time, world: &World) -> Option<String> {
+        let due = Some(sent + COMPLETION_MAX).filter(|due| !self.is_of_group() && *due < world.now)?;
+        let groups = *world.topics_by_name().get(GROUPS).filter(|_| !world.faults.may_have_killed_connections())?;
+        let own = partition_of(TRANSACTIONS, &self.episode.name, world)?;
+        let (mut deadline, mut leaders) = (due, Vec::new());
+        for partition in world.partitions().filter(|id| id.topic == groups).chain([own]) {
+            let (node, _) = world.leader_of(partition, world.partition(partition)?.newest()?.leader_epoch)?;
+            deadline = deadline.max(world.punctual_commits(partition, node)?.deadline(due));
+            leaders.push(node);
+        }
+        let late = world.now.since(deadline.max(world.punctual_together(leaders)?.deadline(due)));
+        (!late.is_zero()).then(|| format!("the response is {} ms past its deadline", late.as_millis()))
+    }
+
     /// A refusal needs a cause the first time.
     fn judge_indefinite(&self, error: &str, sent: Time, world: &World) -> Result<(), String> {
         let has_cause = match error {
@@ -172,6 +192,8 @@ impl CoordinatorsFollowTheProtocol {
         let result = if INDEFINITE.contains(&error) || is_deposed {
             followed.search.give_up(ticket)?;
             if is_deposed { Ok(()) } else { followed.judge_indefinite(error, sent, world) }
+        } else if let Some(late) = followed.judge_delay(sent, world) {
+            Err(late)
         } else {
             let punctual = followed.punctual(world);
             followed.search.explain(ticket, fields, (&followed.episode, punctual, world))?

@@ -5,6 +5,7 @@
 //!
 //! ```text
 //! fetch      the offsets, batches and aborted transactions of a Fetch
+//! metadata   the leader and the replicas in Metadata
 //! offsets    ListOffsets and OffsetForLeaderEpoch
 //! produce    Produce, for new, repeated and misplaced batches of an idempotent producer
 //! waits      when a Fetch that may wait is due
@@ -12,30 +13,27 @@
 //! ```
 
 mod fetch;
+mod metadata;
 mod offsets;
 mod produce;
 mod refusals;
 mod waits;
 
 use std::ops::RangeInclusive;
-use std::time::Duration;
 
 use evidence::audit::{Audit, EdgeKind, EdgeRequest, EdgeResponse};
 use evidence::{Entry, Excuse, What};
 use model::sorted::SortedMap;
-use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
+use model::{LeaderEpoch, Offset, Time};
 
 use super::world::Replica;
 use super::{Excusable, Frequent, Invariant, NodeId, World};
 use crate::Clue;
 
-/// A broker reports metadata when it applies it, and may serve the previous state until its replicas have the new one.
-const PUBLISHING_MAX: Duration = Duration::from_secs(1);
-
 #[derive(Clone, Default)]
 pub(crate) struct ResponsesAreAllowed {
-    /// The recent states that each node's process has applied, the oldest first.
-    applied: SortedMap<(NodeId, PartitionId), Vec<Applied>>,
+    /// What each node's process has applied.
+    applied: SortedMap<NodeId, metadata::Applied>,
     /// By the node of the probe.
     open: SortedMap<NodeId, Open>,
     written: produce::Written,
@@ -51,14 +49,6 @@ struct Open {
     before: Option<Snapshot>,
     /// When something happened after which a Fetch may wait no longer, and what.
     woken: Option<(Time, &'static str)>,
-}
-
-#[derive(Clone)]
-struct Applied {
-    at: Time,
-    leader: Option<BrokerId>,
-    epoch: LeaderEpoch,
-    in_sync: Vec<BrokerId>,
 }
 
 /// A replica at one moment.
@@ -143,7 +133,7 @@ impl ResponsesAreAllowed {
         let (partition, node) = (request.partition, world.node_of(request.broker)?);
         let (replica, state) = (world.replica(partition, node)?, world.partition(partition)?);
         let epoch = replica.leading.or(replica.following).filter(|epoch| !state.is_given_up(*epoch))?;
-        self.applied.get(&(node, partition))?.last().filter(|applied| applied.epoch == epoch)?;
+        self.applied.get(&node)?.epoch(partition).filter(|applied| *applied == epoch)?;
         let truncations = state.cuts.iter().filter(|cut| cut.node == node).count();
         let role = Role { is_leader: replica.leading.is_some(), epoch, since: replica.role_changed_at, truncations };
         let (start, high_watermark, end) = (replica.start_min(), replica.high_watermark, replica.end);
@@ -157,7 +147,7 @@ impl ResponsesAreAllowed {
         let result = if let Some(why) = late {
             Err(why)
         } else if request.kind == EdgeKind::Metadata {
-            self.judge_metadata(response, (node, partition), sent, world)?
+            self.applied.get(&node)?.judge(response, (node, partition), sent, world)?
         } else {
             let (before, after) = before.zip(self.snapshot(&request, world))?;
             let replica = world.replica(partition, node).filter(|_| before.role == after.role)?;
@@ -175,30 +165,6 @@ impl ResponsesAreAllowed {
                 .map_err(|why| format!("{}: in a response, {why}; {request} got {response}", log())),
         )
     }
-
-    fn judge_metadata(
-        &self,
-        response: &EdgeResponse,
-        (node, partition): (NodeId, PartitionId),
-        sent: Time,
-        world: &World,
-    ) -> Option<Result<(), String>> {
-        let EdgeResponse::Described { leader, epoch, in_sync } = response else { return None };
-        let states = self.applied.get(&(node, partition)).filter(|_| !world.is_removed(partition.topic))?;
-        let is_slow = world.faults.has_ailing_disk(node)
-            || world.faults.disk_resumed_at(node).is_some_and(|at| sent < at + PUBLISHING_MAX);
-        let current = states.partition_point(|state| state.at + PUBLISHING_MAX < sent).checked_sub(1);
-        let allowed = &states[current.filter(|_| !is_slow)?..];
-        // A broker names no leader that it does not know to be live.
-        let is_match = |state: &Applied| {
-            state.epoch == *epoch && state.in_sync == *in_sync && (state.leader == *leader || leader.is_none())
-        };
-        let Applied { leader, epoch, in_sync, .. } = allowed.last()?.clone();
-        Some(match allowed.iter().any(is_match) {
-            true => Ok(()),
-            false => Err(format!("the partition must have {}", EdgeResponse::Described { leader, epoch, in_sync })),
-        })
-    }
 }
 
 impl Invariant for ResponsesAreAllowed {
@@ -214,19 +180,17 @@ impl Invariant for ResponsesAreAllowed {
         if let What::Witnessed(event) = &entry.what {
             self.open.values_mut().for_each(|open| open.observe(event, node, entry.time, before));
             self.written.observe(event, node, before);
+            self.applied.entry(node).or_default().observe(event, entry.time);
+        } else if entry.what == What::NodeStarted {
+            self.applied.remove(&node);
         }
-        match (&entry.what, before.audit()) {
-            (What::Witnessed(Event::PartitionChanged { partition, leader, leader_epoch, in_sync, .. }), _) => {
-                let state = Applied { at: entry.time, leader: *leader, epoch: *leader_epoch, in_sync: in_sync.clone() };
-                self.applied.entry((node, *partition)).or_default().push(state);
-            }
-            (What::NodeStarted, _) => self.applied.retain(|(of, _), _| *of != node),
-            (_, Some(Audit::EdgeRequested(request))) => {
+        match before.audit() {
+            Some(Audit::EdgeRequested(request)) => {
                 self.written.expect(request.kind);
                 let (sent, snapshot) = (entry.time, self.snapshot(request, before));
                 self.open.insert(node, Open { request: request.clone(), sent, before: snapshot, woken: None });
             }
-            (_, Some(Audit::EdgeResponded(response))) => {
+            Some(Audit::EdgeResponded(response)) => {
                 let result = self.judge(node, response, before).unwrap_or(Ok(()));
                 return result.inspect_err(|_| self.clue = Some(Clue::Rejected(entry.index)));
             }

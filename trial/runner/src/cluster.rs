@@ -16,7 +16,8 @@ use scenarios::{Cluster, ConfigValue, Fault, FaultKind, NodeFault, OperatorFault
 use server::{Config, Listener, Voter};
 
 pub(crate) use self::settings::{
-    UNCLEAN_ELECTION, client_timeouts, configuration, convergence_max, session_timeout, timeouts_of, topic_settings,
+    UNCLEAN_ELECTION, allowed_session_timeout, client_timeouts, configuration, convergence_max, session_timeout,
+    timeouts_of, topic_settings,
 };
 
 /// The port of every node of a simulated cluster.

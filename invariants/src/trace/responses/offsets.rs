@@ -48,8 +48,8 @@ impl Exchange<'_> {
                 // Otherwise the epoch has ended in a part of the log that is deleted or not traced.
                 let Some(last) = log.holding(end.plus(-1)).filter(|_| self.replica.start < end) else { return Ok(()) };
                 within("the offset", offset, end..=end)?;
-                // An epoch without records may lie between them.
-                last.epoch..=asked
+                // An epoch without records leaves no entry in the leader epoch cache.
+                last.epoch..=last.epoch
             }
             EdgeKind::Fetch(_) | EdgeKind::Metadata | EdgeKind::Produce(_) => return Ok(()),
         };

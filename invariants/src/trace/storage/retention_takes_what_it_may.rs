@@ -2,14 +2,15 @@
 //!
 //! Violated if a log start offset moves (a) past the true high watermark; (b) backwards; (c) by age, past a record
 //! younger than `retention.ms`; (d) by size, leaving less than `retention.bytes`; (e) by DeleteRecords, past the offset
-//! that the leader received or any client sent; (f) on a follower, past every leader's log start. Reported ages and
-//! sizes are trusted, since a node's clock may be wrong. Another invariant checks that snapshots cover deleted
+//! that the leader received or any client sent; (f) on a follower, past every leader's log start. Ages and sizes are
+//! checked as reported and as the simulator finds them on the disk, by the node's own clock. Another invariant checks that snapshots cover deleted
 //! metadata. A restart must not lower the start offset, unless the replica was removed meanwhile.
 //! (a) is not checked once an unclean election has lost committed records: a log may then start past the new leader's
 //! end. (b) allows a reset that the node has announced: of a damaged log, to its old start; or while following an epoch
 //! at or after such a loss, to a present or past start of the leader's log. It also allows a lower start after
 //! a fault has destroyed the checkpoint of the start offset, if the broker has reported the damage.
 
+use evidence::audit::Audit;
 use evidence::{Entry, Excuse, Harm, What};
 use model::remote::RemoteEvent;
 use model::sorted::SortedMap;
@@ -103,6 +104,14 @@ fn why_not_give_up(
     (leader.start < to).then(|| format!("but the leader's log starts at {}", leader.start))
 }
 
+/// True if the log has a remote part, or may have shrunk since the broker decided what to delete.
+fn has_other_size(partition: PartitionId, node: NodeId, world: &World) -> bool {
+    world.remote_log(partition).is_some()
+        || world.partition(partition).is_some_and(|state| {
+            !state.gone.is_empty() || state.cuts.iter().any(|cut| cut.node == node && cut.to < cut.from)
+        })
+}
+
 impl Invariant for RetentionTakesWhatItMay {
     fn name(&self) -> &'static str {
         NAME
@@ -144,6 +153,12 @@ impl Invariant for RetentionTakesWhatItMay {
             }
             // `tiered storage keeps its records` checks the remote log, and its leader follows it.
             What::Note { .. } => {
+                if let Some(&Audit::DeletedEarly { partition, by_size, ref found }) = before.audit()
+                    && !(by_size && has_other_size(partition, node, before))
+                    && !before.excuses_records(node, partition)
+                {
+                    return Err(format!("{partition}: {} {found}", before.name(node)));
+                }
                 let (partition, start) = match before.remote_event() {
                     Some(RemoteEvent::Applied { partition, log }) => (partition, log.start),
                     Some(RemoteEvent::ContinuesAfterRemoteLog { partition, to }) => {

@@ -39,6 +39,7 @@ pub(crate) struct Faults {
     pub(crate) last_entry: (u64, Time),
     /// Servers that are in a controlled shutdown.
     stopping: SortedSet<NodeId>,
+    has_lost_power: bool,
     /// When the brokers stopped taking rare paths.
     pub(super) healed_at: Option<Time>,
 }
@@ -82,6 +83,13 @@ impl Faults {
                 || self.active.values().flatten().any(|(_, of)| *of == node);
             (!is_disturbed).then(|| since.max(self.changed.get(&node).copied().unwrap_or_default()))
         })
+    }
+
+    /// True if a fault may have killed an idle connection unnoticed. Its next request then waits for a timeout.
+    pub(crate) fn may_have_killed_connections(&self) -> bool {
+        self.has_lost_power
+            || Time::ZERO < self.all_changed_at
+            || self.first.keys().any(|(effect, _)| *effect == Effect::Isolation)
     }
 
     pub(crate) fn is_paused(&self, node: NodeId) -> bool {
@@ -145,6 +153,7 @@ impl World {
         }
         let is_server = self.broker(node).is_some();
         let faults = &mut self.faults;
+        faults.has_lost_power |= is_server && entry.what == What::PowerLost;
         match entry.what {
             What::Operator(_) => faults.all_changed_at = entry.time,
             What::QuietBegan { .. } => _ = faults.healed_at.get_or_insert(entry.time),

@@ -18,10 +18,15 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The `session.timeout.ms` of classic group members, within the range that the brokers allow.
 pub(crate) fn session_timeout(scenario: &Scenario) -> Duration {
+    allowed_session_timeout(scenario, SESSION_TIMEOUT)
+}
+
+/// The nearest to `wanted` that every broker accepts.
+pub(crate) fn allowed_session_timeout(scenario: &Scenario, wanted: Duration) -> Duration {
     let within = |timeout: Duration, Config { groups, .. }: &Config| {
         timeout.max(groups.session_timeout_min).min(groups.session_timeout_max)
     };
-    node_configs(scenario).iter().fold(SESSION_TIMEOUT, within)
+    node_configs(scenario).iter().fold(wanted, within)
 }
 
 /// How long the cluster may take to recover. A timeout above its default adds to that.

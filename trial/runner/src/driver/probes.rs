@@ -7,6 +7,7 @@ use scenarios::Spec;
 use sim::World;
 
 use crate::cluster;
+use crate::workload::coordinator_probe::Pace;
 use crate::workload::edge_probe::{self, Part};
 use crate::workload::{WorkloadContext, coordinator_probe, tasks};
 
@@ -20,9 +21,9 @@ pub(super) fn start(world: &World, scenario: &Spec, context: &WorkloadContext, e
             tasks::start(world, name, move |host| edge_probe::run(host, context.clone(), part, interval.0, end));
         }
     }
-    if let Some(interval) = scenario.traffic.coordinator_probe_every {
+    if let Some(pace) = Pace::of(scenario) {
         let context = context.clone();
-        let run = move |host| coordinator_probe::run(host, context.clone(), None, interval.0, end);
+        let run = move |host| coordinator_probe::run(host, context.clone(), None, pace, end);
         tasks::start(world, coordinator_probe::NAME, run);
     }
 }
@@ -30,16 +31,14 @@ pub(super) fn start(world: &World, scenario: &Spec, context: &WorkloadContext, e
 /// Plays an episode about each subject in the recovered cluster, where every deadline holds to the letter. Returns how
 /// long that has taken.
 pub(super) async fn after_faults(world: &World, scenario: &Spec, context: &WorkloadContext) -> Duration {
-    let (Some(interval), began) = (scenario.traffic.coordinator_probe_every, world.now()) else {
+    let (Some(pace), began) = (Pace::of(scenario), world.now()) else {
         return Duration::ZERO;
     };
     world.sleep(recovery(scenario)).await;
     let end = world.now() + coordinator_probe::EPISODE;
     for (subject, name) in coordinator_probe::AFTER_FAULTS.into_iter().enumerate() {
         let context = context.clone();
-        tasks::start(world, name, move |host| {
-            coordinator_probe::run(host, context.clone(), Some(subject), interval.0, end)
-        });
+        tasks::start(world, name, move |host| coordinator_probe::run(host, context.clone(), Some(subject), pace, end));
     }
     world.sleep(coordinator_probe::EPISODE + LAST_TIMERS).await;
     world.now().since(began)

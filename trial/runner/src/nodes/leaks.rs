@@ -2,9 +2,11 @@
 
 use evidence::audit::Audit;
 use model::sorted::SortedMap;
+use sim::DiskState;
+use storage::inspect::LogFile;
 
 use super::Nodes;
-use super::log_files::{self, segment_base};
+use super::log_files::{self, LOG_START, segment_base};
 
 /// A replica may have a coordinator, a task for tiered storage, or one for a share group.
 const TASKS_PER_REPLICA: usize = 2;
@@ -50,9 +52,20 @@ pub(crate) fn find(nodes: &Nodes, levels: &Levels) -> Found {
                 let path = format!("{directory}/{name}");
                 found.insert((member, path.clone()), format!("a file is left of a deleted segment ({path})"));
             }
+            for path in outdated_snapshots(disk, directory, &names) {
+                found.insert((member, path.clone()), format!("a snapshot is left below the log start offset ({path})"));
+            }
         }
     }
     found
+}
+
+/// A broker keeps a damaged snapshot, and one that it could not remove.
+fn outdated_snapshots(disk: &DiskState, directory: &str, names: &[String]) -> Vec<String> {
+    let checkpoint = disk.view(&format!("{directory}/{LOG_START}")).filter(|_| !disk.is_hurt(directory));
+    let start = checkpoint.and_then(|file| log_files::checkpoint(&file, LOG_START));
+    let is_outdated = |name: &&String| matches!(LogFile::of(name), Some(LogFile::Snapshot(id)) if Some(id.end) < start);
+    names.iter().filter(is_outdated).map(|name| format!("{directory}/{name}")).collect()
 }
 
 /// Records what was found `earlier` and is still there. Anything else was work in progress.

@@ -20,11 +20,13 @@ use host::Host;
 use model::{BrokerId, Endpoint, Time};
 use parking_lot::Mutex;
 use protocol::messages::{FindCoordinatorRequest, string};
+use scenarios::Spec;
 use sim::SimHost;
 
 use self::players::Players;
 use self::wire::Ids;
 use super::WorkloadContext;
+use crate::cluster::allowed_session_timeout;
 
 /// The node that runs during the workload.
 pub(crate) const NAME: &str = "coordinator probe";
@@ -39,6 +41,21 @@ const TIMEOUT: Duration = Duration::from_millis(1_500);
 const RESPONSE_MAX: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(300);
 
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    /// Between requests.
+    interval: Duration,
+    /// A coordinator that confuses the two timeouts of a member is late only with one of these.
+    sessions: [Duration; 2],
+}
+
+impl Pace {
+    pub(crate) fn of(scenario: &Spec) -> Option<Pace> {
+        let sessions = [TIMEOUT * 2 / 3, TIMEOUT * 2].map(|wanted| allowed_session_timeout(scenario, wanted));
+        Some(Pace { interval: scenario.traffic.coordinator_probe_every?.0, sessions })
+    }
+}
+
 struct Probe {
     host: SimHost,
     /// Only for the addresses of the brokers.
@@ -51,7 +68,7 @@ struct Probe {
 }
 
 /// Plays episodes until `end`: about the subject of that place in [`AFTER_FAULTS`], or about any.
-pub(crate) async fn run(host: SimHost, context: WorkloadContext, only: Option<usize>, interval: Duration, end: Time) {
+pub(crate) async fn run(host: SimHost, context: WorkloadContext, only: Option<usize>, pace: Pace, end: Time) {
     let Some(topic) = context.lasting_topic.clone() else { return };
     let config = ClientConfig { request_timeout: TIMEOUT, ..context.client(&host) };
     let cluster = Cluster::new(host.clone(), config);
@@ -62,10 +79,11 @@ pub(crate) async fn run(host: SimHost, context: WorkloadContext, only: Option<us
             _ => Subject::Transaction { bumps_epoch: !host.entropy().is_multiple_of(3) },
         };
         let name = format!("{}-{number}", host.name().replace(' ', "-"));
-        let episode = Episode { subject, name, session: context.session_timeout, timeout: TIMEOUT };
+        let session = pace.sessions[host.entropy() as usize % 2];
+        let episode = Episode { subject, name, session, timeout: TIMEOUT };
         let (ids, idle) = Default::default();
         let probe = Probe { host: host.clone(), cluster: cluster.clone(), topic: topic.clone(), episode, ids, idle };
-        let played = probe.play(interval, end.min(host.world_time() + EPISODE));
+        let played = probe.play(pace.interval, end.min(host.world_time() + EPISODE));
         if host::timeout(&host, end.since(host.world_time()) + TIMEOUT, played).await != Ok(Some(())) {
             host.sleep(RETRY).await;
         }

@@ -137,7 +137,8 @@ impl Probe {
             let kind = EdgeKind::Produce(known.sequences.aim(producer, |limit| self.below(limit)));
             return EdgeRequest { kind, epoch: LeaderEpoch::NONE, wait: TIMEOUT * 4 / 5, ..plain };
         }
-        let kind = match self.below(13) {
+        let kind = match self.below(14) {
+            13 => EdgeKind::AtTime(Timestamp(0)),
             12 => EdgeKind::AtTime(Timestamp(known.time.0.saturating_add(self.below(3) - 1).max(0))),
             0 => EdgeKind::Metadata,
             1 => EdgeKind::Earliest,
@@ -239,8 +240,10 @@ impl Probe {
                 let partitions = response.topics.pop().map(|topic| topic.partitions).unwrap_or_default();
                 partitions.into_iter().find(|one| one.partition_index == index).map(|one| {
                     let leader = Some(BrokerId(one.leader_id.0)).filter(|leader| 0 <= leader.0);
-                    let in_sync = one.isr_nodes.iter().map(|id| BrokerId(id.0)).collect();
-                    (0, EdgeResponse::Described { leader, epoch: LeaderEpoch(one.leader_epoch), in_sync })
+                    let [in_sync, replicas, offline] = [one.isr_nodes, one.replica_nodes, one.offline_replicas]
+                        .map(|ids| ids.iter().map(|id| BrokerId(id.0)).collect());
+                    let epoch = LeaderEpoch(one.leader_epoch);
+                    (0, EdgeResponse::Described { leader, epoch, in_sync, replicas, offline })
                 })
             }
         };

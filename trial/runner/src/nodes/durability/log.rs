@@ -1,7 +1,7 @@
 //! Compares what one log has reported as durable with the synced state of its files.
 
 use model::sorted::SortedMap;
-use model::{Offset, PartitionId};
+use model::{LogStartReason, Offset, PartitionId};
 use sim::DiskState;
 
 use super::journal::Journal;
@@ -105,6 +105,32 @@ impl Log {
             return Ok(());
         }
         Err(format!("deletes the records below {to}, but that offset is not synced in {path}"))
+    }
+
+    /// What the segments have against the reason for which the log start offset has just moved.
+    pub(super) fn contradiction(
+        &mut self,
+        reason: LogStartReason,
+        disk: &DiskState,
+        roots: &[String],
+    ) -> Option<String> {
+        let start = self.start;
+        let segments = &mut self.files(disk, roots)?.segments;
+        let found = match reason {
+            LogStartReason::Age { now, retention_ms, .. } => {
+                let ages = segments.range_mut(..start).map(|(_, one)| one.batches.below(start).latest);
+                // For a segment with a timestamp in the future, the time of its last write counts.
+                let age = ages.filter(|latest| (0..=now.0).contains(&latest.0)).map(|latest| now.0 - latest.0).min()?;
+                (age <= retention_ms).then(|| format!("one is {age} ms old and retention.ms is {retention_ms}"))
+            }
+            LogStartReason::Size { retention_bytes, .. } => {
+                let kept: u64 = segments.range_mut(start..).map(|(_, one)| one.batches.file.length()).sum();
+                (kept < retention_bytes)
+                    .then(|| format!("{kept} bytes remain and retention.bytes is {retention_bytes}"))
+            }
+            _ => None,
+        };
+        found.map(|found| format!("deletes its records below {start}, but {found}"))
     }
 
     pub(super) fn check(&mut self, disk: &DiskState, roots: &[String], journals: &[Journal]) -> Result<(), String> {

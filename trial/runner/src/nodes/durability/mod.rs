@@ -6,6 +6,8 @@
 //! A log is checked when it reports an offset. If one of its segments or markers or a journal file is then replaced,
 //! reused or removed, it is rechecked just before its node's next sync completes: only a sync could hide the harm.
 //!
+//! When retention moves a log start offset, the segments are still there. Their age and size are checked then too.
+//!
 //! Records that even the page cache lacks are left to the invariants of recovery and of the disks' contents.
 
 mod journal;
@@ -14,7 +16,7 @@ mod log;
 use evidence::What;
 use evidence::audit::Audit;
 use model::sorted::{SortedMap, SortedSet};
-use model::{Event, Offset, PartitionId};
+use model::{Event, LogStartReason, Offset, PartitionId};
 use sim::{DiskState, DurabilityEvent, NodeIndex};
 
 use self::journal::Journal;
@@ -114,9 +116,13 @@ impl Server {
                 self.logs.insert(partition, Log::new(partition, log_start));
                 return self.on_durable(partition, log_end);
             }
-            Event::LogStartAdvanced { partition, to, .. } => {
+            Event::LogStartAdvanced { partition, to, reason, .. } => {
                 let log = self.logs.entry(partition).or_insert_with(|| Log::new(partition, to));
-                return finding(partition, log.advance_start(to, &self.disk, &self.roots));
+                return finding(partition, log.advance_start(to, &self.disk, &self.roots)).or_else(|| {
+                    let found = log.contradiction(reason, &self.disk, &self.roots)?;
+                    let by_size = matches!(reason, LogStartReason::Size { .. });
+                    Some(Audit::DeletedEarly { partition, by_size, found }.into())
+                });
             }
             Event::Truncated { partition, to, .. } => self.logs.get_mut(&partition)?.truncate(to),
             Event::SnapshotInstalled { .. } => _ = self.logs.remove(&PartitionId::METADATA),

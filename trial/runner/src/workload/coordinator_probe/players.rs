@@ -65,10 +65,11 @@ impl<'a> Players<'a> {
         self.episode.subject == Subject::ClassicGroup
     }
 
-    /// Some pauses are long enough for a timeout.
+    /// Some pauses are long enough for a timeout. A producer often goes on before its markers are written.
     pub(super) fn pause(&self, interval: Duration) -> Duration {
         match self.below(24) {
             0 => self.episode.timeout * (1 + self.below(4) as u32) / 4,
+            1..9 if matches!(self.episode.subject, Subject::Transaction { .. }) => Duration::ZERO,
             _ => interval,
         }
     }
