@@ -94,7 +94,9 @@ struct Member {
 
 impl Member {
     fn lives_on(&mut self, now: Time) {
-        self.expires_at = now + self.session_timeout;
+        // A new member has `GROUP_FIRST_JOIN_MAX` to wait for its first generation.
+        let earliest = if self.is_new { self.expires_at } else { now };
+        self.expires_at = earliest.max(now + self.session_timeout);
     }
 
     /// True if the member is blocked on a response, and so cannot send heartbeats.

@@ -388,6 +388,20 @@ fn the_rebalance_timeouts_of_members_that_never_synced_do_not_count() {
 }
 
 #[test]
+fn a_new_static_member_that_restarts_waits_for_a_long_rebalance() {
+    let mut world = World::new();
+    let (leader, _) = settled(&mut world);
+    let join = || Ask::Join(JoinGroup { instance: Some(name("desk")), ..join_as("", &["range"]) });
+    let [_, restarted] = [join(), join()].map(|join| world.ask(join));
+    for _ in 0..3 {
+        assert_eq!(world.answer(beat(&leader)), Err(Refusal::RebalanceInProgress));
+        world.pass(SESSION / 2);
+    }
+    world.ask(Ask::Join(join_as(&leader.member, &["range"])));
+    assert_eq!(joined(world.take_response(restarted)).generation, leader.generation + 1);
+}
+
+#[test]
 fn invalid_requests_change_nothing() {
     let mut world = World::new();
     let (leader, _) = settled(&mut world);
