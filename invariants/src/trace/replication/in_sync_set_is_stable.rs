@@ -45,7 +45,7 @@ fn are_both_undisturbed(partition: PartitionId, leader: NodeId, follower: NodeId
     let (led, following) = (world.replica(partition, leader)?, world.replica(partition, follower)?);
     let lagging_since = Time::ZERO + world.now.since(Time::ZERO + *world.timeouts.as_ref()?.replica_lag.end());
     let punctual = world.punctual_together([leader, follower]).filter(|_| following.following == led.leading)?;
-    Some(punctual.not_before(following.role_changed_at + RECOVERY).covers(lagging_since))
+    Some(!world.orders.is_empty() && punctual.not_before(following.role_changed_at + RECOVERY).covers(lagging_since))
 }
 
 impl Invariant for InSyncSetIsStable {
