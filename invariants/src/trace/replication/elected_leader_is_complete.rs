@@ -11,7 +11,7 @@
 
 use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
 use model::sorted::{SortedMap, SortedSet};
-use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
@@ -19,6 +19,10 @@ use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 pub(crate) struct ElectedLeaderIsComplete {
     /// The brokers that are unfenced in the metadata of each node.
     unfenced: SortedSet<(NodeId, BrokerId)>,
+    /// The registration of each broker in the metadata of each node.
+    registered: SortedMap<(NodeId, BrokerId), BrokerEpoch>,
+    /// The last registration of each node's earlier processes.
+    outdated: SortedMap<NodeId, BrokerEpoch>,
     /// The nodes that the operator is stopping.
     stopping: SortedSet<NodeId>,
     /// When a log directory of each node's process failed. One that fails at the start cannot list its replicas.
@@ -50,6 +54,8 @@ impl ElectedLeaderIsComplete {
         // A broker in a controlled shutdown is unfenced, but cannot be elected.
         let is_live = |&(broker, other): &(BrokerId, NodeId)| {
             self.unfenced.contains(&(node, broker))
+                // The controller may have decided before the broker restarted.
+                && self.outdated.get(&other).is_none_or(|old| Some(old) < self.registered.get(&(node, broker)))
                 && world.faults.is_up(other)
                 && !self.stopping.contains(&other)
                 && !world.faults.is_active(Effect::Process, other)
@@ -124,6 +130,10 @@ impl Invariant for ElectedLeaderIsComplete {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         if matches!(entry.what, What::NodeStarted) {
             self.stopping.remove(&node);
+            let own = self.registered.iter().filter(|((_, broker), _)| before.broker(node) == Some(*broker));
+            self.outdated.extend(own.map(|(_, epoch)| (node, *epoch)).max());
+        } else if let What::Witnessed(Event::BrokerRegistered { broker, epoch, .. }) = entry.what {
+            self.registered.insert((node, broker), epoch);
         } else if before.annotation == Some(Annotation::ShutdownRequested) {
             self.stopping.insert(node);
         }
