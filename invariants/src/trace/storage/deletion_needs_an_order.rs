@@ -26,8 +26,8 @@ pub(crate) struct DeletionNeedsAnOrder {
     acknowledged: SortedMap<PartitionId, Acknowledged>,
     /// The highest log start offset that any replica has had.
     starts: SortedMap<PartitionId, Offset>,
-    /// The highest end that the remote log has had.
-    uploaded: SortedMap<PartitionId, Offset>,
+    /// The highest end that the remote log has had, or that DeleteRecords has named.
+    deletable: SortedMap<PartitionId, Offset>,
     /// Since the last inspection: from which offset a log was not synced when its power failed, and when.
     unsynced: SortedMap<(PartitionId, NodeId), (Offset, Time)>,
     clue: Option<Clue>,
@@ -50,6 +50,15 @@ impl Acknowledged {
         let current = committed.filter(|batch| state.vouched.contains(&batch.base)).copied();
         Acknowledged { batches: replaced.chain(current).collect(), unclean_elections }
     }
+}
+
+/// True if the topic has a retention that can have deleted records by now.
+fn may_have_expired(partition: PartitionId, world: &World) -> bool {
+    let has_limit = |name, below: u128| {
+        let setting = world.topic_names().get(&partition.topic).and_then(|topic| world.orders.setting(topic, name));
+        setting.is_some_and(|(values, _)| values.iter().any(|value| value.parse().is_ok_and(|it: u128| it < below)))
+    };
+    has_limit("retention.ms", world.now.since(Time::ZERO).as_millis()) || has_limit("retention.bytes", u128::MAX)
 }
 
 impl DeletionNeedsAnOrder {
@@ -128,19 +137,25 @@ impl Invariant for DeletionNeedsAnOrder {
                 let start = self.starts.entry(*partition).or_default();
                 *start = (*start).max(*to);
             }
-            // A log that fails or crashes while it drops its copy of uploaded records does not report its new start.
+            What::Witnessed(Event::DeletionAsked { partition, below }) => {
+                let deletable = self.deletable.entry(*partition).or_default();
+                *deletable = (*deletable).max(*below);
+            }
+            // A log that fails or crashes while it deletes records does not report its new start.
             What::Witnessed(Event::Recovered { partition, log_start, .. }) => {
-                if let Some(&uploaded) = self.uploaded.get(partition) {
-                    let start = self.starts.entry(*partition).or_default();
-                    *start = (*start).max(uploaded.min(*log_start));
-                }
+                let deletable = match may_have_expired(*partition, before) {
+                    true => before.replica(*partition, node).map(|replica| replica.end),
+                    false => self.deletable.get(partition).copied(),
+                };
+                let start = self.starts.entry(*partition).or_default();
+                *start = (*start).max(deletable.unwrap_or_default().min(*log_start));
             }
             What::Note { .. } => {
                 if let Some(RemoteEvent::Applied { partition, log }) = before.remote_event()
                     && log.is_enabled
                 {
-                    let uploaded = self.uploaded.entry(partition).or_default();
-                    *uploaded = (*uploaded).max(log.end);
+                    let deletable = self.deletable.entry(partition).or_default();
+                    *deletable = (*deletable).max(log.end);
                 }
             }
             _ => {}
