@@ -35,6 +35,8 @@ pub(super) enum Timer {
     Marker,
     /// All partitions have their markers.
     Completion,
+    /// A copy of the AddPartitionsToTxn for a refused TxnOffsetCommit of this epoch arrives.
+    LateAddition(i16),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -51,7 +51,12 @@ impl Transaction {
         let outcome = match *call {
             Call::InitProducerId { epoch } => self.init(epoch, context),
             Call::AddOffsetsToTxn { epoch, ref group } => self.add(epoch, group, context),
-            Call::TxnOffsetCommit { epoch, offset } => self.stage(epoch, offset, context),
+            Call::TxnOffsetCommit { epoch, offset } => self.stage(epoch, offset, context).inspect_err(|_| {
+                let may_be_repeated = context.world.has_rare_paths || context.world.faults.changed_at.is_some();
+                if may_be_repeated && bumps_epoch(context) && self.epoch <= Some(epoch) {
+                    context.allow(Timer::LateAddition(epoch));
+                }
+            }),
             Call::EndTxn { epoch, is_commit } => self.end(epoch, is_commit, context),
             Call::OffsetCommit { offset, .. } => {
                 self.offset = Some(offset);
@@ -79,6 +84,7 @@ impl Transaction {
         let is_commit = self.status == Status::PrepareCommit;
         match timer {
             Timer::Transaction => self.abort(context),
+            Timer::LateAddition(epoch) => _ = self.add(epoch, &context.episode.name, context),
             Timer::Marker => {
                 self.offset = self.pending.take().and_then(|one| one.offset).filter(|_| is_commit).or(self.offset);
                 context.allow(Timer::Completion);
