@@ -107,7 +107,7 @@ fn read(world: &World, id: PartitionId, last: Offset, time: Time, operation: &Op
     let state = world.partition(id)?;
     let high_watermark = state.high_watermark_at(time);
     // After an unclean election, clients can still read from the old leader.
-    let replaced = state.replaced.values().find(|one| one.at <= time && last < one.offsets.end);
+    let replaced = state.losses.elections().find(|one| one.at <= time && last < one.offsets.end);
     Some(
         if last < high_watermark
             || replaced.is_some_and(|one| world.excuses_since(one.excuse, None, Some(id), Some(one.at)))

@@ -236,7 +236,7 @@ impl Fates {
         let numbers = |offsets: &Range<Offset>| offsets.start.0..offsets.end.0;
         for (&id, key) in keys {
             let (Some(state), Some(log)) = (world.partition(id), self.logs.get(&id)) else { continue };
-            notes.extend(state.replaced.values().map(|one| {
+            notes.extend(state.losses.elections().map(|one| {
                 let (offsets, undeleted) = (numbers(&one.offsets), numbers(&one.undeleted));
                 Note::Replaced(Replaced {
                     key: key.clone(),
@@ -325,7 +325,7 @@ impl Log {
     fn copies(&self, state: &Partition) -> impl Iterator<Item = (i64, Vec<i64>)> {
         let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
         let committed =
-            committed.filter(|batch| !state.destroyed.iter().any(|one| one.batch == **batch && !one.was_acknowledged));
+            committed.filter(|batch| !state.losses.destroyed().iter().any(|one| one.batch == **batch && !one.was_acknowledged));
         let mut all: Vec<_> = committed.map(|batch| ((batch.crc, batch.end.0 - batch.base.0), batch.base.0)).collect();
         all.sort_unstable();
         let mut repeated: SortedMap<u32, _> = all
@@ -345,8 +345,7 @@ impl Log {
         for Acknowledged { batch, at, by, discarded_in, was_committed } in &self.acknowledged {
             let Some((epoch, state)) = discarded_in.zip(world.partition(id)) else { continue };
             let excuse = if *was_committed {
-                let mut later = state.replaced.range(batch.epoch..).map(|(_, one)| one);
-                later.find(|one| one.offsets.contains(&batch.base)).map(|one| one.excuse)
+                state.losses.election_without(batch).map(|one| one.excuse)
             } else {
                 Some(Excuse::NotReplicated)
             };
@@ -451,7 +450,7 @@ fn is_committed(world: &World, partition: PartitionId, batch: &Batch) -> bool {
 /// have read them.
 fn destroyed(world: &World, id: PartitionId, state: &Partition) -> SortedMap<Time, rangemap::RangeSet<Offset>> {
     let mut by_time = SortedMap::<_, rangemap::RangeSet<_>>::new();
-    for one in &state.destroyed {
+    for one in state.losses.destroyed() {
         let offsets = one.batch.base..one.batch.end;
         if one.was_acknowledged || is_committed(world, id, &one.batch) && !state.vouched.overlaps(&offsets) {
             by_time.entry(one.at).or_default().insert(offsets);

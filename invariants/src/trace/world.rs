@@ -14,7 +14,7 @@
 //! orders      admin requests
 //! faults      what the simulator has done to each node
 //! deadlines   the timeouts of the scenario, and from when a deadline counts
-//! destroyed   the records of which a fault has left no copy
+//! losses      the committed records that were allowed to be lost
 //! electable   the replicas that a correct controller can elect
 //! elections   whether a new leader may lack committed records
 //! excuses     which excuse covers a failed check
@@ -24,12 +24,12 @@
 mod apply;
 mod clues;
 mod deadlines;
-mod destroyed;
 mod electable;
 mod elections;
 mod excuses;
 mod faults;
 mod kept;
+mod losses;
 mod lost_decisions;
 mod orders;
 mod partition;

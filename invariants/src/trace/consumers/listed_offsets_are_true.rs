@@ -64,7 +64,7 @@ impl Bounds {
             start_min: replicas().map(|replica| replica.start_min()).min()?,
             start_max: world.furthest_start(partition),
             end_min: ends.fold(state.high_watermark, Offset::min),
-            losses: Some(state.replaced.len()).filter(|_| !world.has_two_histories(partition)),
+            losses: Some(state.losses.elections().len()).filter(|_| !world.has_two_histories(partition)),
         })
     }
 
@@ -88,7 +88,7 @@ impl Bounds {
 pub(super) fn is_excused(bounds: &Bounds, client: NodeId, has_recovered: bool, world: &World) -> bool {
     let partition = bounds.partition;
     let is_during_loss = world.has_two_histories(partition)
-        || bounds.losses != world.partition(partition).map(|state| state.replaced.len());
+        || bounds.losses != world.partition(partition).map(|state| state.losses.elections().len());
     // A rolled-back replica is a copy like any other once the cluster has converged.
     let has_lost_records = |node| {
         world.excuses(Excuse::DamagedLog, node, partition)

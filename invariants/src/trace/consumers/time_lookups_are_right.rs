@@ -57,7 +57,7 @@ fn is_lost(lookup: &TimeLookup, partition: PartitionId, has_recovered: bool, wor
     let Some(state) = world.partition(partition) else { return false };
     let found = lookup.found.iter().flatten().map(|(offset, _)| *offset);
     found.chain(lookup.first_read).any(|offset| {
-        let replaced = state.replaced.values().find(|one| one.offsets.contains(&offset) && !has_recovered);
+        let replaced = state.losses.elections().find(|one| one.offsets.contains(&offset) && !has_recovered);
         world.excuses_since(Excuse::DestroyedRecords, None, Some(partition), state.destroyed_at(offset))
             || replaced.is_some_and(|one| world.excuses_since(one.excuse, None, Some(partition), Some(one.at)))
     })

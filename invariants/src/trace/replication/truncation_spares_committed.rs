@@ -75,7 +75,7 @@ impl TruncationSparesCommitted {
 fn could_take_over(partition: PartitionId, to: Offset, node: NodeId, world: &World) -> Option<bool> {
     let (replica, state) = (world.replica(partition, node)?, world.partition(partition)?);
     let epoch = replica.following.filter(|epoch| state.elected_from_outside < Some(*epoch))?;
-    let loss = state.replaced.get(&epoch).filter(|loss| loss.excuse == Excuse::NotSynced)?;
+    let loss = state.losses.election_of(epoch).filter(|loss| loss.excuse == Excuse::NotSynced)?;
     let (_, leader) = world.replicas(partition).find(|(_, one)| one.leading == Some(epoch))?;
     let continues = to == leader.leading_from && to == loss.offsets.start && leader.start <= replica.start;
     let last_epoch = replica.log.holding(replica.end.plus(-1))?.epoch;

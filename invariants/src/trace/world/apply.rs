@@ -7,7 +7,8 @@ use model::sorted::SortedMap;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId, TopicId};
 
 use super::super::shadow::Batch;
-use super::partition::{Replacement, add};
+use super::losses::Replacement;
+use super::partition::add;
 use super::transactions::Written;
 use super::{Cut, CutWhy, InSyncState, Known, NodeId, Partition, Replica, World};
 
@@ -505,7 +506,7 @@ impl World {
             let batches =
                 state.canonical.overlapping(end, state.high_watermark.max(end)).map(|batch| batch.crc).collect();
             let stable = replica.transactions.stable_offset(end);
-            state.replaced.entry(epoch).or_insert(Replacement {
+            state.losses.replaced.entry(epoch).or_insert(Replacement {
                 offsets,
                 undeleted,
                 batches,
@@ -573,7 +574,7 @@ impl World {
                 state.high_watermark < to || replica.log.conflict(&state.canonical, Offset::ZERO, to).is_some();
             if is_lost && replica.leading == Some(epoch) {
                 state.loss_epoch = state.unclean_epoch;
-                for (_, later) in state.replaced.range_mut(epoch.next()..) {
+                for (_, later) in state.losses.replaced.range_mut(epoch.next()..) {
                     (later.offsets.end, later.until) = (to.max(later.offsets.end), entry.time);
                 }
             }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use evidence::{Effect, Excuse, Excused};
 use model::{LeaderEpoch, Offset, PartitionId, Time};
 
-use super::partition::Replacement;
+use super::losses::Replacement;
 use super::{NodeId, World};
 
 impl World {
@@ -89,7 +89,7 @@ impl World {
 
     /// The elections of this partition that have lost committed records, and were allowed to.
     pub(crate) fn losses(&self, partition: PartitionId) -> impl Iterator<Item = &Replacement> {
-        let elections = self.partition(partition).into_iter().flat_map(|state| state.replaced.values());
+        let elections = self.partition(partition).into_iter().flat_map(|state| state.losses.elections());
         elections.filter(|one| !one.offsets.is_empty())
     }
 

@@ -1,7 +1,5 @@
 //! The cluster-wide state of one partition.
 
-use std::ops::Range;
-
 use evidence::Excuse;
 use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Time};
@@ -9,8 +7,8 @@ use rangemap::RangeSet;
 
 use super::super::shadow::{Batch, Shadow};
 use super::NodeId;
-use super::destroyed::Destroyed;
 use super::electable::Electable;
+use super::losses::Losses;
 use super::remote::Remote;
 
 #[derive(Clone, Debug, Default)]
@@ -38,8 +36,7 @@ pub(crate) struct Partition {
     pub(super) unclean_epoch: Option<LeaderEpoch>,
     /// The epoch of the last such election that lost records committed before or after it.
     pub(super) loss_epoch: Option<LeaderEpoch>,
-    /// By the epoch of each leader that was allowed to lack committed records.
-    pub(crate) replaced: SortedMap<LeaderEpoch, Replacement>,
+    pub(crate) losses: Losses,
     /// An unclean election was allowed when a leader that has not started yet was elected.
     pub(super) may_be_unclean: bool,
     /// When the first allowed unclean election was.
@@ -55,24 +52,6 @@ pub(crate) struct Partition {
     pub(super) compacted: SortedSet<u32>,
     /// Offsets that compaction removed from some replica.
     pub(crate) gone: RangeSet<Offset>,
-    pub(crate) destroyed: Vec<Destroyed>,
-}
-
-/// What a leader that may lack committed records changes in the log.
-#[derive(Clone, Debug)]
-pub(crate) struct Replacement {
-    /// Those that earlier epochs have committed and it may lack, and those that it brings back after an earlier loss.
-    pub(crate) offsets: Range<Offset>,
-    /// Those that it still had, although another replica had deleted them.
-    pub(crate) undeleted: Range<Offset>,
-    /// The checksums of the committed batches that it lacks.
-    pub(crate) batches: SortedSet<u32>,
-    /// The transactions below this offset have their markers in the part of its log that has not changed.
-    pub(crate) stable: Offset,
-    pub(crate) at: Time,
-    /// The last commit of an earlier leader, if that is later.
-    pub(crate) until: Time,
-    pub(crate) excuse: Excuse,
 }
 
 /// The in-sync set according to the metadata.
@@ -179,7 +158,7 @@ impl Partition {
 
     /// What has allowed the last loss of committed records.
     pub(crate) fn loss_excuse(&self) -> Excuse {
-        self.replaced.values().next_back().map_or(Excuse::UncleanElection, |last| last.excuse)
+        self.losses.elections().next_back().map_or(Excuse::UncleanElection, |last| last.excuse)
     }
 
     /// The newest in-sync set that any node has applied.

@@ -3,7 +3,7 @@
 use model::remote::{RemoteEvent, RemoteLog};
 use model::{LogStartReason, Offset, PartitionId};
 
-use super::{NodeId, World};
+use super::{NodeId, Partition, World};
 
 /// A partition that is tiered, or has been.
 #[derive(Clone, Debug)]
@@ -44,8 +44,11 @@ impl World {
             self.furthest_local_start(partition)
         };
         self.replica_mut(partition, node).remote = Some(log.clone());
-        let remote = &mut self.partition_mut(partition).remote;
+        let Partition { remote, losses, .. } = self.partition_mut(partition);
         if remote.as_ref().is_none_or(|known| known.is_older_than(&log)) {
+            if is_discarded || !log.is_enabled {
+                losses.lose_remote_copies();
+            }
             let before = remote.as_ref().map_or(Offset::ZERO, |known| known.deleted_below);
             *remote = Some(Remote { deleted_below: before.max(local).max(log.start), log });
         }
