@@ -324,8 +324,8 @@ impl Log {
     /// The length and the base offsets of each batch of a client that was committed more than once.
     fn copies(&self, state: &Partition) -> impl Iterator<Item = (i64, Vec<i64>)> {
         let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
-        let committed =
-            committed.filter(|batch| !state.losses.destroyed().iter().any(|one| one.batch == **batch && !one.was_acknowledged));
+        let committed = committed
+            .filter(|batch| !state.losses.destroyed().iter().any(|one| one.batch == **batch && !one.was_acknowledged));
         let mut all: Vec<_> = committed.map(|batch| ((batch.crc, batch.end.0 - batch.base.0), batch.base.0)).collect();
         all.sort_unstable();
         let mut repeated: SortedMap<u32, _> = all
