@@ -234,6 +234,16 @@ impl Invariant for CoordinatorsFollowTheProtocol {
                     }
                 }
             }
+            // A coordinator whose write has failed drops its state, and reads its log again.
+            What::Witnessed(Event::NoRoom { partition } | Event::StorageFailed { partition })
+                if before.has_disk_fault(partition, node) =>
+            {
+                self.loaded.retain(|(of, on, _)| (*of, *on) != (partition, node));
+                self.episodes.retain(|_, followed| {
+                    followed.first.is_none_or(|(first, _)| first != node)
+                        || partition_of(GROUPS, &followed.episode.name, before) != Some(partition)
+                });
+            }
             // `transactional ids expire only when idle` judges that.
             What::Witnessed(Event::ProducerFenced { reason: FenceReason::Expiry, .. }) => {
                 self.episodes.retain(|_, followed| followed.is_of_group());

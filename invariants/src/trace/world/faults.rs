@@ -221,7 +221,7 @@ impl World {
         }
     }
 
-    pub(super) fn has_disk_fault(&self, partition: PartitionId, node: NodeId) -> bool {
+    pub(crate) fn has_disk_fault(&self, partition: PartitionId, node: NodeId) -> bool {
         let faults = &self.faults;
         faults.disk_failed_at(node).is_some()
             || faults.has_ailing_disk(node)
