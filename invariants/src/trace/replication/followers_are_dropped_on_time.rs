@@ -32,6 +32,12 @@ pub(crate) struct FollowersAreDroppedOnTime {
 impl FollowersAreDroppedOnTime {
     fn judge_drop(&self, partition: PartitionId, node: NodeId, dropped: BrokerId, world: &World) -> Option<String> {
         let (leader, lag_min) = (world.replica(partition, node)?, *world.timeouts.as_ref()?.replica_lag.start());
+        // The leader repeats a proposal whose outcome it does not know. That was judged the first time.
+        if self.proposing.contains(&(partition, node))
+            && leader.proposed.as_ref().is_some_and(|(_, set)| !set.contains(&dropped))
+        {
+            return None;
+        }
         // A leader that hands over to a follower with a longer log drops all others.
         if world.replicas(partition).any(|(_, other)| leader.end < other.end || other.divergence_from(leader).is_some())
         {
@@ -108,7 +114,6 @@ impl Invariant for FollowersAreDroppedOnTime {
             }
             What::Witnessed(Event::InSyncProposed { partition, members, .. }) => {
                 self.judged += 1;
-                self.proposing.insert((*partition, node));
                 let in_sync = before.replica(*partition, node).into_iter().flat_map(|leader| &leader.in_sync);
                 let dropped = in_sync.filter(|id| members.iter().all(|(member, _)| member != *id));
                 let mut followers = dropped.filter(|id| before.broker(node) != Some(**id));
@@ -116,6 +121,7 @@ impl Invariant for FollowersAreDroppedOnTime {
                     self.clue = Some(Clue::Rejected(entry.index));
                     return Err(why);
                 }
+                self.proposing.insert((*partition, node));
             }
             &What::Witnessed(Event::InSyncKnown { partition, .. })
                 if before
