@@ -29,8 +29,12 @@ pub(crate) struct ProducerStateIsItsRebuild {
     logs: SortedMap<(PartitionId, NodeId), Log>,
     /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
     acknowledged: SortedMap<(PartitionId, ProducerId, i16), Acknowledged>,
+    /// The furthest that a reset has taken a replica. It knows no producer that wrote only below that.
+    skipped: SortedMap<PartitionId, Offset>,
+    /// When a producer repeated an acknowledged sequence at a replica that had forgotten it, which then accepts any.
+    restarted: SortedMap<(PartitionId, ProducerId, i16), Time>,
     /// By pending sequence check: the producer, the expected sequence, and the last one acknowledged by then.
-    questions: SortedMap<(PartitionId, NodeId, u64), (ProducerId, i32, Acknowledged)>,
+    questions: SortedMap<(PartitionId, NodeId, u64), ((ProducerId, i16), i32, Acknowledged)>,
     /// The logs on each node's disk when the operator last saved it.
     saved: SortedMap<(PartitionId, NodeId), Log>,
     /// The producers behind the digest that is about to be reported.
@@ -254,6 +258,15 @@ impl Invariant for ProducerStateIsItsRebuild {
             } => {
                 // Sequence validation ignores timestamps.
                 let stamp = ProducerStamp { id, epoch, first_sequence, last_sequence, timestamp: Timestamp::default() };
+                if let Some(&(last, earlier)) = self.acknowledged.get(&(partition, id, epoch))
+                    && earlier < base
+                    && !comes_before(last, first_sequence)
+                {
+                    let expired = self.log(partition, node).expired.get(&id).map(|(_, end)| *end);
+                    if Some(earlier) < expired.max(self.skipped.get(&partition).copied()) {
+                        self.restarted.entry((partition, id, epoch)).or_insert(entry.time);
+                    }
+                }
                 self.log(partition, node).push(Written::Batch(stamp), base, end);
             }
             Event::TransactionMarked {
@@ -275,15 +288,17 @@ impl Invariant for ProducerStateIsItsRebuild {
                 // Ids are reused after a restart.
                 self.questions.remove(&(partition, node, question));
                 if let Some(&last) = known {
-                    self.questions.insert((partition, node, question), (producer, expected, last));
+                    self.questions.insert((partition, node, question), ((producer, producer_epoch), expected, last));
                 }
             }
             Event::SequenceRefused { partition, question } => {
-                let Some((producer, expected, (last, base))) = self.questions.remove(&(partition, node, question))
+                let Some(((producer, epoch), expected, (last, base))) =
+                    self.questions.remove(&(partition, node, question))
                 else {
                     return Ok(());
                 };
                 self.judged += 1;
+                let restarted_at = self.restarted.get(&(partition, producer, epoch)).copied();
                 let log = self.log(partition, node);
                 let expired = log.expired.get(&producer);
                 // A broker accepts any sequence of a producer that it has expired, even one that it has had.
@@ -292,7 +307,7 @@ impl Invariant for ProducerStateIsItsRebuild {
                     later.any(|(written, ..)| matches!(written, Written::Batch(stamp) if stamp.id == producer))
                 };
                 let expired = expired.filter(|(_, end)| base < *end && (expected == 0 || has_restarted(*end)));
-                let expired_at = expired.map(|(at, _)| *at);
+                let expired_at = expired.map(|(at, _)| *at).or(restarted_at);
                 if !comes_before(last, expected)
                     && !before.excuses_since(Excuse::ExpiredProducer, Some(node), Some(partition), expired_at)
                     && !before.excuses(Excuse::DamagedLog, node, partition)
@@ -329,6 +344,8 @@ impl Invariant for ProducerStateIsItsRebuild {
                 let log = self.log(partition, node);
                 if before.replica(partition, node).is_some_and(|replica| replica.end < to) {
                     *log = Log::default();
+                    let skipped = self.skipped.entry(partition).or_default();
+                    *skipped = to.max(*skipped);
                 } else {
                     log.begins_at(to);
                 }
