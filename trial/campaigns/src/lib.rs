@@ -19,7 +19,6 @@ pub mod explore;
 pub mod files;
 #[doc(hidden)]
 pub mod fuzz;
-mod guided_search;
 #[doc(hidden)]
 pub mod hunt;
 #[doc(hidden)]

@@ -42,7 +42,6 @@ use self::state::{Header, Saved, State};
 pub use self::table::table;
 use crate::exit::Exit;
 use crate::files::GENERATED_FILE;
-use crate::guided_search::GuidedSearch;
 use crate::replay::{Replay, replay_command};
 use crate::saved::Manifest;
 use crate::shard::Shard;
@@ -73,8 +72,6 @@ pub struct Settings<'a> {
     pub no_shrink: bool,
     pub shrink_for: Option<Duration>,
     pub reaching: Option<&'a String>,
-    pub guided: bool,
-    pub corpus: Option<&'a Path>,
     /// None: the cluster is simulated.
     pub real: Option<RealRuns<'a>>,
 }
@@ -101,32 +98,11 @@ pub fn parse_profile(text: &str) -> Result<Generator, String> {
     text.parse::<Generator>().map_err(|error| format!("{error}: {}", error.help))
 }
 
-/// The seeds by which an earlier fuzz reached something new, in their order.
-///
-/// # Errors
-/// If there is none in this folder.
-pub(crate) fn corpus(folder: &Path) -> miette::Result<Vec<u64>> {
-    let saved = Saved::read(&state::file(folder))?;
-    saved.header.has_seeds(folder)?;
-    let is_useful = |outcome: &&SeedResult| !outcome.reached.is_empty() && outcome.reason.is_none();
-    Ok(saved.runs.values().filter(is_useful).map(|outcome| outcome.seed).collect())
-}
-
-/// A scenario, and the seed that it is run with.
-struct Generated {
-    /// What this run is called: the seed of a random scenario.
-    number: u64,
-    seed: u64,
-    /// None: the random one of its seed.
-    changed: Option<Spec>,
-}
-
 /// A campaign in progress, shared by its threads.
 pub struct Fuzz<'a> {
     settings: Settings<'a>,
     plan: Plan,
     seeds: Mutex<Seeds>,
-    guide: Option<Mutex<GuidedSearch>>,
     deadline: Option<Instant>,
     /// Failures that an interrupted campaign has not shrunk.
     reducing: Mutex<BTreeMap<Reason, u64>>,
@@ -144,16 +120,9 @@ impl<'a> Fuzz<'a> {
         let began = Instant::now();
         let bounded = settings.seeds.or(settings.time.is_none().then_some(SEEDS_DEFAULT));
         let reached_elsewhere = settings.points.map(points::read).transpose()?.unwrap_or_default();
-        let corpus = settings.corpus.map(corpus).transpose()?.unwrap_or_default();
-        let guide = || GuidedSearch::new(settings.profile, corpus, settings.from);
-        let guide = settings.guided.then(guide).map(Mutex::new);
         let plan = Plan::new(settings.from, bounded, settings.shard);
-        let header = Header::new(
-            settings.profile,
-            settings.plant,
-            settings.guided,
-            settings.real.as_ref().map(|real| real.flags.clone()),
-        )?;
+        let header =
+            Header::new(settings.profile, settings.plant, settings.real.as_ref().map(|real| real.flags.clone()))?;
         let mut mirror = Mirror::open(settings.out)?;
         let (state, mut before) = State::open(&settings.out.folder, header, plan)?;
         // Report a store that rejects uploads now, and not at the end.
@@ -165,11 +134,10 @@ impl<'a> Fuzz<'a> {
         let seeds = Seeds::new(plan, before.findings.ran.clone(), before.again);
         Ok(Fuzz {
             plan,
-            guide,
             began,
             seeds: Mutex::new(seeds),
             deadline: settings.time.and_then(|time| began.checked_add(time)),
-            reducing: Mutex::new(if settings.no_shrink || settings.guided { BTreeMap::new() } else { before.reducing }),
+            reducing: Mutex::new(if settings.no_shrink { BTreeMap::new() } else { before.reducing }),
             findings: Mutex::new(before.findings),
             state: Mutex::new(state),
             mirror: mirror.map(Mutex::new),
@@ -192,7 +160,7 @@ impl<'a> Fuzz<'a> {
     pub fn work(&self, report: &dyn Fn(Event)) {
         let left = || self.reducing.lock().pop_first();
         while let Some((reason, seed)) = left() {
-            if let Err(error) = self.shrink_failure(&Generated { number: seed, seed, changed: None }, &reason, report) {
+            if let Err(error) = self.shrink_failure(seed, &reason, report) {
                 *self.error.lock() = Some(error);
             }
         }
@@ -245,42 +213,29 @@ impl<'a> Fuzz<'a> {
         self.mirror.as_ref().map_or(Ok(()), |mirror| mirror.lock().upload())
     }
 
-    fn generate(&self, number: u64) -> Generated {
-        match self.guide.as_ref().map(|guide| guide.lock().next()) {
-            Some((changed, seed)) => Generated { number, seed, changed: Some(changed) },
-            None => Generated { number, seed: number, changed: None },
-        }
-    }
-
-    fn scenario(&self, generated: &Generated) -> Spec {
-        generated.changed.clone().unwrap_or_else(|| self.settings.profile.scenario(generated.seed))
-    }
-
-    fn job(&self, generated: &Generated) -> Job {
+    fn job(&self, seed: u64) -> Job {
         let Settings { profile, plant, .. } = self.settings;
-        let source = format!("fuzz-{profile}-{}", generated.number);
-        let what = match &generated.changed {
-            Some(scenario) => ScenarioSource::File(scenario.to_toml()),
-            None => ScenarioSource::Random(profile.name().into()),
-        };
-        Job { seed: generated.seed, what, plant, forks: Vec::new(), source, report: None }
+        let source = format!("fuzz-{profile}-{seed}");
+        Job {
+            seed,
+            what: ScenarioSource::Random(profile.name().into()),
+            plant,
+            forks: Vec::new(),
+            source,
+            report: None,
+        }
     }
 
-    fn one(&self, number: u64, worker: &mut Worker, report: &dyn Fn(Event)) -> miette::Result<()> {
-        let generated = self.generate(number);
-        let response = worker.run(&self.job(&generated))?;
-        if let (Response::Completed(result), Some(guide), Some(scenario)) = (&response, &self.guide, &generated.changed)
-        {
-            guide.lock().learn(scenario.clone(), generated.seed, &result.passed);
-        }
+    fn one(&self, seed: u64, worker: &mut Worker, report: &dyn Fn(Event)) -> miette::Result<()> {
+        let response = worker.run(&self.job(seed))?;
         let difference = match &response {
-            Response::Completed(result) if number.is_multiple_of(TWICE_EVERY) => self.difference(&generated, result)?,
+            Response::Completed(result) if seed.is_multiple_of(TWICE_EVERY) => self.difference(seed, result)?,
             _ => None,
         };
         let reason = response.reasons().into_iter().next();
         let (is_first, passes) = {
             let findings = &mut *self.findings.lock();
-            let mut outcome = findings.add(number, &response, difference, self.settings.reaching);
+            let mut outcome = findings.add(seed, &response, difference, self.settings.reaching);
             let is_first = outcome.is_first && findings.kinds() <= SHRUNK_MAX;
             outcome.reducing = is_first && !self.settings.no_shrink;
             self.state.lock().write(&outcome)?;
@@ -288,14 +243,14 @@ impl<'a> Fuzz<'a> {
             (is_first, outcome.passes)
         };
         if passes {
-            let replay = self.write_generated(&generated, &response, &format!("reaching-{number}"))?;
-            report(Event::Found(&format!("seed {number} reaches the coverage point\n  {replay}\n")));
+            let replay = self.write_generated(seed, &response, &format!("reaching-{seed}"))?;
+            report(Event::Found(&format!("seed {seed} reaches the coverage point\n  {replay}\n")));
         }
         match reason {
             Some(reason) if is_first => {
-                let replay = self.write_generated(&generated, &response, &format!("{}-{number}", slug(&reason)))?;
-                report(Event::Found(&format!("seed {number}: {reason}\n  {replay}\n")));
-                if self.settings.no_shrink { Ok(()) } else { self.shrink_failure(&generated, &reason, report) }
+                let replay = self.write_generated(seed, &response, &format!("{}-{seed}", slug(&reason)))?;
+                report(Event::Found(&format!("seed {seed}: {reason}\n  {replay}\n")));
+                if self.settings.no_shrink { Ok(()) } else { self.shrink_failure(seed, &reason, report) }
             }
             _ => Ok(()),
         }
@@ -318,25 +273,24 @@ impl<'a> Fuzz<'a> {
     }
 
     /// Saves a scenario as it was generated, and returns its replay command.
-    fn write_generated(&self, generated: &Generated, response: &Response, folder: &str) -> miette::Result<String> {
+    fn write_generated(&self, seed: u64, response: &Response, folder: &str) -> miette::Result<String> {
         let file = self.settings.out.folder.join(folder).join(GENERATED_FILE);
-        let mut manifest =
-            Manifest::new(generated.seed, self.settings.plant, &[], response.reasons().into_iter().next());
+        let mut manifest = Manifest::new(seed, self.settings.plant, &[], response.reasons().into_iter().next());
         if let Response::Completed(result) = response {
             manifest.digest = Some(result.digest.clone());
         }
-        write_file(&file, manifest.scenario_file(&self.scenario(generated)).as_bytes())?;
-        Ok(replay_command(&file, generated.seed, self.settings.plant))
+        write_file(&file, manifest.scenario_file(&self.settings.profile.scenario(seed)).as_bytes())?;
+        Ok(replay_command(&file, seed, self.settings.plant))
     }
 
     /// Runs a seed again, in a process that ran nothing before. What differs, if something does.
-    fn difference(&self, generated: &Generated, first: &RunResult) -> miette::Result<Option<String>> {
-        let second = match Worker::default().run(&self.job(generated))? {
+    fn difference(&self, seed: u64, first: &RunResult) -> miette::Result<Option<String>> {
+        let second = match Worker::default().run(&self.job(seed))? {
             Response::Completed(result) if result.digest == first.digest => return Ok(None),
             Response::Completed(result) => format!("digest {} and then {}", first.digest, result.digest),
             Response::Died { how, .. } => format!("digest {} and then {how}", first.digest),
         };
-        let (plant, scenario) = (self.settings.plant, self.scenario(generated));
+        let (plant, scenario) = (self.settings.plant, self.settings.profile.scenario(seed));
         let options = Options { source: "twice".into(), plant, record: true, ..Options::default() };
         let finished = Runner::new(&scenario).options(&options).run(first.seed);
         let event = twice::compare(&scenario, &Replay::new(scenario.clone(), first.seed, options), &finished)?;
@@ -344,9 +298,9 @@ impl<'a> Fuzz<'a> {
     }
 
     /// Shrinks the first failure of a kind and saves it.
-    fn shrink_failure(&self, generated: &Generated, reason: &Reason, report: &dyn Fn(Event)) -> miette::Result<()> {
-        let (number, seed, scenario) = (generated.number, generated.seed, self.scenario(generated));
-        let folder = self.settings.out.folder.join(format!("{}-{number}", slug(reason)));
+    fn shrink_failure(&self, seed: u64, reason: &Reason, report: &dyn Fn(Event)) -> miette::Result<()> {
+        let scenario = self.settings.profile.scenario(seed);
+        let folder = self.settings.out.folder.join(format!("{}-{seed}", slug(reason)));
         let mut limits =
             ShrinkLimits::from_environment(ShrinkLimits::default().time).map_err(|error| miette!("{error}"))?;
         limits.time = self.settings.shrink_for.unwrap_or(limits.time);
@@ -356,7 +310,7 @@ impl<'a> Fuzz<'a> {
             Some(failure) => shrinker.shrink(scenario, failure)?,
             None => {
                 return Err(miette!(
-                    "seed {number} fails after other seeds in the same process, but not alone: {reason}"
+                    "seed {seed} fails after other seeds in the same process, but not alone: {reason}"
                 ));
             }
         };

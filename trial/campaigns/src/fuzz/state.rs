@@ -39,6 +39,7 @@ pub(crate) struct Header {
     fuzz: u32,
     profile: String,
     plant: Option<Bug>,
+    /// An earlier release has mutated the scenarios, so its runs have numbers instead of seeds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     guided: bool,
     /// The flags of a real cluster.
@@ -142,13 +143,8 @@ impl State {
 
 impl Header {
     /// Of a fuzz by this program.
-    pub(crate) fn new(
-        profile: Generator,
-        plant: Option<Bug>,
-        guided: bool,
-        on: Option<String>,
-    ) -> miette::Result<Header> {
-        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided, on, program: build_id()? })
+    pub(crate) fn new(profile: Generator, plant: Option<Bug>, on: Option<String>) -> miette::Result<Header> {
+        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided: false, on, program: build_id()? })
     }
 
     /// # Errors

@@ -21,8 +21,6 @@ use scenarios::{Profile, Spec};
 use serde::{Deserialize, Serialize};
 
 use self::store::Reducer;
-use crate::fuzz;
-use crate::guided_search::GuidedSearch;
 use crate::workers::{Response, Worker};
 
 /// The flags of `trial hunt`, and its callbacks.
@@ -34,8 +32,6 @@ pub struct Settings<'a> {
     pub together: bool,
     /// The hunt succeeds if it finds this percentage of the bugs.
     pub at_least: u8,
-    pub guided: bool,
-    pub corpus: Option<&'a Path>,
     pub known: Option<&'a Path>,
     /// The seeds of the variations in which each stored scenario must show its bug too.
     pub variations: Range<u64>,
@@ -88,7 +84,6 @@ struct PinnedSeeds {
 /// A hunt in progress, shared by its threads.
 pub struct Hunt<'a> {
     settings: Settings<'a>,
-    corpus: Vec<u64>,
     stored: BTreeMap<Bug, Spec>,
     /// The bugs that no thread has taken; with `--together`, the scenarios.
     next: Mutex<Range<usize>>,
@@ -108,7 +103,6 @@ impl<'a> Hunt<'a> {
             Some(file) => (read_pinned(file)?.seeds, BTreeMap::new()),
             None => Default::default(),
         };
-        let corpus = settings.corpus.map(fuzz::corpus).transpose()?.unwrap_or_default();
         let mut hunted = Vec::new();
         for &bug in settings.bugs() {
             let is_named = !settings.bugs.is_empty();
@@ -138,7 +132,6 @@ impl<'a> Hunt<'a> {
         }
         Ok(Hunt {
             stored,
-            corpus,
             next: Mutex::new(0..if settings.together { settings.seeds as usize } else { hunted.len() }),
             hunted: Mutex::new(hunted),
             cpu: Mutex::default(),
@@ -189,21 +182,12 @@ impl<'a> Hunt<'a> {
         let mut hunted = self.hunted.lock()[place].clone();
         let bug = hunted.bug;
         let mut wall = Duration::ZERO;
-        let mut guide =
-            self.settings.guided.then(|| GuidedSearch::new(Profile::Standard.into(), self.corpus.clone(), hunted.from));
         while !hunted.is_over() {
             let seed = hunted.from.saturating_add(hunted.seeds);
-            let (scenario, seed) = match (&mut guide, self.stored.get(&bug)) {
-                (Some(guide), _) => guide.next(),
-                (None, Some(scenario)) => (scenario.clone(), seed),
-                (None, None) => (Spec::random(seed, Profile::Standard), seed),
-            };
+            let scenario = self.stored.get(&bug).cloned().unwrap_or_else(|| Spec::random(seed, Profile::Standard));
             let response = self.probe(&mut worker, &scenario, seed, &[bug])?;
             if let Response::Completed(result) = &response {
                 wall += result.wall;
-                if let Some(guide) = &mut guide {
-                    guide.learn(scenario.clone(), seed, &result.passed);
-                }
             }
             // What fails without the bug too does not show the bug.
             if let Some(reason) = first_reason(&response)

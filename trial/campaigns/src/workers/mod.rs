@@ -120,8 +120,6 @@ pub(crate) struct RunResult {
     pub(crate) unknown: Vec<String>,
     /// What it reached, and the points in the code that it passed, by name.
     pub(crate) reached: Vec<String>,
-    /// How often it passed each of those points.
-    pub(crate) passed: BTreeMap<String, u64>,
     pub(crate) excuses: BTreeSet<Excuse>,
     /// The bugs of a probe that had no effect.
     pub(crate) unchecked_bugs: Vec<Bug>,
@@ -171,7 +169,6 @@ impl RunResult {
             unchecked_bugs: finished.branch.unchecked_bugs.clone(),
             unknown: unknown.map(|verdict| verdict.promise.to_owned()).collect(),
             reached: seen.chain(points).collect(),
-            passed: run.points.iter().map(|(point, hits)| ((*point).to_owned(), *hits)).collect(),
             happened: finished.happened(),
             ended: finished.ended(),
         }

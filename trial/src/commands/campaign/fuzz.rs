@@ -70,11 +70,10 @@ pub(crate) struct Arguments {
     /// List the seeds that reach this coverage point
     #[arg(long, value_name = "POINT", value_parser = parse_point, conflicts_with = "on")]
     reaching: Option<String>,
-    /// Mutate scenarios that reach new coverage instead of generating each from scratch. Runs are then numbered, and
-    /// the numbers are not seeds
+    /// No effect; accepted for earlier scripts
     #[arg(long, conflicts_with = "on")]
     guided: bool,
-    /// Start the guided search from the results of an earlier campaign in this folder
+    /// No effect; accepted for earlier scripts
     #[arg(long, value_name = "DIR", requires = "guided")]
     corpus: Option<PathBuf>,
     /// Print one JSON object and nothing else
@@ -163,9 +162,8 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
 }
 
 fn run(arguments: &Arguments) -> miette::Result<Exit> {
-    let Arguments { from, seeds, time, profile, ref out, plant, until_first, no_shrink, shrink_for, guided, .. } =
-        *arguments;
-    let (points, corpus) = (arguments.points.as_deref(), arguments.corpus.as_deref());
+    let Arguments { from, seeds, time, profile, ref out, plant, until_first, no_shrink, shrink_for, .. } = *arguments;
+    let points = arguments.points.as_deref();
     let (shard, reaching) = (arguments.shard()?, arguments.reaching.as_ref());
     let broker = arguments.real.broker()?;
     let run_real =
@@ -186,8 +184,6 @@ fn run(arguments: &Arguments) -> miette::Result<Exit> {
         no_shrink,
         shrink_for,
         reaching,
-        guided,
-        corpus,
         real,
     })?;
     let progress = match fuzz.seeds_left() {

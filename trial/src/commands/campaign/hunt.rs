@@ -40,10 +40,10 @@ pub(crate) struct Arguments {
     /// Succeed if at least this percentage of the bugs is found. With --together, stop there
     #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..=100))]
     at_least: u8,
-    /// Mutate scenarios that reach new coverage instead of generating each from scratch
+    /// No effect; accepted for earlier scripts
     #[arg(long, conflicts_with_all = ["known", "pin"])]
     guided: bool,
-    /// Start the guided search from the results in this folder, of a `trial fuzz` without a planted bug
+    /// No effect; accepted for earlier scripts
     #[arg(long, value_name = "DIR", requires = "guided")]
     corpus: Option<PathBuf>,
     /// Print one JSON object and nothing else
@@ -72,9 +72,8 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
-    let Arguments { ref bugs, seeds, from, together, at_least, guided, shrink_for, .. } = *arguments;
-    let [corpus, known, pin, store] =
-        [&arguments.corpus, &arguments.known, &arguments.pin, &arguments.store].map(Option::as_deref);
+    let Arguments { ref bugs, seeds, from, together, at_least, shrink_for, .. } = *arguments;
+    let [known, pin, store] = [&arguments.known, &arguments.pin, &arguments.store].map(Option::as_deref);
     let on_result = &|result: &BugResult| {
         if !arguments.json {
             print_stderr(&line(result));
@@ -86,8 +85,6 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
         from,
         together,
         at_least,
-        guided,
-        corpus,
         known,
         pin,
         store,
