@@ -25,7 +25,8 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
             return Ok(());
         };
         let Some(replica) = before.replica(partition, node) else { return Ok(()) };
-        let Some(last) = replica.transactions.last(producer, base) else { return Ok(()) };
+        let last = replica.transactions.last(producer, base);
+        let Some(last) = last.filter(|last| replica.transactions.is_certain_from(last.offset)) else { return Ok(()) };
         self.judged += 1;
         let (epoch, offset) = (last.epoch, last.offset);
         let why = match last.is_marker() {

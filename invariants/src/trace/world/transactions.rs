@@ -9,6 +9,8 @@ pub(crate) struct TransactionLog {
     written: Vec<Written>,
     /// The real log may differ, because a power loss can undo a truncation.
     is_in_doubt: bool,
+    /// Such a difference is below this offset.
+    doubt_end: Offset,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +54,9 @@ impl TransactionLog {
     /// The log was recovered up to `end`. Only offsets below `certain` are known to match the trace.
     pub(super) fn recover(&mut self, end: Offset, certain: Offset) {
         self.cut(end.min(certain));
-        self.is_in_doubt |= certain < end;
+        if certain < end {
+            (self.is_in_doubt, self.doubt_end) = (true, end);
+        }
     }
 
     pub(super) fn reset(&mut self) {
@@ -120,6 +124,11 @@ impl TransactionLog {
     pub(crate) fn last(&self, producer: ProducerId, end: Offset) -> Option<&Written> {
         let below = &self.written[..self.written.partition_point(|written| written.offset < end)];
         below.iter().rev().find(|written| written.producer == producer)
+    }
+
+    /// True if the real log has nothing after `offset` that the trace lacks.
+    pub(crate) fn is_certain_from(&self, offset: Offset) -> bool {
+        self.doubt_end <= offset
     }
 
     pub(crate) fn is_empty(&self) -> bool {
