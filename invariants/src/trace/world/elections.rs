@@ -45,6 +45,9 @@ impl World {
             return Some(Excuse::UncleanElection);
         }
         let replica = self.replica(partition, node);
+        if let Some(excuse) = self.lacks_only_what_was_lost(partition, node) {
+            return Some(excuse);
+        }
         let is_over_budget = self.power_losses_max.is_some_and(|most| most < self.power_losses);
         if is_over_budget && replica.is_some_and(|log| log.silent_loss == Some(Excuse::NotSynced)) {
             return self.electable(partition).next().is_none().then_some(Excuse::NotSynced);
@@ -60,6 +63,16 @@ impl World {
             || replica.is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
         let is_allowed = state.may_be_unclean || self.allows_unclean_election(partition);
         (is_allowed && (is_damaged || !state.has_earlier_state)).then_some(Excuse::UncleanElection)
+    }
+
+    /// A replica that was in sync after an allowed loss stays eligible when a handover brings the records back. It may
+    /// be elected before it has fetched them, if no complete replica can be.
+    fn lacks_only_what_was_lost(&self, partition: PartitionId, node: NodeId) -> Option<Excuse> {
+        let (state, replica) = (self.partition(partition)?, self.replica(partition, node)?);
+        let lacking = || state.canonical.overlapping(replica.end, state.high_watermark);
+        lacking().next().filter(|_| self.electable(partition).next().is_none())?;
+        let loss = self.losses(partition).find(|loss| lacking().all(|batch| loss.batches.contains(&batch.crc)))?;
+        Some(loss.excuse)
     }
 
     /// True if `leader` belongs to a majority of voters that lack committed metadata, one of them because it has an old
