@@ -30,18 +30,19 @@ pub(super) struct AdminRequests {
 }
 
 pub(super) fn admin_requests(topics: &[Topic]) -> BoxedStrategy<AdminRequests> {
-    let order = (select(topics.to_vec()), 0..5u8, span(CHANGES_FROM, CHANGES_TO)).prop_map(|(topic, which, at)| {
+    let order = (select(topics.to_vec()), 0..8u8, span(CHANGES_FROM, CHANGES_TO)).prop_map(|(topic, which, at)| {
         let Topic { name, partitions, .. } = topic;
         let kind = match which {
             0 => return configure_topic(&name, at, [("retention.bytes", "8192")]),
             1 => return configure_topic(&name, at, [("retention.ms", "500")]),
-            2 => ChangeKind::DeleteRecords(name),
+            2 => ChangeKind::AddPartitions(AddPartitions { topic: name, to: partitions + 1 }),
             3 => ChangeKind::ElectPreferred(name),
-            _ => ChangeKind::AddPartitions(AddPartitions { topic: name, to: partitions + 1 }),
+            // Nothing else moves a leader's log start offset into a segment.
+            _ => ChangeKind::DeleteRecords(name),
         };
         Change { at, kind }
     });
-    let orders = prop_oneof![4 => Just(Vec::new()), 1 => order.prop_map(|order| vec![order])];
+    let orders = prop_oneof![2 => Just(Vec::new()), 1 => order.prop_map(|order| vec![order])];
     let cancelled_after = weighted(0.5, span(MOVES_FOR.0, MOVES_FOR.1));
     (orders, cancelled_after).prop_map(|(orders, cancelled_after)| AdminRequests { orders, cancelled_after }).boxed()
 }

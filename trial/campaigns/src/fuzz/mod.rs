@@ -32,13 +32,13 @@ use runner::{Finished, Options, Reason, Runner};
 use scenarios::{Generator, Spec};
 
 pub use self::findings::Findings;
-use self::findings::{SeedResult, ShrunkFailure};
+use self::findings::ShrunkFailure;
 pub use self::location::Location;
 pub use self::merge::merge;
 use self::mirror::Mirror;
 use self::plan::{End, NotRun, Plan};
 use self::seeds::Seeds;
-use self::state::{Header, Saved, State};
+use self::state::{Header, State};
 pub use self::table::table;
 use crate::exit::Exit;
 use crate::files::GENERATED_FILE;
