@@ -63,7 +63,7 @@ impl Applied {
         let EdgeResponse::Described { leader, epoch, in_sync, replicas, offline } = response else { return None };
         let states = self.states.get(&partition).filter(|_| !world.is_removed(partition.topic))?;
         let is_slow = world.faults.has_ailing_disk(node)
-            || world.faults.disk_resumed_at(node).is_some_and(|at| sent < at + PUBLISHING_MAX);
+            || world.faults.last_change(node).is_some_and(|at| sent < at + PUBLISHING_MAX);
         let current = states.partition_point(|state| state.at + PUBLISHING_MAX < sent).checked_sub(1);
         let allowed = &states[current.filter(|_| !is_slow)?..];
         // A broker names no leader that it does not know to be live.

@@ -92,6 +92,11 @@ impl Faults {
             || self.first.keys().any(|(effect, _)| *effect == Effect::Isolation)
     }
 
+    /// When this server last started or resumed, or a fault of it ended.
+    pub(crate) fn last_change(&self, node: NodeId) -> Option<Time> {
+        self.changed.get(&node).copied()
+    }
+
     pub(crate) fn is_paused(&self, node: NodeId) -> bool {
         self.paused.contains(&node)
     }
