@@ -67,12 +67,19 @@ impl AcksAreHonest {
         if !self.flush_on_commit {
             return Ok(());
         }
+        // The leader acknowledges a repeated batch as it is, and may not know yet that a replica has lost its disk.
+        let is_repeated_since_restart = |broker| {
+            let started_at = world.node_of(broker).map(|node| world.started_at(node));
+            state.newest().is_some_and(|newest| !newest.members.contains(&broker))
+                && state.committed_at(base).is_some_and(|at| Some(at) < started_at)
+        };
         for &broker in &replica.in_sync_at_most {
             let Some(follower) = world.replica_of(partition, broker) else { continue };
             // A replica that has left the set may reset its log, or lose what it had synced to a disk fault or a
             // rollback, before the leader learns that it has left.
             let has_left = || {
                 world.has_let_go(partition, broker)
+                    || is_repeated_since_restart(broker)
                     || world.node_of(broker).is_some_and(|node| world.excuses_lost_copy(node, partition, end))
             };
             if let Some(on_disk) = follower.on_disk.filter(|&on_disk| on_disk < end && !has_left()) {
