@@ -6,7 +6,7 @@ use sim::DiskState;
 use storage::inspect::LogFile;
 
 use super::Nodes;
-use super::log_files::{self, LOG_START, segment_base};
+use super::log_files::{self, segment_base};
 
 /// A replica may have a coordinator, a task for tiered storage, or one for a share group.
 const TASKS_PER_REPLICA: usize = 2;
@@ -62,8 +62,7 @@ pub(crate) fn find(nodes: &Nodes, levels: &Levels) -> Found {
 
 /// A broker keeps a damaged snapshot, and one that it could not remove.
 fn outdated_snapshots(disk: &DiskState, directory: &str, names: &[String]) -> Vec<String> {
-    let checkpoint = disk.view(&format!("{directory}/{LOG_START}")).filter(|_| !disk.is_hurt(directory));
-    let start = checkpoint.and_then(|file| log_files::checkpoint(&file, LOG_START));
+    let start = log_files::log_start(disk, directory).filter(|_| !disk.is_hurt(directory));
     let is_outdated = |name: &&String| matches!(LogFile::of(name), Some(LogFile::Snapshot(id)) if Some(id.end) < start);
     names.iter().filter(is_outdated).map(|name| format!("{directory}/{name}")).collect()
 }

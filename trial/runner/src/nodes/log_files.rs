@@ -16,11 +16,20 @@ pub(super) struct SegmentFile {
     pub(super) file: FileView,
     base: Offset,
     read: Segments,
+    /// The position and the header of the last batch that was read.
+    last: Option<(u64, [u8; BATCH_HEADER_LENGTH])>,
 }
 
 impl SegmentFile {
     pub(super) fn new(file: FileView, base: Offset) -> SegmentFile {
-        SegmentFile { file, base, read: Segments { end: base, bytes: 0, latest: Timestamp(-1) } }
+        SegmentFile { file, base, read: Segments { end: base, bytes: 0, latest: Timestamp(-1) }, last: None }
+    }
+
+    /// False if the file was truncated since the last read, even if it has grown again.
+    pub(super) fn is_current(&self) -> bool {
+        let mut bytes = [0; BATCH_HEADER_LENGTH];
+        self.last
+            .is_none_or(|(position, header)| self.file.read(position, &mut bytes) == bytes.len() && bytes == header)
     }
 
     /// The whole batches below `end` that the page cache has.
@@ -36,6 +45,7 @@ impl SegmentFile {
             && header.end_offset() <= end
             && self.read.bytes + header.size as u64 <= length
         {
+            self.last = Some((self.read.bytes, bytes));
             let (bytes, latest) = (self.read.bytes + header.size as u64, self.read.latest.max(header.max_timestamp));
             self.read = Segments { end: header.end_offset(), bytes, latest };
         }
@@ -74,6 +84,11 @@ fn owner(disk: &DiskState, directory: &str) -> Option<PartitionId> {
 pub(super) fn topic_id(contents: &[u8]) -> Option<TopicId> {
     let id = str::from_utf8(contents).ok()?.lines().find_map(|line| line.strip_prefix("topic_id: "))?;
     u128::from_str_radix(id, 16).ok().map(TopicId)
+}
+
+/// The log start offset that the page cache has for the log in this directory.
+pub(super) fn log_start(disk: &DiskState, directory: &str) -> Option<Offset> {
+    checkpoint(&disk.view(&format!("{directory}/{LOG_START}"))?, LOG_START)
 }
 
 /// The offset in the checkpoint file of this name. For the recovery point, the base offset of its segment.

@@ -69,7 +69,7 @@ fn sample(disk: &DiskState, partition: PartitionId, directory: &str, files: &mut
     let mut earlier = std::mem::take(files);
     files.extend(disk.names_in(directory).iter().filter_map(|name| {
         let (base, file) = (segment_base(name)?, view(name)?);
-        let same = earlier.remove(&base).filter(|known| known.file == file);
+        let same = earlier.remove(&base).filter(|known| known.file == file && known.is_current());
         Some((base, same.unwrap_or_else(|| SegmentFile::new(file, base))))
     }));
     let ends: Vec<Offset> = files.keys().skip(1).copied().chain([Offset(i64::MAX)]).collect();

@@ -137,9 +137,13 @@ impl Server {
     fn on_durable(&mut self, partition: PartitionId, end: Offset) -> Option<What> {
         self.read_journals();
         let log = self.logs.entry(partition).or_insert_with(|| {
-            let log = Log::new(partition, Offset::ZERO);
+            if self.seen.contains(&partition) {
+                return Log::new(partition, Offset::ZERO);
+            }
             // The cluster was running before the watch began.
-            if self.seen.contains(&partition) { log } else { log.with_earlier_end(end) }
+            let directory = log_files::directories(&self.disk, &self.roots, "").remove(&partition);
+            let start = directory.and_then(|directory| log_files::log_start(&self.disk, &directory));
+            Log::new(partition, start.unwrap_or_default()).with_earlier_end(end)
         });
         self.seen.insert(partition);
         log.report_durable(end);
