@@ -3,7 +3,7 @@
 //! Violated if a node's files of `__share_group_state` hold more than [`WRITE_BYTES`] for each write and
 //! [`RANGE_BYTES`] for each range of offsets that a leader has changed. Compaction can only lower the measurement.
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::sorted::SortedMap;
 use model::{Event, MetadataVersion, PartitionId, ShareEvent, ShareStep, StateBatch};
 
@@ -50,7 +50,9 @@ impl WritesAreBounded {
             .map(|(_, count)| count)
             .sum();
         let (ranges, bound) = (self.ranges, writes * (WRITE_BYTES + 2 * name_bytes) + self.ranges * RANGE_BYTES);
-        if bytes <= bound {
+        // A generated request may have a group id of 32 KiB, which no event shows.
+        let has_programs = || world.partitions().any(|id| world.excuses(Excuse::ProgramTopic, node, id));
+        if bytes <= bound || has_programs() {
             return Ok(());
         }
         Err(format!(
