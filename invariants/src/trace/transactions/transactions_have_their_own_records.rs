@@ -34,7 +34,11 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
             false if producer_epoch != epoch => "inside an open transaction of",
             _ => return Ok(()),
         };
-        if before.excuses(Excuse::DamagedLog, node, partition) {
+        // A producer goes back to an earlier epoch if its coordinator loses state. A leader that has reset its log
+        // cannot know of the later one.
+        if before.excuses(Excuse::DamagedLog, node, partition)
+            || offset < before.furthest_local_start(partition) && before.excuses_lost_decision(producer, last.at)
+        {
             return Ok(());
         }
         Err(format!(
