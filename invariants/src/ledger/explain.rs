@@ -132,6 +132,14 @@ impl<'a> Ledger<'a> {
             Anomaly::CommitRegression => self.lost_offsets(self.table.groups.get(group?), &during),
             Anomaly::DoubleOwnership => {
                 let group = group?;
+                // A member reports its assignment when it next polls.
+                let own = self
+                    .table
+                    .rows()
+                    .iter()
+                    .filter(|row| rows().next().is_some_and(|first| first.process == row.process));
+                let polled = own.map(|row| period(row).start).filter(|at| *at < during.start).max();
+                let during = polled.unwrap_or(during.start)..during.end;
                 self.lost_group(self.table.groups.get(group), &during).or_else(|| self.expired_group(group, &during))
             }
             // The lost abort marker leaves the records to the producer's next transaction.
