@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use evidence::audit::Audit;
 use evidence::history::{Kind, Row};
 use evidence::internal::MemberEvent;
 use evidence::{Annotation, Entry, Key, Outcome, Table, What};
@@ -76,7 +77,12 @@ impl Calm {
             | What::LogKept { .. }
             | What::DiskMeasured { .. }
             | What::Probed(_) => false,
-            _ => matches!(annotation, None | Some(Annotation::Member { event: MemberEvent::ExceedsPollInterval, .. })),
+            _ => match annotation {
+                None | Some(Annotation::Member { event: MemberEvent::ExceedsPollInterval, .. }) => true,
+                // A member reports its assignment only once it has its offsets. Other invariants judge the transaction.
+                Some(Annotation::Audit(Audit::Refused { error, .. })) => error == "UnstableOffsetCommit",
+                Some(_) => false,
+            },
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
             self.unrest.push(entry.time);
