@@ -46,7 +46,10 @@ impl BatchesArePackedAsOrdered {
         let Self { applied, changes, from, .. } = self;
         for change in &mut *changes {
             let has_heard = |node: NodeId| applied.get(&node).is_some_and(|end| change.applied <= *end);
-            if change.heard.is_none() && world.servers().all(has_heard) {
+            // A broker passes a setting on to its partitions only after it has created the logs of earlier records.
+            if world.servers().any(|node| world.faults.has_ailing_disk(node)) {
+                change.heard = None;
+            } else if change.heard.is_none() && world.servers().all(has_heard) {
                 change.heard = Some(now);
             }
         }
