@@ -45,7 +45,7 @@ use evidence::audit::Audit;
 use evidence::{Annotation, Excused, NodeName};
 use model::remote::RemoteEvent;
 use model::sorted::{SortedMap, SortedSet};
-use model::{BrokerId, LeaderEpoch, MetadataVersion, Offset, PartitionId, Time, TopicId};
+use model::{BrokerEpoch, BrokerId, LeaderEpoch, MetadataVersion, Offset, PartitionId, Time, TopicId};
 
 pub(crate) use self::deadlines::Punctual;
 pub use self::deadlines::Timeouts;
@@ -103,6 +103,8 @@ pub(crate) struct World {
     pub(crate) fixed_voters: Option<BTreeSet<BrokerId>>,
     /// The lowest `metadata.version` that the cluster has had.
     lowest_level: Option<MetadataVersion>,
+    /// The nodes that have stopped uncleanly with `flush.policy = os`, and their newest registration since.
+    unclean_stops: SortedMap<NodeId, Option<BrokerEpoch>>,
     pub(crate) faults: Faults,
     /// The excuses that the running check has used.
     excused: RefCell<Vec<Excused>>,

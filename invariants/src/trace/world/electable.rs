@@ -66,6 +66,7 @@ impl World {
             }
             What::NodeCrashed | What::PowerLost | What::NodeStopped { error: Some(_) } if !self.flush_on_commit => {
                 self.suspect(node, |_| true);
+                self.unclean_stops.entry(node).or_default();
             }
             _ => {}
         }
@@ -95,6 +96,14 @@ impl World {
                     state.electable.failed.retain(|broker, _| leader.is_none() || !joins(broker));
                 }
                 state.electable.members.extend(in_sync.iter().map(|&member| (member, partition_epoch)));
+            }
+            // The controller may have added the broker to an in-sync set before it learned of the unclean stop.
+            Event::BrokerRegistered { broker, epoch, .. } => {
+                let Some(node) = self.node_of(broker) else { return };
+                if let Some(last) = self.unclean_stops.get_mut(&node).filter(|last| **last < Some(epoch)) {
+                    *last = Some(epoch);
+                    self.suspect(node, |_| true);
+                }
             }
             Event::ReplicasChanged { partition, partition_epoch, ref replicas, .. } => {
                 self.keep_electable(partition, partition_epoch, replicas);
