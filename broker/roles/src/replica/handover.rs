@@ -64,11 +64,18 @@ impl Replica {
     ) -> bool {
         let (partition, epoch, may_lack_records) = (self.partition, self.leader_epoch, self.may_lack_records);
         let (must_wait, planted) = (self.awaits_complete_followers(now, fetch.replica), self.planted);
+        let is_electable = self.is_electable(fetch.replica);
         let Some(leader) = self.leader_state().filter(|_| may_lack_records) else { return false };
         let end = leader.epoch_start;
         let Some(progress) = leader.followers.get_mut(&fetch.replica) else { return false };
+        // The controller could elect it with its earlier start, and its log agrees with all that was deleted.
+        let fetch = &FollowerFetch {
+            log_start: if is_electable { fetch.log_start.max(log.start) } else { fetch.log_start },
+            ..*fetch
+        };
         if end < progress.end || !extends(fetch, log, end, planted) {
-            return false;
+            // The successor may have the records that this follower would truncate.
+            return leader.successor.is_some_and(|successor| successor.id != fetch.replica);
         }
         if must_wait {
             return true;

@@ -47,22 +47,43 @@ fn a_restarted_leader_hands_over_to_a_follower_whose_log_extends_its_own() {
     }
 }
 
+/// A fetch of a follower that has `log_start..4` of epoch 1.
+fn fetch_of_longer_log(replica: BrokerId, log_start: i64) -> Input {
+    Input::Fetch(FollowerFetch {
+        replica,
+        broker_epoch: BrokerEpoch(1),
+        leader_epoch: LeaderEpoch(5),
+        offset: Offset(4),
+        last_epoch: LeaderEpoch(1),
+        log_start: Offset(log_start),
+        sent_after: None,
+    })
+}
+
 #[test]
 fn a_leader_without_records_hands_over_unless_deleted_ones_would_come_back() {
     for (log_start, hands_over) in [(2, true), (3, true), (1, false)] {
         let mut leader = elected(&[1, 1]);
         leader.start = 2;
-        let outputs = leader.step(Input::Fetch(FollowerFetch {
-            replica: FOLLOWER,
-            broker_epoch: BrokerEpoch(1),
-            leader_epoch: LeaderEpoch(5),
-            offset: Offset(4),
-            last_epoch: LeaderEpoch(1),
-            log_start: Offset(log_start),
-            sent_after: None,
-        }));
+        let outputs = leader.step(fetch_of_longer_log(FOLLOWER, log_start));
         assert_eq!((makes_truncate(&outputs), proposals(&outputs).len()), (!hands_over, usize::from(hands_over)));
     }
+}
+
+#[test]
+fn a_leader_hands_over_to_an_in_sync_follower_whose_log_starts_earlier() {
+    let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
+    leader.start = 2;
+    leader.assign(LEADER, 5, 1, &[LEADER, FOLLOWER]);
+    assert_eq!(proposals(&leader.step(fetch_of_longer_log(FOLLOWER, 1))), [[FOLLOWER]]);
+}
+
+#[test]
+fn no_other_follower_truncates_during_a_handover() {
+    let mut leader = elected(&[1, 1]);
+    leader.start = 2;
+    assert_eq!(proposals(&leader.step(fetch_of_longer_log(FOLLOWER, 2))), [[LEADER, FOLLOWER]]);
+    assert!(!makes_truncate(&leader.step(fetch_of_longer_log(OTHER, 1))));
 }
 
 #[test]
