@@ -533,7 +533,11 @@ impl World {
             return false;
         };
         let was_committed = |batch: &Batch| self.losses(partition).any(|loss| loss.batches.contains(&batch.crc));
-        from < end && replica.log.holding(from).is_some() && replica.log.overlapping(from, end).all(was_committed)
+        let has_deleted_them = from < replica.start
+            && self.losses(partition).any(|loss| loss.offsets.start <= from && replica.start <= loss.offsets.end);
+        from < end
+            && (has_deleted_them || replica.log.holding(from).is_some())
+            && replica.log.overlapping(from, end).all(was_committed)
     }
 
     fn recovered(&mut self, entry: &Entry, node: NodeId, partition: PartitionId, log_end: Offset) {
