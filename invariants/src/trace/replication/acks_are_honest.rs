@@ -79,7 +79,7 @@ impl AcksAreHonest {
             // rollback, before the leader learns that it has left.
             let has_left = || {
                 world.has_let_go(partition, broker)
-                    || is_repeated_since_restart(broker)
+                    || end <= follower.synced_max && is_repeated_since_restart(broker)
                     || world.node_of(broker).is_some_and(|node| world.excuses_lost_copy(node, partition, end))
             };
             if let Some(on_disk) = follower.on_disk.filter(|&on_disk| on_disk < end && !has_left()) {

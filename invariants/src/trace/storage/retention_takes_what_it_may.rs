@@ -3,8 +3,8 @@
 //! Violated if a log start offset moves (a) past the true high watermark; (b) backwards; (c) by age, past a record
 //! younger than `retention.ms`; (d) by size, leaving less than `retention.bytes`; (e) by DeleteRecords, past the offset
 //! that the leader received or any client sent; (f) on a follower, past every leader's log start. Ages and sizes are
-//! checked as reported and as the simulator finds them on the disk, by the node's own clock. Another invariant checks that snapshots cover deleted
-//! metadata. A restart must not lower the start offset, unless the replica was removed meanwhile.
+//! checked as reported and as the simulator finds them on the disk, by the node's own clock. Another invariant checks
+//! that snapshots cover deleted metadata. A restart must not lower the start offset, unless the replica was removed.
 //! (a) is not checked once an unclean election has lost committed records: a log may then start past the new leader's
 //! end. (b) allows a reset that the node has announced: of a damaged log, to its old start; or while following an epoch
 //! at or after such a loss, to a present or past start of the leader's log. It also allows a lower start after

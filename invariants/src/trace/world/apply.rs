@@ -337,6 +337,7 @@ impl World {
                     replica.has_made_up_rollback = replica.log.conflict(&state.canonical, Offset::ZERO, end).is_none();
                 }
                 replica.synced = replica.synced.max(Some(end));
+                replica.synced_max = replica.synced_max.max(end);
                 replica.cut_unsafely = None;
                 if !replica.is_hurt {
                     replica.on_disk = replica.on_disk.max(Some(end));

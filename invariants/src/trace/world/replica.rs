@@ -27,6 +27,8 @@ pub(crate) struct Replica {
     pub(crate) on_disk: Option<Offset>,
     /// The highest durable offset since the last truncation, regardless of power losses.
     pub(crate) reached_safely: Offset,
+    /// The furthest sync on any disk that the node has had.
+    pub(crate) synced_max: Offset,
     /// Reset when the process ends.
     pub(crate) high_watermark: Offset,
     /// What it has reported for records that an election has given up. If a handover commits them again, it has
