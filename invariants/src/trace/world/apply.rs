@@ -319,7 +319,7 @@ impl World {
                 (replica.end, replica.reached, replica.reached_safely) = (to, to, to);
                 (replica.synced, replica.on_disk) = (Some(to), Some(to));
                 (replica.cut_unsafely, replica.is_hurt) = (None, false);
-                replica.high_watermark = to;
+                (replica.high_watermark, replica.given_up_watermark) = (to, Offset::ZERO);
                 self.partition_mut(partition).cuts.push(cut);
             }
             Event::SnapshotInstalled { end, .. } => {
