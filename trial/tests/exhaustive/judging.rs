@@ -268,3 +268,12 @@ fn a_handover_commits_again_what_an_unclean_election_gave_up() {
            config."remote.log.storage.system.enable" = true"#,
     );
 }
+
+#[test]
+fn a_hung_leader_is_found_while_its_producer_waits() {
+    let hung = scenario(&format!(
+        r#"cluster = {{ controllers = 3, duration = "80s" }}
+           faults = [{{ at = "5s", stalled_disk = "broker 1", for = "70s" }}]{ONE_TOPIC}"#
+    ));
+    finds(&hung, "hung-sync-keeps-leading", "a partition with enough intact replicas takes writes");
+}

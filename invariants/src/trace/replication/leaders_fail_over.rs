@@ -55,8 +55,14 @@ fn is_healthy(node: NodeId, world: &World) -> bool {
 fn takes_writes(partition: PartitionId, sent_at: Option<&Time>, world: &World) -> bool {
     let (state, is_recent) = (world.partition(partition), |at: &Time| world.now.since(*at) < RETRY_MAX);
     let newest = state.and_then(|state| state.newest());
-    let is_held_up = sent_at.is_some_and(|sent| is_recent(sent) && world.committed_last(partition) < *sent);
-    let works = |node| is_reachable(node, world) && !(is_held_up && world.faults.has_ailing_disk(node));
+    let is_refused = sent_at.is_some_and(|sent| is_recent(sent) && world.committed_last(partition) < *sent);
+    // A client sends nothing more while it waits for a response, for however long its timeout is.
+    let holds_records = |node| {
+        world.replica(partition, node).is_some_and(|one| one.leading.is_some() && one.high_watermark < one.end)
+            && sent_at.is_some_and(|sent| world.committed_last(partition) < *sent)
+    };
+    let is_held_up = |node| world.faults.has_ailing_disk(node) && (is_refused || holds_records(node));
+    let works = |node| is_reachable(node, world) && !is_held_up(node);
     let is_there = |member: &BrokerId| world.node_of(*member).is_some_and(works);
     newest.and_then(|newest| world.leader_of(partition, newest.leader_epoch)).is_some_and(|(_, leader)| {
         leader.in_sync_min <= leader.in_sync.len() && leader.in_sync_at_most.iter().all(is_there)
