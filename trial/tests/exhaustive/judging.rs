@@ -277,3 +277,13 @@ fn a_hung_leader_is_found_while_its_producer_waits() {
     ));
     finds(&hung, "hung-sync-keeps-leading", "a partition with enough intact replicas takes writes");
 }
+
+#[test]
+fn expired_segments_must_leave_the_disk() {
+    let text = r#"cluster = { duration = "20s", config = { "log.retention.check.interval.ms" = 1000 } }
+        topics = [{ name = "a", config = { "retention.ms" = 5000, "segment.ms" = 2000 } }]
+        producers = [{ topic = "a", rate = "10/s" }]"#;
+    passes(text);
+    let missed = run(&scenario(text), Some("files-below-start-stay"), 1).disappointments();
+    assert!(missed.iter().any(|one| one.contains("a segment is left below the log start offset")), "{missed:?}");
+}

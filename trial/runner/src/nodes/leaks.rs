@@ -1,4 +1,4 @@
-//! Finds what an idle server still holds: tasks, open files, and files that belong to no segment.
+//! Finds what an idle server still holds: tasks, open files, and files of deleted segments.
 
 use evidence::audit::Audit;
 use model::sorted::SortedMap;
@@ -52,12 +52,23 @@ pub(crate) fn find(nodes: &Nodes, levels: &Levels) -> Found {
                 let path = format!("{directory}/{name}");
                 found.insert((member, path.clone()), format!("a file is left of a deleted segment ({path})"));
             }
+            if let Some(name) = deleted_segment(disk, directory, &names) {
+                let path = format!("{directory}/{name}");
+                found.insert((member, path.clone()), format!("a segment is left below the log start offset ({path})"));
+            }
             for path in outdated_snapshots(disk, directory, &names) {
                 found.insert((member, path.clone()), format!("a snapshot is left below the log start offset ({path})"));
             }
         }
     }
     found
+}
+
+/// The oldest segment, if the next one begins at the log start offset or before it.
+fn deleted_segment<'a>(disk: &DiskState, directory: &str, names: &'a [String]) -> Option<&'a String> {
+    let start = log_files::log_start(disk, directory).filter(|_| !disk.is_hurt(directory))?;
+    let segments: SortedMap<_, _> = names.iter().filter_map(|name| Some((segment_base(name)?, name))).collect();
+    segments.values().next().copied().filter(|_| segments.keys().nth(1).is_some_and(|next| *next <= start))
 }
 
 /// A broker keeps a damaged snapshot, and one that it could not remove.
