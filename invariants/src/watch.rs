@@ -391,7 +391,11 @@ impl Watch {
             verdicts.push(Verdict { promise: NODES_KEEP_RUNNING, outcome: Outcome::Allowed, detail, at: None });
         }
         verdicts.extend(self.judge_records(history, table, &self.remade, &mut clues, &mut excused));
-        let longer = self.world.orders.configured_duration("group.timeouts.added.ms").unwrap_or_default();
+        let after_faults = self.world.orders.configured_duration("group.timeouts.added.ms").unwrap_or_default();
+        let sessions =
+            self.world.orders.configured_duration("group.sessions.ms").filter(|_| !self.world.has_rare_paths);
+        let at_first = sessions.map_or(after_faults, |sessions| sessions.min(after_faults));
+        let longer = groups_settle::Longer { at_first, after_faults };
         verdicts.push(groups_settle::judge(&self.calm, table, longer, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table, self.client_waits(), &mut excused));
         if !self.is_real() {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use evidence::audit::Audit;
 use evidence::history::{Kind, Row};
 use evidence::internal::MemberEvent;
-use evidence::{Annotation, Entry, Key, Outcome, Table, What};
+use evidence::{Annotation, Effect, Entry, Key, NodeName, Outcome, Table, What};
 use model::sorted::{SortedMap, SortedSet};
 use model::{EntityName, Event, QuotaEntity, QuotaKey, SecurityChange, Time};
 
@@ -30,6 +30,8 @@ pub const PAUSE: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Calm {
     changes: Vec<(Time, Change)>,
+    /// The faults that only stop or pause clients.
+    of_clients: SortedSet<u32>,
     /// By node number: whether it has reported a broker event.
     witnesses: Vec<bool>,
     /// Times of events that may disturb a consumer group.
@@ -66,6 +68,15 @@ impl Calm {
         {
             let period = self.quotas.entry((entity.clone(), *key)).or_insert(entry.time..entry.time);
             period.end = if rate.is_some() { Time(u64::MAX) } else { entry.time };
+        }
+        let is_of_a_client = |(effect, name): &(Effect, NodeName)| {
+            *effect == Effect::Process && !name.0.starts_with("broker ") && !name.0.starts_with("controller ")
+        };
+        if let Some(Annotation::Fault { id, effects }) = annotation
+            && !effects.is_empty()
+            && effects.iter().all(is_of_a_client)
+        {
+            self.of_clients.insert(*id);
         }
         let is_unrest = match &entry.what {
             What::Witnessed(event) => {
@@ -149,11 +160,21 @@ impl Calm {
 
     /// The start and end of each calm.
     pub(super) fn windows(&self, end: Time) -> Vec<(Time, Time)> {
+        self.windows_despite(&SortedSet::new(), end)
+    }
+
+    /// The same for the servers: clients may be stopped or paused meanwhile.
+    pub(super) fn windows_of_servers(&self) -> Vec<(Time, Time)> {
+        self.windows_despite(&self.of_clients, self.end)
+    }
+
+    fn windows_despite(&self, ignored: &SortedSet<u32>, end: Time) -> Vec<(Time, Time)> {
         let (mut faults, mut down) = (SortedSet::new(), SortedSet::new());
         let mut windows = Vec::new();
         let mut since = Some(Time::ZERO);
         for (time, change) in &self.changes {
             match change {
+                Change::Began(id) if ignored.contains(id) => {}
                 Change::Began(id) => _ = faults.insert(*id),
                 Change::Ended(id) => _ = faults.remove(id),
                 Change::Down(node) if self.witnesses.get(node.number()) == Some(&true) => _ = down.insert(node),

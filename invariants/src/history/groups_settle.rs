@@ -4,7 +4,10 @@
 //! if a member then gains or loses a key, or a key has no owner. Disturbances are any start, end, crash, pause or
 //! resumption in the simulation, any topic or leader change, and a member leaving because a transaction kept it from
 //! polling for too long (KIP-62). Without such a quiet period, nothing is checked.
+//!
+//! Long timeouts make a group take longer to settle, but a member that has got its assignment must not be removed.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use evidence::history::{Detail, Kind, Row};
@@ -37,6 +40,16 @@ struct Member {
     wants: SortedSet<u32>,
     /// Each of its assignments, with its start time.
     had: Vec<(Time, SortedSet<u32>)>,
+    /// From its last assignment until it found out that it was no longer a member.
+    removals: Vec<Range<Time>>,
+}
+
+/// By how much the timeouts of groups exceed the simulator's defaults.
+#[derive(Clone, Copy)]
+pub(crate) struct Longer {
+    /// Until the first fault of a server or of the network, no request is lost, and only sessions must expire.
+    pub(crate) at_first: Duration,
+    pub(crate) after_faults: Duration,
 }
 
 impl Member {
@@ -46,16 +59,19 @@ impl Member {
     }
 }
 
-/// `longer` is by how much the timeouts of groups exceed the simulator's defaults.
-pub(crate) fn judge(calm: &Calm, table: &Table, longer: Duration, clues: &mut Clues) -> Verdict {
+pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clues) -> Verdict {
     let members = members(table);
     let mut unrest: Vec<Time> = calm.unrest().to_vec();
     unrest.extend(members.iter().flat_map(|(_, member)| member.joined.iter().copied().chain([member.last])));
     unrest.sort_unstable();
     let (mut judged, mut broken) = (0_u64, None);
-    for (from, to) in calm.windows(calm.end()) {
+    for (from, to) in calm.windows_of_servers() {
+        let longer = if from == Time::ZERO { longer.at_first } else { longer.after_faults };
         let within = unrest.iter().copied().filter(|time| from < *time && *time < to);
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
+        for stretch in bounds.windows(2) {
+            broken = broken.or_else(|| removed(table, &members, stretch[0] + SETTLED..stretch[1]));
+        }
         for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer < stretch[1] - stretch[0]) {
             let (settled, end) = (stretch[0] + SETTLED + longer, stretch[1]);
             for group in members.iter().filter_map(|(_, member)| member.group).collect::<SortedSet<u32>>() {
@@ -97,6 +113,17 @@ fn disturbed<'a>(
             format!("the assignment of process {process} in group {group} changed at {at:.3} s without a cause"),
             clue,
         ))
+    })
+}
+
+/// Finds a member that was assigned partitions and then removed from its group, both in this undisturbed period.
+fn removed(table: &Table, members: &[(u32, Member)], period: Range<Time>) -> Option<(String, Clue)> {
+    members.iter().find_map(|(process, member)| {
+        let removal = member.removals.iter().find(|one| period.start < one.start && one.end < period.end)?;
+        let (process, group) = (table.process(*process), table.groups.get(member.group?));
+        let at = (removal.end - Time::ZERO).as_secs_f64();
+        let clue = Clue::Assignment { group: Some(group.into()), seen: removal.end };
+        Some((format!("process {process} was removed from group {group} at {at:.3} s without a cause"), clue))
     })
 }
 
@@ -163,6 +190,9 @@ fn members(table: &Table) -> Vec<(u32, Member)> {
                     continue;
                 }
                 member.generation = Some(*generation);
+                if let (Kind::Lost, Some((assigned, _))) = (row.kind, member.had.last()) {
+                    member.removals.push(*assigned..time(row));
+                }
                 let mut had = member.had.last().map(|(_, had)| had.clone()).unwrap_or_default();
                 if row.kind == Kind::Assigned {
                     had.extend(keys);

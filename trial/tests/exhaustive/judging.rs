@@ -287,3 +287,42 @@ fn expired_segments_must_leave_the_disk() {
     let missed = run(&scenario(text), Some("files-below-start-stay"), 1).disappointments();
     assert!(missed.iter().any(|one| one.contains("a segment is left below the log start offset")), "{missed:?}");
 }
+
+#[test]
+fn sessions_are_judged_with_the_timeouts_of_kafka() {
+    let like_kafka = |protocol: &str, faults: &str| {
+        format!(
+            r#"cluster = {{ like = "kafka", duration = "110s" }}
+               topics = [{{ name = "a", partitions = 4 }}]
+               producers = [{{ topic = "a", rate = "5/s" }}]
+               faults = [{faults}]
+               [[consumers]]
+               topics = ["a"]
+               group = "g"
+               count = 2
+               config = {{ "group.protocol" = "{protocol}" }}"#
+        )
+    };
+    let crash = r#"{ at = "10s", crash = "consumer 1.1" }"#;
+    for protocol in ["classic", "consumer"] {
+        for (bug, faults) in [("silent-member-stays", crash), ("heartbeat-unheard", "")] {
+            let text = like_kafka(protocol, faults);
+            passes(&text);
+            finds(&scenario(&text), bug, "a group settles, and every partition has an owner");
+        }
+    }
+}
+
+#[test]
+fn a_consumer_finds_new_partitions_with_its_next_metadata() {
+    passes(
+        r#"cluster = { like = "kafka", duration = "30s" }
+           topics = [{ name = "a", partitions = 2 }]
+           producers = [{ topic = "a", rate = "10/s" }]
+           changes = [{ at = "5s", add_partitions = { topic = "a", to = 4 } }]
+           [[consumers]]
+           topics = ["a"]
+           group = "g"
+           config = { "max.poll.interval.ms" = 30000, "auto.offset.reset" = "earliest" }"#,
+    );
+}

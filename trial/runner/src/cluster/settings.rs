@@ -6,7 +6,7 @@ use std::time::Duration;
 use invariants::internal::Timeouts;
 use model::sorted::SortedMap;
 use scenarios::internal::{Properties, default_values, node_configs};
-use scenarios::{Cluster, Scenario, Spec};
+use scenarios::{ChangeKind, Cluster, Scenario, Spec};
 use server::Config;
 
 use super::CONVERGENCE_DEFAULT;
@@ -68,6 +68,10 @@ pub(crate) struct ClientTimeouts {
     reconnection: Duration,
     /// Until a group has rebalanced. Only its timeout ends a JoinGroup to a coordinator that has lost power.
     rebalance: Duration,
+    /// Until a classic group has noticed that a member is dead, and the others have learned that.
+    session: Duration,
+    /// Until a consumer has noticed the partitions that the scenario adds.
+    discovery: Duration,
     /// How long a broker may hold back records, and a consumer may back off.
     fetch: Duration,
     /// Until a consumer has committed.
@@ -93,10 +97,15 @@ pub(crate) fn client_timeouts(scenario: &Spec) -> ClientTimeouts {
         sums.max().unwrap_or(Duration::ZERO)
     };
     let connecting = ["request.timeout.ms", "socket.connection.setup.timeout.ms", "retry.backoff.max.ms"];
+    let adds_partitions = scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::AddPartitions(_)));
+    let discovery = longest(&consumers, if adds_partitions { &["metadata.max.age.ms"] } else { &[] });
     ClientTimeouts {
+        session: longest(&consumers, &["session.timeout.ms", "heartbeat.interval.ms", "heartbeat.interval.ms"]),
+        discovery,
         delivery: longest(&producers, &["delivery.timeout.ms", "request.timeout.ms", "linger.ms"]),
         reconnection: longest(&producers, &connecting).max(longest(&consumers, &connecting)),
-        rebalance: longest(&consumers, &["max.poll.interval.ms", "session.timeout.ms", "request.timeout.ms"]),
+        rebalance: longest(&consumers, &["max.poll.interval.ms", "session.timeout.ms", "request.timeout.ms"])
+            + discovery,
         fetch: longest(&consumers, &["fetch.max.wait.ms", "retry.backoff.max.ms"]),
         commit: longest(&consumers, &["auto.commit.interval.ms"]),
     }
@@ -142,6 +151,16 @@ pub(crate) fn configuration(scenario: &Spec) -> BTreeMap<String, String> {
     let clients = client_timeouts(scenario);
     let of_clients = [("client.reconnection.ms", clients.reconnection), ("client.fetch.ms", clients.fetch)];
     all.extend(of_clients.into_iter().filter(|(_, time)| !time.is_zero()).map(|(key, time)| (key, time.as_millis())));
+    if !clients.rebalance.is_zero() {
+        let slowest =
+            scenario.consumers.iter().map(|plan| plan.works).chain(scenario.pipelines.iter().map(|plan| plan.works));
+        let works = slowest.flatten().map(|works| works.to).max().unwrap_or_default();
+        let classic = clients.session.max(session_timeout(scenario));
+        let session = |config: &Config| rebalance_time(config).max(classic + config.groups.initial_rebalance_delay);
+        let session = configs.iter().map(session).max().unwrap_or_default();
+        // A cooperative rebalance has two rounds, and each waits for the members to poll.
+        all.insert("group.sessions.ms", (session + 2 * (works + clients.fetch) + clients.discovery).as_millis());
+    }
     let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT) + clients.rebalance;
     for (key, value) in configs.iter().flat_map(|config| of_node(config, session)) {
         let known = all.entry(key).or_insert(value);
