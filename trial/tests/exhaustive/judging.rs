@@ -326,3 +326,17 @@ fn a_consumer_finds_new_partitions_with_its_next_metadata() {
            config = { "max.poll.interval.ms" = 30000, "auto.offset.reset" = "earliest" }"#,
     );
 }
+
+#[test]
+fn a_follower_waits_on_a_dead_connection_for_its_request_timeout() {
+    let stranded = scenario(
+        r#"cluster = { like = "kafka", duration = "60s" }
+           topics = [{ name = "orders", min_insync_replicas = 2 }]
+           producers = [{ topic = "orders", rate = "5/s" }]
+           faults = [
+               { at = "10s", frozen_disk = { of = "broker 2" }, for = "7s" },
+               { at = "16s", strand = { of = "broker 2" } },
+           ]"#,
+    );
+    (1..=10).for_each(|seed| assert_eq!(run(&stranded, None, seed).disappointments(), Vec::<String>::new()));
+}

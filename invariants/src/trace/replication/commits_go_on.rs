@@ -20,7 +20,7 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 /// A follower fetches, syncs and fetches again, with time to spare.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// After a fault, time for connections that died unnoticed.
+/// After a fault, time for connections that died unnoticed, unless `request.timeout.ms` is longer.
 const RECOVERY: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Default)]
@@ -48,7 +48,9 @@ impl CommitsGoOn {
             return Ok(());
         }
         self.judged += 1;
-        let pause = now.since(world.faults.changed_at.map_or(since, |at| since.max(at + RECOVERY)));
+        let timeout = world.orders.configured_duration("request.timeout.ms");
+        let recovery = timeout.filter(|_| world.faults.may_have_killed_connections()).unwrap_or_default().max(RECOVERY);
+        let pause = now.since(world.faults.changed_at.map_or(since, |at| since.max(at + recovery)));
         let fetch_wait =
             || world.orders.configured_duration("replica.fetch.wait.max.ms").filter(|wait| FETCH_WAIT_DEFAULT < *wait);
         if pause <= PAUSE_MAX || fetch_wait().is_some_and(|wait| pause <= PAUSE_MAX + wait) {
