@@ -206,6 +206,13 @@ impl CoordinatorsFollowTheProtocol {
         Some(result).filter(|result| result.is_err() || !has_failed)
     }
 
+    fn forget_groups(&mut self, partition: PartitionId, node: NodeId, world: &World) {
+        self.episodes.retain(|_, followed| {
+            followed.first.is_none_or(|(first, _)| first != node)
+                || partition_of(GROUPS, &followed.episode.name, world) != Some(partition)
+        });
+    }
+
     fn note_call(&mut self, probe: NodeId, ticket: u32, node: NodeId, call: &Call, world: &World) -> Option<()> {
         let followed = self.episodes.get_mut(&probe)?;
         if followed.is_of_group() && followed.first.is_none() {
@@ -227,7 +234,10 @@ impl Invariant for CoordinatorsFollowTheProtocol {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
             What::Witnessed(Event::CoordinatorLoaded { partition, epoch }) => {
-                self.loaded.insert((partition, node, epoch));
+                // Any write that fails makes it drop its state, also one for another group.
+                if !self.loaded.insert((partition, node, epoch)) && before.has_disk_fault(partition, node) {
+                    self.forget_groups(partition, node, before);
+                }
                 for followed in self.episodes.values_mut() {
                     if partition_of(TRANSACTIONS, &followed.episode.name, before) == Some(partition) {
                         followed.search.restart_timeout(entry.time + followed.episode.timeout);
@@ -239,10 +249,7 @@ impl Invariant for CoordinatorsFollowTheProtocol {
                 if before.has_disk_fault(partition, node) =>
             {
                 self.loaded.retain(|(of, on, _)| (*of, *on) != (partition, node));
-                self.episodes.retain(|_, followed| {
-                    followed.first.is_none_or(|(first, _)| first != node)
-                        || partition_of(GROUPS, &followed.episode.name, before) != Some(partition)
-                });
+                self.forget_groups(partition, node, before);
             }
             // `transactional ids expire only when idle` judges that.
             What::Witnessed(Event::ProducerFenced { reason: FenceReason::Expiry, .. }) => {
