@@ -134,7 +134,7 @@ impl Followed {
     }
 
     /// A request for a transaction is due once every log that can get one of its markers commits on time.
-    fn judge_delay(&self, sent: Time, world: &World) -> Option<String> {
+    fn judge_delay(&self, call: &Call, sent: Time, world: &World) -> Option<String> {
         let due = Some(sent + COMPLETION_MAX).filter(|due| !self.is_of_group() && *due < world.now)?;
         let groups = *world.topics_by_name().get(GROUPS).filter(|_| !world.faults.may_have_killed_connections())?;
         let own = partition_of(TRANSACTIONS, &self.episode.name, world)?;
@@ -143,6 +143,10 @@ impl Followed {
             let (node, _) = world.leader_of(partition, world.partition(partition)?.newest()?.leader_epoch)?;
             deadline = deadline.max(world.punctual_commits(partition, node)?.deadline(due));
             leaders.push(node);
+        }
+        // The coordinator may need a block of producer ids from the controller.
+        if matches!(call, Call::InitProducerId { .. }) {
+            leaders.extend(world.servers());
         }
         let late = world.now.since(deadline.max(world.punctual_together(leaders)?.deadline(due)));
         (!late.is_zero()).then(|| format!("the response is {} ms past its deadline", late.as_millis()))
@@ -192,7 +196,7 @@ impl CoordinatorsFollowTheProtocol {
         let result = if INDEFINITE.contains(&error) || is_deposed {
             followed.search.give_up(ticket)?;
             if is_deposed { Ok(()) } else { followed.judge_indefinite(error, sent, world) }
-        } else if let Some(late) = followed.judge_delay(sent, world) {
+        } else if let Some(late) = followed.judge_delay(&call, sent, world) {
             Err(late)
         } else {
             let punctual = followed.punctual(world);
