@@ -407,9 +407,12 @@ impl Watch {
         (verdicts, clues, excused)
     }
 
-    fn client_waits(&self) -> [std::time::Duration; 2] {
-        ["client.reconnection.ms", "client.fetch.ms"]
-            .map(|key| self.world.orders.configured_duration(key).unwrap_or_default())
+    fn client_waits(&self) -> consumers_keep_up::Allowances {
+        let orders = &self.world.orders;
+        let [reconnection, fetch] = ["client.reconnection.ms", "client.fetch.ms"]
+            .map(|key| orders.configured_duration(key).unwrap_or_default());
+        let has_small_responses = orders.configured("fetch.max.bytes").is_some();
+        consumers_keep_up::Allowances { reconnection, fetch, has_small_responses }
     }
 
     /// The verdicts on the start of a history, which ends before any of its topics is deleted.

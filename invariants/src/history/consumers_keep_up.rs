@@ -36,11 +36,21 @@ struct Consumer {
     new: SortedSet<u32>,
 }
 
-/// `reconnection` and `fetch` are the waits that the clients' own settings add after a fault, and to each record.
+/// What the settings of a scenario add to the time in which a consumer gets a record.
+#[derive(Clone, Copy)]
+pub(crate) struct Allowances {
+    /// After a fault.
+    pub(crate) reconnection: Duration,
+    /// For each record.
+    pub(crate) fetch: Duration,
+    /// A response may have room for only one partition, so that they take turns.
+    pub(crate) has_small_responses: bool,
+}
+
 pub(crate) fn judge(
     calm: &Calm,
     table: &Table,
-    [reconnection, fetch]: [Duration; 2],
+    Allowances { reconnection, fetch, has_small_responses }: Allowances,
     excused: &mut Vec<Excused>,
 ) -> Verdict {
     let ledger = Ledger::new(table);
@@ -68,6 +78,7 @@ pub(crate) fn judge(
             // A poll that passes aborted records of an imported log returns nothing, but makes progress.
             let is_first = consumer.read.insert(key);
             let passed = calm.imported.get(table.keys.get(key)).filter(|_| is_first).copied().unwrap_or(0);
+            let turns = if has_small_responses { 2 * consumer.served.len() } else { 0 };
             // A consumer has one fetch in flight to each broker, and a new partition is only in the next one.
             let fetch = if consumer.new.remove(&key) { 2 * fetch } else { fetch };
             let Some(since) = committed[first.record as usize].map(|time| time.max(served)) else { continue };
@@ -77,7 +88,7 @@ pub(crate) fn judge(
                 let place = |time: Time| consumer.polls.partition_point(|poll| *poll < time);
                 let in_vain = &consumer.polls[place(from.max(since))..place(to)];
                 if let [early, .., late] = in_vain
-                    && POLLS_MIN + passed <= in_vain.len()
+                    && POLLS_MIN + passed + turns <= in_vain.len()
                     && DELAY_MAX + fetch < *late - *early
                 {
                     if let Some(quota) = calm.quotas.values().find(|quota| quota.start <= *late && since <= quota.end) {

@@ -38,13 +38,14 @@ const TRANSACTIONS: &str = "__transaction_state";
 const COMPLETION_MAX: Duration = Duration::from_millis(400);
 
 /// After these the client does not know whether its request has taken effect, or still will.
-const INDEFINITE: [&str; 8] = [
+const INDEFINITE: [&str; 9] = [
     NO_RESPONSE,
     DISCONNECTED,
     "NotCoordinator",
     "CoordinatorNotAvailable",
     "CoordinatorLoadInProgress",
     "GroupMaxSizeReached",
+    "OffsetMetadataTooLarge",
     "UnknownTopicOrPartition",
     "UnsupportedVersion",
 ];
@@ -158,6 +159,7 @@ impl Followed {
             // A broker may close any connection, and an old release lacks some versions.
             DISCONNECTED | "UnsupportedVersion" => true,
             "GroupMaxSizeReached" => world.orders.configured("group.max.size").is_some(),
+            "OffsetMetadataTooLarge" => world.orders.configured("offset.metadata.max.bytes").is_some(),
             _ => self.is_full || !self.is_of_group() || self.punctual(world).is_none_or(|one| !one.covers(sent)),
         };
         if has_cause { Ok(()) } else { Err(format!("\"{error}\" has no cause: the coordinator can commit")) }

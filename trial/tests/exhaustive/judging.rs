@@ -340,3 +340,13 @@ fn a_follower_waits_on_a_dead_connection_for_its_request_timeout() {
     );
     (1..=10).for_each(|seed| assert_eq!(run(&stranded, None, seed).disappointments(), Vec::<String>::new()));
 }
+
+#[test]
+fn the_probes_know_the_limits_of_a_broker() {
+    for limit in [r#""offset.metadata.max.bytes" = 0"#, r#""max.connection.creation.rate" = 1"#] {
+        passes(&format!(
+            r#"cluster = {{ duration = "20s", config = {{ {limit} }} }}
+               traffic = {{ edge_probe_every = "100ms", coordinator_probe_every = "30ms" }}{ONE_TOPIC}"#
+        ));
+    }
+}

@@ -47,6 +47,10 @@ impl CommitsGoOn {
         if !world.faults.are_over() || replica.in_sync.len() < replica.in_sync_min {
             return Ok(());
         }
+        // A follower may be waiting for its leader to accept a connection.
+        if world.orders.configured("connections.wait").is_some() {
+            return Ok(());
+        }
         self.judged += 1;
         let timeout = world.orders.configured_duration("request.timeout.ms");
         let recovery = timeout.filter(|_| world.faults.may_have_killed_connections()).unwrap_or_default().max(RECOVERY);

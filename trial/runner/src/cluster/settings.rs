@@ -16,6 +16,9 @@ pub(crate) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 /// Short enough for faults that last seconds.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The coordinator probe commits less metadata than this with an offset.
+const PROBE_METADATA_BYTES_MAX: usize = 16;
+
 /// The `session.timeout.ms` of classic group members, within the range that the brokers allow.
 pub(crate) fn session_timeout(scenario: &Scenario) -> Duration {
     allowed_session_timeout(scenario, SESSION_TIMEOUT)
@@ -56,6 +59,7 @@ pub(crate) fn timeouts_of(scenario: &Spec) -> Timeouts {
         consumer_session: range(|config| config.groups.consumer_session_timeout),
         may_hold_back: changes.any(|change| change.quota.is_some())
             || configs.iter().any(|config| config.memory_bytes_max < Config::default().memory_bytes_max)
+            || configs.iter().any(delays_connections)
             || scenario.has_rack_latency(),
     }
 }
@@ -188,6 +192,13 @@ fn of_node(config: &Config, longer_session: Duration) -> Vec<(&'static str, u128
     if members_max < usual.groups.size_max {
         known.push(("group.max.size", members_max as u128));
     }
+    if config.groups.metadata_bytes_max < PROBE_METADATA_BYTES_MAX {
+        known.push(("offset.metadata.max.bytes", config.groups.metadata_bytes_max as u128));
+    }
+    if config.added().fetch_bytes_max < usual.added().fetch_bytes_max {
+        known.push(("fetch.max.bytes", config.added().fetch_bytes_max as u128));
+    }
+    known.extend(delays_connections(config).then_some(("connections.wait", 1)));
     if config.groups.offsets_retention != usual.groups.offsets_retention {
         known.push(("offsets.retention.minutes", (config.groups.offsets_retention.as_secs() / 60).into()));
     }
@@ -209,6 +220,14 @@ fn of_node(config: &Config, longer_session: Duration) -> Vec<(&'static str, u128
         longer_session + rebalance_time(config).saturating_sub(rebalance_time(&Cluster::default().node_config()));
     known.extend((!longer.is_zero()).then_some(("group.timeouts.added.ms", longer.as_millis())));
     known
+}
+
+/// True if a new connection may have to wait before the node accepts it.
+fn delays_connections(config: &Config) -> bool {
+    let usual = Config::default();
+    config.added().connection_rate_max < usual.added().connection_rate_max
+        || config.connections_max < usual.connections_max
+        || !config.added().listener_limits.is_empty()
 }
 
 /// A dead member's session expires, and its partitions are then revoked and assigned, each with a heartbeat.
