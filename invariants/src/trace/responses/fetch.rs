@@ -14,7 +14,6 @@ impl Exchange<'_> {
             let (start, end) = (self.before.start, self.replica.end);
             return Err(format!("the error must be OffsetOutOfRange: the log has the offsets {start}..{end}"));
         }
-        self.judge_wait(fetched)?;
         within("the log start offset", fetched.log_start, self.log_starts())?;
         within("the high watermark", fetched.high_watermark, self.high_watermarks())?;
         let stable = self.last_stable_offsets(fetched.high_watermark);
@@ -24,6 +23,7 @@ impl Exchange<'_> {
             false => (self.before.high_watermark, fetched.high_watermark),
         };
         let Some(last) = fetched.batches.last() else {
+            self.judge_wait(fetched)?;
             // A read from the object store takes longer than the probe lets a fetch wait.
             let has_records = self.replica.start <= offset && self.has_records(offset, readable_min);
             return if has_records { Err(format!("the records below {readable_min} are missing")) } else { Ok(()) };
