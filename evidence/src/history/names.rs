@@ -138,6 +138,12 @@ impl Guess {
 const GUESS_GAP_MAX: usize = 4096;
 
 impl Records {
+    /// The record of this key with this value, if the history has one.
+    #[doc(hidden)]
+    pub fn find_integer(&self, key: u32, value: i64) -> Option<u32> {
+        self.records.get_index_of(&Seeking { key, value: Sought::Integer(value) }).map(|known| known as u32)
+    }
+
     fn number(&mut self, key: u32, offset: i64, value: Sought<'_>) -> u32 {
         let guess = guess(&mut self.guesses, key as usize, offset);
         let seeking = Seeking { key, value };

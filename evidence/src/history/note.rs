@@ -49,8 +49,15 @@ pub enum Note {
     Late { process: Process, due: Time, interval_ns: u64, unsent: u64 },
     /// These records were due while their producer was down, or still waiting when its time was up.
     Unsent { client: String, count: u64 },
-    /// A member of a share group has got the records at these offsets.
-    Delivered { client: String, key: String, offsets: Vec<i64> },
+    /// A member of a share group has got the records at these offsets. `values` has those that are integers, because a
+    /// loss lets another record take an offset.
+    Delivered {
+        client: String,
+        key: String,
+        offsets: Vec<i64>,
+        #[serde(default)]
+        values: Vec<Option<i64>>,
+    },
     /// This process has read every partition from its start to its end, after the last write.
     FinalRead { process: Process },
     /// These of the workload's records are left out of the history.

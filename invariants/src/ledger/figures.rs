@@ -216,12 +216,13 @@ impl<'a> Counter<'a> {
             let (client, time) = (self.ledger.client(row).name, row.told.and_then(|told| told.time));
             self.table.lists(row).flat_map(|(_, reads)| reads).map(move |read| (client, time, read.record))
         });
-        let acquired = self.table.notes.iter().filter_map(|note| {
-            let Note::Delivered { client, key, offsets } = note else { return None };
-            let log = self.case.logs.of(self.table.keys.find(key)?);
-            Some(
-                offsets.iter().filter_map(move |offset| Some((Some(client.as_str()), None, log.at((*offset).max(0))?))),
-            )
+        let acquired = self.table.notes.iter().filter_map(move |note| {
+            let Note::Delivered { client, key, offsets, values } = note else { return None };
+            let key = self.table.keys.find(key)?;
+            Some(offsets.iter().enumerate().filter_map(move |(place, offset)| {
+                let by_value = values.get(place).and_then(|value| self.table.records.find_integer(key, (*value)?));
+                Some((Some(client.as_str()), None, by_value.or_else(|| self.case.logs.of(key).at((*offset).max(0)))?))
+            }))
         });
         polled.chain(acquired.flatten()).filter(|(.., record)| self.is_workload[*record as usize])
     }

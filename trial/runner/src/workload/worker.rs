@@ -163,6 +163,13 @@ impl<'a, H: ClientHost> Shift<'a, H> {
                 client,
                 key,
                 offsets: records.iter().map(|one| one.offset.0).collect(),
+                values: records
+                    .iter()
+                    .map(|one| match super::value_of(&one.record) {
+                        evidence::Value::Integer(number) => Some(number),
+                        _ => None,
+                    })
+                    .collect(),
             });
         }
     }
