@@ -154,9 +154,16 @@ pub(super) fn judge(
         |excuse, topic: &str| Excused::new(excuse, None, Some(topic.into()), Time::ZERO, outcome.world_time);
     excuses.extend(lost_topics(scenario).map(|(_, topic)| forgotten(Excuse::DeletedTopic, topic)));
     excuses.extend(unjudged.iter().map(|(excuse, topic)| forgotten(*excuse, topic)));
-    if let Some(loss) = excuses.iter().find(|one| one.excuse.is_of_a_loss() && scenario.is_strict()) {
-        missed.push(format!("expect.strict allows no loss, but one is {loss}"));
-    }
+    let loss = excuses.iter().find(|one| one.excuse.is_of_a_loss() && scenario.is_strict());
+    missed.extend(loss.map(|loss| format!("expect.strict allows no loss, but one is {loss}")));
+    let clue = clue.or_else(|| {
+        let name_of = |id: model::PartitionId| Some(format!("{}/{}", topic_names.get(&id.topic)?, id.index));
+        let is_election = |entry: &&evidence::Entry| {
+            matches!(entry.what, evidence::What::Witnessed(model::Event::BecameLeader { partition, .. })
+                if loss.is_some_and(|loss| loss.from == entry.time && loss.partition == name_of(partition)))
+        };
+        outcome.entries.iter().find(is_election).map(|entry| Clue::Event(entry.index))
+    });
     branch.excuses = excuses;
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {
