@@ -97,7 +97,9 @@ impl Exchange<'_> {
             Some(_) => {
                 // Only stable segments go to the object store, and a restart can lower the high watermark again.
                 let deleted = self.replica.start.max(*self.log_starts().end());
-                let highest = transactions.stable_offset(high_watermark).max(deleted);
+                // Nor does a restarted broker wait again for a marker that was committed before.
+                let committed = high_watermark.max(*self.high_watermarks().end());
+                let highest = transactions.stable_offset(committed).max(deleted);
                 transactions.stable_offset(self.before.high_watermark)..=highest.min(high_watermark)
             }
         }
