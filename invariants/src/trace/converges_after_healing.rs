@@ -24,6 +24,9 @@ pub(crate) const NAME: &str = "the cluster converges after healing";
 /// Time for all nodes to notice that one is gone: over three times the longest broker session of any scenario.
 const NOTICED: Duration = Duration::from_secs(30);
 
+/// A follower learns the high watermark with its next fetch, and may have just begun one that waits.
+const FOLLOWING_MAX: Duration = Duration::from_millis(1_500);
+
 #[derive(Clone, Default)]
 pub(crate) struct ConvergesAfterHealing {
     partitions: BTreeMap<PartitionId, State>,
@@ -196,7 +199,16 @@ impl ConvergesAfterHealing {
                     "the log of {name} on broker {member} differs from that of its leader, broker {leader}"
                 ));
             }
-            if replica.high_watermark.max(replica.given_up_watermark) != led.end {
+            // A coordinator that expires one group after another keeps its followers a fetch behind.
+            let is_catching_up = || {
+                let earlier = Time::ZERO + world.now.since(Time::ZERO + FOLLOWING_MAX);
+                let committed = world.partition(partition).map(|state| state.high_watermark_at(earlier));
+                world.is_internal(partition)
+                    && member != leader
+                    && NOTICED < world.now.since(quiet.began)
+                    && committed.is_some_and(|committed| (committed..led.end).contains(&replica.high_watermark))
+            };
+            if replica.high_watermark.max(replica.given_up_watermark) != led.end && !is_catching_up() {
                 return Some(format!(
                     "broker {member}'s high watermark for {name} is {}, but the log ends at {}",
                     replica.high_watermark, led.end
