@@ -353,14 +353,14 @@ fn the_probes_know_the_limits_of_a_broker() {
 
 #[test]
 fn a_share_group_misses_the_lost_records_and_not_those_in_their_place() {
-    let run = passes(
+    let lossy = scenario(
         r#"cluster = { like = "kafka", duration = "50s", config = { "log.retention.check.interval.ms" = 1000 } }
            topics = [{ name = "orders", config = { "retention.ms" = 10000, "segment.ms" = 2000 } }]
            producers = [{ topic = "orders", rate = "10/s" }]
            workers = [{ group = "w", topic = "orders", starts = "8s" }]
            faults = [{ at = "5s", power_loss = "all brokers", for = "1s" }]"#,
     );
-    let figures = invariants::internal::Figures::of(&run.history);
+    let figures = invariants::internal::Figures::of(&Runner::new(&lossy).run(1).history);
     let lost: u64 = figures.lost.iter().map(|loss| loss.records).sum();
     assert!(0 < lost);
     assert_eq!(figures.unread[0].lost, lost);
