@@ -141,7 +141,7 @@ fn unowned<'a>(
         had.extend(member.had_before(end).into_iter().flatten());
     }
     let lacking = wanted.difference(&had).next()?;
-    let owner = last_owner(members, group, *lacking);
+    let owner = last_owner(members, group, *lacking, end);
     let last = owner.map_or_else(
         || "it was never assigned to a member".into(),
         |(process, until, gave_up)| {
@@ -158,10 +158,10 @@ fn unowned<'a>(
     Some((format!("{key} had no owner in group {group} at least {rest} s after the last disturbance: {last}"), clue))
 }
 
-/// A key's last owner, when its ownership ended, and whether it gave the key up rather than went silent.
-fn last_owner(members: &[(u32, Member)], group: u32, key: u32) -> Option<(u32, Time, bool)> {
+/// A key's last owner before `end`, when its ownership ended, and whether it gave the key up rather than went silent.
+fn last_owner(members: &[(u32, Member)], group: u32, key: u32, end: Time) -> Option<(u32, Time, bool)> {
     let owners = members.iter().filter(|(_, member)| member.group == Some(group)).filter_map(|(process, member)| {
-        let last = member.had.iter().rposition(|(_, had)| had.contains(&key))?;
+        let last = member.had.iter().rposition(|(since, had)| *since < end && had.contains(&key))?;
         let gave_up = member.had.get(last + 1).map(|(at, _)| *at);
         Some((*process, gave_up.unwrap_or(member.last), gave_up.is_some()))
     });

@@ -284,8 +284,7 @@ fn expired_segments_must_leave_the_disk() {
         topics = [{ name = "a", config = { "retention.ms" = 5000, "segment.ms" = 2000 } }]
         producers = [{ topic = "a", rate = "10/s" }]"#;
     passes(text);
-    let missed = run(&scenario(text), Some("files-below-start-stay"), 1).disappointments();
-    assert!(missed.iter().any(|one| one.contains("a segment is left below the log start offset")), "{missed:?}");
+    finds(&scenario(text), "files-below-start-stay", "resource use levels off");
 }
 
 #[test]

@@ -259,7 +259,7 @@ cases! {
     failed_fetch_never_retried: "orders-are-carried-out", 5, [CONVERGES];
     metadata_change_stops_fetching: "orders-are-carried-out", 2, ["nothing but a fault holds up commits"];
     renamed_logs_stay: "orders-are-carried-out", 2, [LIES];
-    files_below_start_stay: "orders-are-carried-out", 2, [KEPT];
+    files_below_start_stay: "orders-are-carried-out", 2, ["resource use levels off"];
     foreign_metadata_accepted: "empty-voters-meet-the-survivor", 2, [SPARES, NO_ORDER];
     starts_without_metadata: "metadata-disk-is-not-mounted", 1, [NO_ORDER];
     complete_replicas_forgotten: "majority-returns-after-an-outage", 1,
