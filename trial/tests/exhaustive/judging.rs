@@ -289,17 +289,18 @@ fn expired_segments_must_leave_the_disk() {
 
 #[test]
 fn sessions_are_judged_with_the_timeouts_of_kafka() {
+    // A commit keeps a classic member alive too, so the members soon have nothing to commit.
     let like_kafka = |protocol: &str, faults: &str| {
         format!(
-            r#"cluster = {{ like = "kafka", duration = "110s" }}
+            r#"cluster = {{ like = "kafka", duration = "130s" }}
                topics = [{{ name = "a", partitions = 4 }}]
-               producers = [{{ topic = "a", rate = "5/s" }}]
+               producers = [{{ topic = "a", rate = "5/s", for = "5s" }}]
                faults = [{faults}]
                [[consumers]]
                topics = ["a"]
                group = "g"
                count = 2
-               config = {{ "group.protocol" = "{protocol}" }}"#
+               config = {{ "group.protocol" = "{protocol}", "enable.auto.commit" = false }}"#
         )
     };
     let crash = r#"{ at = "10s", crash = "consumer 1.1" }"#;
