@@ -396,7 +396,10 @@ impl Watch {
             self.world.orders.configured_duration("group.sessions.ms").filter(|_| !self.world.has_rare_paths);
         let at_first = sessions.map_or(after_faults, |sessions| sessions.min(after_faults));
         let longer = groups_settle::Longer { at_first, after_faults };
-        verdicts.push(groups_settle::judge(&self.calm, table, longer, &mut clues));
+        verdicts.push(match self.world.orders.configured("connections.wait") {
+            Some(_) => groups_settle::behind_a_connection_limit(),
+            None => groups_settle::judge(&self.calm, table, longer, &mut clues),
+        });
         verdicts.push(consumers_keep_up::judge(&self.calm, table, self.client_waits(), &mut excused));
         if !self.is_real() {
             verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));

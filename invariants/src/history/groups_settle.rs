@@ -97,6 +97,12 @@ pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clue
     Verdict { promise: NAME, outcome, detail, at: None }
 }
 
+/// A member waits for its connection behind all other clients, and no setting bounds that wait.
+pub(crate) fn behind_a_connection_limit() -> Verdict {
+    let detail = "a limit on connections can keep a member from its coordinator".into();
+    Verdict { promise: NAME, outcome: crate::Outcome::Unknown, detail, at: None }
+}
+
 /// Finds an assignment change in an undisturbed group.
 fn disturbed<'a>(
     table: &Table,
