@@ -31,7 +31,7 @@ pub struct Timeouts {
     pub initial_rebalance_delay: RangeInclusive<Duration>,
     /// `group.consumer.session.timeout.ms`
     pub consumer_session: RangeInclusive<Duration>,
-    /// A quota, a limit on memory or connections, or slow links may hold responses back, for a time that no setting bounds.
+    /// A quota, a limit on memory or connections, or slow links may hold responses back. No setting bounds that delay.
     pub may_hold_back: bool,
 }
 
