@@ -52,7 +52,10 @@ impl Run {
             let mut clock = Clock::new(seed, DATE, Vec::new()).unwrap();
             costs.into_iter().for_each(|costs| clock.repeat(costs));
             let mut run = Run::start_on(clock, words);
-            (run.finish(), run.clock.costs())
+            let printed = run.finish();
+            // The first run cannot know when a service will respond, so its last step may go past the program's end.
+            run.clock.advance_to(1_000 * HOUR);
+            (printed, run.clock.costs())
         };
         let first = run(None);
         assert_eq!(run(Some(first.1.clone())), first);
