@@ -71,7 +71,7 @@ fn deleted_segment<'a>(disk: &DiskState, directory: &str, names: &'a [String]) -
     segments.values().next().copied().filter(|_| segments.keys().nth(1).is_some_and(|next| *next <= start))
 }
 
-/// A broker keeps a damaged snapshot, and one that it could not remove.
+/// On a hurt disk, the log start offset on file may not be the broker's.
 fn outdated_snapshots(disk: &DiskState, directory: &str, names: &[String]) -> Vec<String> {
     let start = log_files::log_start(disk, directory).filter(|_| !disk.is_hurt(directory));
     let is_outdated = |name: &&String| matches!(LogFile::of(name), Some(LogFile::Snapshot(id)) if Some(id.end) < start);

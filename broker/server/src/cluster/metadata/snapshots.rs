@@ -32,6 +32,8 @@ pub(super) struct Snapshots<H: Host> {
     directory: String,
     /// What is on disk, oldest first.
     kept: Vec<Kept>,
+    /// They are never read, and are removed like the others when the log start offset has passed them.
+    damaged: Vec<SnapshotId>,
     /// What this program knows.
     newest: MetadataVersion,
     cadence: Cadence,
@@ -85,6 +87,7 @@ impl<H: Host> Snapshots<H> {
             host: host.clone(),
             directory: log.directory().to_owned(),
             kept: Vec::new(),
+            damaged: Vec::new(),
             newest: log.newest(),
             cadence: Cadence::new(bytes_max, (!interval.is_zero()).then_some(interval)),
             keeping: Keeping {
@@ -142,6 +145,7 @@ impl<H: Host> Snapshots<H> {
                         %error,
                         "ignoring a damaged metadata snapshot"
                     );
+                    self.damaged.push(snapshot);
                 }
             }
         }
@@ -227,10 +231,13 @@ impl<H: Host> Snapshots<H> {
     /// Older ones stand for nothing that the log still needs.
     pub(super) fn forget_below(&mut self, start: Offset) {
         let gone = self.kept.partition_point(|kept| kept.snapshot.end < start);
-        for kept in self.kept.drain(..gone) {
-            if let Err(error) = log_snapshot::remove(self.host.disk(), &self.directory, kept.snapshot) {
+        let damaged = self.damaged.extract_if(.., |snapshot| snapshot.end < start);
+        for snapshot in self.kept.drain(..gone).map(|kept| kept.snapshot).chain(damaged) {
+            if let Err(error) = log_snapshot::remove(self.host.disk(), &self.directory, snapshot)
+                && error.kind() != io::ErrorKind::NotFound
+            {
                 tracing::warn!(
-                    snapshot = %kept.snapshot,
+                    %snapshot,
                     %error,
                     "cannot remove an old metadata snapshot; will retry at the next start"
                 );
