@@ -134,3 +134,13 @@ fn a_high_watermark_of_a_given_up_epoch_counts_if_its_records_are_committed_agai
 fn a_wiped_replica_may_return_to_a_set_without_a_leader() {
     assert_passes(include_str!("found/wiped-eligible-replica-returns.toml"));
 }
+
+#[test]
+fn a_damaged_metadata_snapshot_is_removed_once_it_is_superseded() {
+    assert_passes(include_str!("found/damaged-metadata-snapshot-is-superseded.toml"));
+}
+
+#[test]
+fn a_rolled_back_leader_that_may_commit_alone_waits_for_the_eligible_replica() {
+    assert_passes(include_str!("found/eligible-replica-returns-last.toml"));
+}

@@ -46,12 +46,21 @@ impl Replica {
     /// of an out-of-sync follower, because brokers return from an outage at about the same time, in any order.
     pub(super) fn awaits_complete_followers(&self, now: Time, follower: BrokerId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        let is_silent = |id| leader.followers.get(&id).is_some_and(|progress| progress.end < Offset::ZERO);
         let since = leader.out_of_sync_fetched_at.unwrap_or(now).max(leader.eligible_since);
         self.may_lack_records
             && !leader.in_sync_at_most.contains(follower)
             && now.since(since) < HANDOVER_SILENCE_MAX
-            && leader.in_sync_at_most.iter().any(is_silent)
+            && leader.has_silent_electable()
+    }
+
+    /// True while a leader that is alone in the in-sync set must not release the eligible replicas. It could then commit
+    /// over records that only they have.
+    pub(super) fn awaits_eligible_followers(&self, now: Time) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        self.may_lack_records
+            && leader.in_sync.len() == 1
+            && now.since(leader.eligible_since) < HANDOVER_SILENCE_MAX
+            && leader.has_silent_electable()
     }
 
     /// Handles a diverging fetch. True if the follower must not truncate, because a handover is under way.

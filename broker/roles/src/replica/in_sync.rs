@@ -32,6 +32,9 @@ impl Replica {
     /// Releases the eligible replicas as soon as something waits for them, and in any case soon: a later write must not
     /// depend on the controller.
     pub(super) fn release_eligible(&mut self, now: Time, log: LogView<'_>, out: &mut Vec<Output>) {
+        if self.awaits_eligible_followers(now) {
+            return;
+        }
         let has_work = self.high_watermark < log.end || self.is_withholding();
         let Some(leader) = self.leader_state() else { return };
         let is_due = has_work || leader.eligible_since + ELIGIBLE_TIME_MAX <= now;

@@ -134,6 +134,11 @@ impl Leader {
         eligible.any(|progress| progress.log_start < self.deleting_below)
     }
 
+    /// True if an in-sync or eligible follower has not fetched in this epoch.
+    pub(crate) fn has_silent_electable(&self) -> bool {
+        self.in_sync_at_most.iter().any(|id| self.followers.get(&id).is_some_and(|one| one.end < Offset::ZERO))
+    }
+
     /// True if only the eligible replicas keep this leader from committing.
     pub(crate) fn may_release_eligible(&self) -> bool {
         self.awaits_eligible && self.in_sync_min <= self.in_sync.len() && self.successor.is_none()

@@ -79,6 +79,18 @@ fn a_leader_hands_over_to_an_in_sync_follower_whose_log_starts_earlier() {
 }
 
 #[test]
+fn a_leader_that_may_commit_alone_first_waits_for_an_eligible_replica() {
+    let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
+    leader.in_sync_min = 1;
+    leader.replica.set_eligible(&[OTHER]);
+    let mut outputs = leader.assign(LEADER, 5, 1, &[LEADER]);
+    outputs.extend(leader.produce(1, Acks::All).unwrap());
+    assert_eq!((proposals(&outputs), replies(&outputs)), (vec![], vec![]));
+    leader.now = leader.now + Duration::from_secs(2);
+    assert_eq!(proposals(&leader.step(Input::Tick)), [[LEADER]]);
+}
+
+#[test]
 fn no_other_follower_truncates_during_a_handover() {
     let mut leader = elected(&[1, 1]);
     leader.start = 2;
