@@ -53,8 +53,8 @@ impl Replica {
             && leader.has_silent_electable()
     }
 
-    /// True while a leader that is alone in the in-sync set must not release the eligible replicas. It could then commit
-    /// over records that only they have.
+    /// True while a leader that is alone in the in-sync set must not release the eligible replicas. It could then
+    /// commit over records that only they have.
     pub(super) fn awaits_eligible_followers(&self, now: Time) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         self.may_lack_records
