@@ -23,6 +23,9 @@ use model::{
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
+/// A pending sequence check: the producer, the expected sequence, and the last one acknowledged by then.
+type Question = ((ProducerId, i16), i32, Acknowledged);
+
 #[derive(Clone, Default)]
 pub(crate) struct ProducerStateIsItsRebuild {
     flush_on_commit: bool,
@@ -33,8 +36,7 @@ pub(crate) struct ProducerStateIsItsRebuild {
     skipped: SortedMap<PartitionId, Offset>,
     /// When a producer repeated an acknowledged sequence at a replica that had forgotten it, which then accepts any.
     restarted: SortedMap<(PartitionId, ProducerId, i16), Time>,
-    /// By pending sequence check: the producer, the expected sequence, and the last one acknowledged by then.
-    questions: SortedMap<(PartitionId, NodeId, u64), ((ProducerId, i16), i32, Acknowledged)>,
+    questions: SortedMap<(PartitionId, NodeId, u64), Question>,
     /// The logs on each node's disk when the operator last saved it.
     saved: SortedMap<(PartitionId, NodeId), Log>,
     /// The producers behind the digest that is about to be reported.
