@@ -13,8 +13,34 @@ pub const FILE_BYTES_MAX: u64 = 16 << 20;
 /// # Errors
 /// Disk errors. The old content remains, unless the directory sync failed: then either version may survive.
 pub async fn replace_file<D: Disk>(disk: &D, path: &str, bytes: &[u8]) -> io::Result<()> {
+    write_temporary(disk, &format!("{path}{TEMPORARY}"), bytes).await?;
+    put_in_place(disk, path).await
+}
+
+/// Replaces the files in this order, but writes all of them first, so that a lack of space replaces none.
+///
+/// # Errors
+/// As [`replace_file`], with the path that failed.
+pub(crate) async fn replace_files<'a, D: Disk>(
+    disk: &D,
+    files: &'a [(String, Vec<u8>)],
+) -> Result<(), (&'a str, io::Error)> {
+    let failed = |path: &'a str, error, unused: &[(String, Vec<u8>)]| {
+        unused.iter().for_each(|(path, _)| discard(disk, &format!("{path}{TEMPORARY}")));
+        (path, error)
+    };
+    for (index, (path, bytes)) in files.iter().enumerate() {
+        let written = write_temporary(disk, &format!("{path}{TEMPORARY}"), bytes).await;
+        written.map_err(|error| failed(path, error, &files[..index]))?;
+    }
+    for (index, (path, _)) in files.iter().enumerate() {
+        put_in_place(disk, path).await.map_err(|error| failed(path, error, &files[index + 1..]))?;
+    }
+    Ok(())
+}
+
+async fn put_in_place<D: Disk>(disk: &D, path: &str) -> io::Result<()> {
     let temporary = format!("{path}{TEMPORARY}");
-    write_temporary(disk, &temporary, bytes).await?;
     disk.rename(&temporary, path).inspect_err(|_| discard(disk, &temporary))?;
     // Without its kind, so that no caller takes a lack of space here for a refusal that changed nothing.
     disk.sync_directory(parent(path)).await.map_err(|error| io::Error::other(error.to_string()))

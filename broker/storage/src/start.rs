@@ -180,10 +180,10 @@ impl<D: Disk> PendingStart<D> {
         let has_snapshot = snapshot.is_some();
         let snapshot = snapshot.map(|bytes| (producer_snapshot::path(&directory, to), bytes));
         let start = (format!("{directory}/{}", log_start::FILE_NAME), log_start::to_text(to).into_bytes());
-        for (path, bytes) in snapshot.into_iter().chain((!is_planted).then_some(start)) {
-            let kept = checkpoint::replace_file(&disk, &path, &bytes).await;
-            kept.map_err(|error| failure.fail_unless_resource_shortage(&path, &error))?;
-        }
+        // The log would never learn of a snapshot that was stored without the start offset, and never remove it.
+        let files: Vec<_> = snapshot.into_iter().chain((!is_planted).then_some(start)).collect();
+        let kept = checkpoint::replace_files(&disk, &files).await;
+        kept.map_err(|(path, error)| failure.fail_unless_resource_shortage(path, &error))?;
         Ok(StartKept { to, has_snapshot })
     }
 }

@@ -64,6 +64,20 @@ fn advancing_the_log_start_survives_a_full_disk() {
 }
 
 #[test]
+fn a_log_start_without_space_leaves_no_producer_snapshot() {
+    let (disk, mut log) = twenty(small());
+    let before = disk.names();
+    for limit in 0.. {
+        disk.limit(Some(limit));
+        if advance(&mut log, 9).is_ok() {
+            break;
+        }
+        assert_eq!(disk.names(), before, "with {limit} bytes");
+    }
+    assert!(disk.names().iter().any(|name| name.ends_with("09.snapshot")), "{:?}", disk.names());
+}
+
+#[test]
 fn appending_a_batch_that_spans_the_start_survives_a_full_disk() {
     survives_each_refusal(small(), |log| {
         advance(log, 30)?;
