@@ -40,6 +40,16 @@ pub(crate) struct Segment<F: File> {
 /// A batch's position and header.
 type Found = (u64, BatchHeader);
 
+/// Which checksums a search verifies. A caller that reads the batch that was found verifies it itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Check {
+    /// Of the batches whose end offset no next header confirms: a segment's last batch, and the empty ones, after
+    /// which a consumer's read continues.
+    Ends,
+    /// Only the checksum confirms a timestamp.
+    All,
+}
+
 /// One of the last batches of a segment.
 struct Recent {
     position: u64,
@@ -151,7 +161,7 @@ impl<F: File> Segment<F> {
         if let Some(at) = self.locate_recent(offset) {
             return Ok(self.tail.get(at).map(|recent| (recent.position, recent.header)));
         }
-        self.find(self.index.before(offset), |header| offset <= header.last_offset())
+        self.find(self.index.before(offset), Check::Ends, |header| offset <= header.last_offset())
     }
 
     /// As `locate`, but returns an index into `tail` (its length if no batch matches). `None` if `tail` starts too
@@ -168,7 +178,7 @@ impl<F: File> Segment<F> {
         offset: Offset,
         is_it: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<Found>, StorageError> {
-        self.find(self.index.before(offset), |header| offset <= header.last_offset() && is_it(header))
+        self.find(self.index.before(offset), Check::Ends, |header| offset <= header.last_offset() && is_it(header))
     }
 
     /// Caches `bytes`, which must be the segment's last batches.
@@ -238,7 +248,7 @@ impl<F: File> Segment<F> {
         }
         let places = [self.index.before_time(at), self.index.before(from)];
         let place = places.into_iter().flatten().max_by_key(|place| place.position);
-        self.find(place, |header| from <= header.last_offset() && at <= header.max_timestamp)
+        self.find(place, Check::All, |header| from <= header.last_offset() && at <= header.max_timestamp)
     }
 
     /// The largest timestamp of the batch that holds `from` and all later ones, or `i64::MIN` if there are none.
@@ -253,11 +263,16 @@ impl<F: File> Segment<F> {
     }
 
     /// Scans from an index entry. If the entry is wrong, as a legacy one may be, scans from the segment's start.
-    fn find(&self, from: Option<Place>, is_it: impl Fn(&BatchHeader) -> bool) -> Result<Option<Found>, StorageError> {
+    fn find(
+        &self,
+        from: Option<Place>,
+        check: Check,
+        is_it: impl Fn(&BatchHeader) -> bool,
+    ) -> Result<Option<Found>, StorageError> {
         let first = (self.base, 0);
         let from = from.map_or(first, |place| (place.offset, place.position));
-        match self.find_from(from, &is_it) {
-            Err(_) if from != first => self.find_from(first, &is_it),
+        match self.find_from(from, check, &is_it) {
+            Err(_) if from != first => self.find_from(first, check, &is_it),
             result => result,
         }
     }
@@ -265,12 +280,17 @@ impl<F: File> Segment<F> {
     fn find_from(
         &self,
         (mut expected, position): (Offset, u64),
+        check: Check,
         is_it: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<Found>, StorageError> {
         let mut walk = Walk::new(&self.file, position, self.length, HEADER_CHUNK);
         while let Some(header) = walk.peek().map_err(|error| self.refused(walk.position(), error))? {
             self.follows(expected, &header, walk.position())?;
-            if is_it(&header) {
+            let (is_found, is_last) = (is_it(&header), walk.position() + header.size as u64 == self.length);
+            if check == Check::All || header.is_emptied() || is_last && !is_found {
+                walk.verified().map_err(|error| self.refused(walk.position(), error))?;
+            }
+            if is_found {
                 return Ok(Some((walk.position(), header)));
             }
             expected = header.end_offset();

@@ -531,3 +531,35 @@ fn the_cleaner_detects_a_corrupted_leader_epoch() {
     };
     assert!(matches!(error, StorageError::Corrupt { position: 0, .. }), "{error}");
 }
+
+/// A read or a lookup that passes over a batch must not believe its header.
+#[test]
+fn no_flipped_bit_makes_a_consumer_or_a_lookup_by_time_skip_a_record() {
+    let disk = MemoryDisk::default();
+    let mut log = open(&disk);
+    for (offset, key) in (0..).zip([0, 1, 2, 0, 0, 0, 0, 3, 4, 0, 5, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 0, 0]) {
+        let record = Keyed { key: Some(key), value: Some(vec![key; 10]), timestamp: 1_000 + offset };
+        log.append(&keyed_batch(offset, 1, &[record], Compression::None, None)).unwrap();
+    }
+    sync(&mut log);
+    assert!(compact(&mut log, 2_000, 24));
+    let records = decode(&everything(&log));
+    for path in crate::files(&disk, ".log").iter().rev().skip(1) {
+        let intact = disk.content(path);
+        for bit in 0..intact.len() * 8 {
+            let mut damaged = intact.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            disk.overwrite(path, damaged);
+            for from in 0..log.end().0 {
+                let next = records.iter().map(|(offset, _)| *offset).find(|offset| from <= *offset);
+                if let Ok(Records::InMemory(bytes)) = log.read_records(Offset(from), log.end(), 1) {
+                    assert_eq!(decode(&bytes).first().map(|(offset, _)| *offset), next, "bit {bit} of {path}");
+                }
+                if let Ok(found) = log.offset_for_time(Timestamp(1_000 + from)) {
+                    assert_eq!(found.map(|(offset, ..)| offset.0), next, "bit {bit} of {path}");
+                }
+            }
+        }
+        disk.overwrite(path, intact);
+    }
+}
