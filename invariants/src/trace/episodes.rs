@@ -56,6 +56,8 @@ pub(crate) struct CoordinatorsFollowTheProtocol {
     episodes: SortedMap<NodeId, Followed>,
     /// The coordinators that have read their logs.
     loaded: SortedSet<(PartitionId, NodeId, LeaderEpoch)>,
+    /// The coordinators whose writes fail. They drop their state after each attempt.
+    without_room: SortedSet<(PartitionId, NodeId)>,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -224,6 +226,7 @@ impl CoordinatorsFollowTheProtocol {
         if followed.is_of_group() && followed.first.is_none() {
             let partition = followed.partition(call, world)?;
             let epoch = world.replica(partition, node)?.leading;
+            let epoch = epoch.filter(|_| !self.without_room.contains(&(partition, node)));
             followed.first = Some((node, epoch.filter(|epoch| self.loaded.contains(&(partition, node, *epoch)))?));
         }
         followed.sent.insert(ticket, (node, world.now));
@@ -255,8 +258,11 @@ impl Invariant for CoordinatorsFollowTheProtocol {
                 if before.has_disk_fault(partition, node) =>
             {
                 self.loaded.retain(|(of, on, _)| (*of, *on) != (partition, node));
+                self.without_room.insert((partition, node));
                 self.forget_groups(partition, node, before);
             }
+            What::Witnessed(Event::RoomAgain { partition }) => _ = self.without_room.remove(&(partition, node)),
+            What::NodeStarted => self.without_room.retain(|(_, on)| *on != node),
             // `transactional ids expire only when idle` judges that.
             What::Witnessed(Event::ProducerFenced { reason: FenceReason::Expiry, .. }) => {
                 self.episodes.retain(|_, followed| followed.is_of_group());
