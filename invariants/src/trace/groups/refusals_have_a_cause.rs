@@ -179,8 +179,10 @@ impl RefusalsHaveACause {
 
 /// True also for a deleted partition, which no coordinator waits for.
 fn takes_writes(partition: PartitionId, world: &World) -> bool {
-    world.is_removed(partition.topic)
-        || world.replicas(partition).any(|(_, one)| one.leading.is_some() && one.in_sync_min <= one.in_sync.len())
+    // A replica in a failed log directory never learns that it no longer leads.
+    let epoch = world.partition(partition).and_then(|one| one.newest()).map(|newest| newest.leader_epoch);
+    let mut leaders = world.replicas(partition).filter(|(_, one)| one.leading.is_some() && epoch <= one.leading);
+    world.is_removed(partition.topic) || leaders.any(|(_, one)| one.in_sync_min <= one.in_sync.len())
 }
 
 /// A coordinator that cannot read its log waits for another replica.
