@@ -90,8 +90,11 @@ impl Calm {
             | What::Probed(_) => false,
             _ => match annotation {
                 None | Some(Annotation::Member { event: MemberEvent::ExceedsPollInterval, .. }) => true,
-                // A member reports its assignment only once it has its offsets. Other invariants judge the transaction.
-                Some(Annotation::Audit(Audit::Refused { error, .. })) => error == "UnstableOffsetCommit",
+                // A pipeline joins only once it has a producer id, and a member reports its assignment only once it has
+                // its offsets. `repeated refusals have a cause` judges both refusals.
+                Some(Annotation::Audit(Audit::Refused { request, error, .. })) => {
+                    request == "InitProducerId" || error == "UnstableOffsetCommit"
+                }
                 Some(_) => false,
             },
         };

@@ -144,3 +144,13 @@ fn a_damaged_metadata_snapshot_is_removed_once_it_is_superseded() {
 fn a_rolled_back_leader_that_may_commit_alone_waits_for_the_eligible_replica() {
     assert_passes(include_str!("found/eligible-replica-returns-last.toml"));
 }
+
+#[test]
+fn a_leader_in_a_failed_log_directory_does_not_count_as_taking_writes() {
+    assert_passes(include_str!("found/markers-wait-for-failed-log-directories.toml"));
+}
+
+#[test]
+fn a_coordinator_without_disk_space_may_be_loading_again() {
+    assert_passes(include_str!("found/coordinator-reloads-on-a-full-disk.toml"));
+}
