@@ -22,7 +22,7 @@ use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt, PutPayload};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
-use self::location::Location;
+use self::location::{Change, Location};
 
 const THREADS: usize = 2;
 
@@ -79,7 +79,9 @@ impl host::ObjectStore for Bucket {
     fn put(&self, name: String, parts: Vec<Bytes>) -> StoreRequest<'_, ()> {
         self.run(|at| async move {
             let path = at.path(&name);
-            at.store.put(&path, PutPayload::from_iter(parts.clone())).await?;
+            let (path_ref, payload) = (&path, &PutPayload::from_iter(parts.clone()));
+            at.change(Change::Upload, |store| async move { store.put(path_ref, payload.clone()).await.map(drop) })
+                .await?;
             if at.lacks_checksums && !is_equal(at.store.get(&path).await?.into_stream(), &parts).await? {
                 at.store.delete(&path).await?;
                 return Err(Error::Generic { store: "upload", source: "the object was damaged on its way".into() });
@@ -144,17 +146,21 @@ impl host::ObjectStore for Bucket {
 
     fn delete(&self, names: Vec<String>) -> StoreRequest<'_, ()> {
         self.run(|at| async move {
-            let paths: Vec<_> = names.iter().map(|name| Ok(at.path(name))).collect();
-            let mut results = at.store.delete_stream(stream::iter(paths).boxed());
-            while let Some(result) = results.next().await {
-                match result {
-                    Ok(_) | Err(Error::NotFound { .. }) => {}
-                    Err(error) => return Err(error),
-                }
-            }
-            Ok(())
+            let paths: Vec<_> = names.iter().map(|name| at.path(name)).collect();
+            at.change(Change::Deletion, |store| delete(store, paths.clone())).await
         })
     }
+}
+
+async fn delete(store: &dyn ObjectStore, paths: Vec<Path>) -> Result<(), Error> {
+    let mut results = store.delete_stream(stream::iter(paths).map(Ok).boxed());
+    while let Some(result) = results.next().await {
+        match result {
+            Ok(_) | Err(Error::NotFound { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 async fn is_equal(mut body: BoxStream<'_, Result<Bytes, Error>>, parts: &[Bytes]) -> Result<bool, Error> {

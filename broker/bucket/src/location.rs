@@ -1,5 +1,6 @@
 //! Turns the keys `remote.log.storage.*` into a client of `object_store`.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use model::remote::{StoreSettings, without_credentials};
@@ -15,10 +16,21 @@ const RETRIES_MAX: usize = 2;
 
 pub(crate) struct Location {
     pub(crate) store: Box<dyn ObjectStore>,
+    /// For S3: a client that adds a checksum header, which Object Lock requires and some other services reject. It also
+    /// deletes objects one by one, which all services can.
+    alternative: Option<Box<dyn ObjectStore>>,
+    /// Whether uploads, and deletions, last succeeded with the alternative.
+    prefers_alternative: [AtomicBool; 2],
     prefix: Path,
     pub(crate) is_directory: bool,
     /// `object_store` sends no checksum to this cloud, so each upload is read back.
     pub(crate) lacks_checksums: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Change {
+    Upload,
+    Deletion,
 }
 
 /// Builds a cloud's client from the environment, and then from the options that have a value.
@@ -51,6 +63,21 @@ impl Location {
         location.map_err(|why| format!("cannot use remote.log.storage.url {url:?}: {why}"))
     }
 
+    /// Makes a change with the client that made the last one, or else with the other. Returns the first error.
+    pub(crate) async fn change<'a, F: Future<Output = object_store::Result<()>>>(
+        &'a self,
+        kind: Change,
+        request: impl Fn(&'a dyn ObjectStore) -> F,
+    ) -> object_store::Result<()> {
+        let Some(alternative) = self.alternative.as_deref() else { return request(&*self.store).await };
+        let (clients, preference) = ([&*self.store, alternative], &self.prefers_alternative[kind as usize]);
+        let preferred = preference.load(Ordering::Relaxed);
+        let Err(error) = request(clients[usize::from(preferred)]).await else { return Ok(()) };
+        request(clients[usize::from(!preferred)]).await.map_err(|_| error)?;
+        preference.store(!preferred, Ordering::Relaxed);
+        Ok(())
+    }
+
     pub(crate) fn path(&self, name: &str) -> Path {
         self.prefix.parts().chain(name.split('/').map(Into::into)).collect()
     }
@@ -76,6 +103,8 @@ fn directory(path: &str) -> Result<Location, String> {
     let prefix = Path::from_absolute_path(absolute).map_err(|error| error.to_string())?;
     Ok(Location {
         store: Box::new(LocalFileSystem::new().with_fsync(true)),
+        alternative: None,
+        prefers_alternative: Default::default(),
         prefix,
         is_directory: true,
         lacks_checksums: false,
@@ -92,6 +121,7 @@ fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Re
     let (endpoint, access_key, secret_key) = (endpoint.as_str(), access_key.as_str(), secret_key.expose().as_str());
     // The broker has its own timeout.
     let common = [("allow_http", if endpoint.starts_with("http://") { "true" } else { "" }), ("timeout", "1h")];
+    let mut alternative: Option<Box<dyn ObjectStore>> = None;
     let store: Box<dyn ObjectStore> = match scheme {
         "s3" => {
             let own = [
@@ -104,7 +134,11 @@ fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Re
                 // The store then verifies the SHA-256 of each upload.
                 ("unsigned_payload", "false"),
             ];
-            build!(AmazonS3Builder::from_env().with_bucket_name(bucket), common.into_iter().chain(own))
+            let (builder, options) =
+                (AmazonS3Builder::from_env().with_bucket_name(bucket), common.into_iter().chain(own));
+            let other = [("checksum_algorithm", "sha256"), ("disable_bulk_delete", "true")];
+            alternative = Some(build!(builder.clone(), options.clone().chain(other)));
+            build!(builder, options)
         }
         "gs" => {
             let own = [("base_url", endpoint), ("service_account_key", secret_key)];
@@ -115,5 +149,12 @@ fn cloud(scheme: &str, rest: &str, settings: &StoreSettings) -> object_store::Re
             build!(MicrosoftAzureBuilder::from_env().with_container_name(bucket), common.into_iter().chain(own))
         }
     };
-    Ok(Location { store, prefix: Path::parse(prefix)?, is_directory: false, lacks_checksums: scheme != "s3" })
+    Ok(Location {
+        store,
+        alternative,
+        prefers_alternative: Default::default(),
+        prefix: Path::parse(prefix)?,
+        is_directory: false,
+        lacks_checksums: scheme != "s3",
+    })
 }
