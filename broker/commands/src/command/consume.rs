@@ -2,8 +2,7 @@
 
 mod share;
 
-use std::io::{BufWriter, ErrorKind, Write, stdout};
-use std::pin::pin;
+use std::io::{ErrorKind, Write, stdout};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -140,7 +139,7 @@ impl Consume {
         } = self;
         cluster.run(async move |host: RealHost, config: ClientConfig| {
             let info = find_served_topic(&Admin::new(host.clone(), config.clone()), &topic).await?;
-            let lines = Lines { output: BufWriter::new(stdout()), key_separator, places };
+            let lines = Lines { output: Vec::new(), key_separator, places };
             if let Some(group) = share_group {
                 let config = ShareConfig::new(ClientConfig { rack, ..config }, &group);
                 return share::consume(host, config, topic, count, acknowledge.unwrap_or_default(), lines).await;
@@ -199,47 +198,56 @@ async fn in_group(
     };
     let config = ConsumerConfig { out_of_range, ..config };
     let mut consumer = GroupConsumer::new(host, config, GroupConfig::new(group), &[topic]);
-    let (mut left, mut read) = (count.unwrap_or(u64::MAX), 0_u64);
-    let mut interrupted = pin!(stop_requested()?);
-    while 0 < left {
-        let polled = tokio::select! {
-            biased;
-            _ = &mut interrupted => break,
-            polled = consumer.poll(POLL) => polled.map_err(Failure::failed)?,
-        };
-        for change in consumer.take_changes() {
-            let what = match change.kind {
-                ChangeKind::Assigned => "assigned:",
-                ChangeKind::Revoked | ChangeKind::Lost => "revoked:",
-            };
-            let partitions: Vec<String> = change.partitions.iter().map(ToString::to_string).collect();
-            if !partitions.is_empty() {
-                eprintln!("{what} {}", partitions.join(", "));
-            }
-        }
-        let (read_before, mut is_written) = (read, true);
-        for batch in &polled {
-            for stored in &batch.records {
-                if left == 0 {
-                    // A poll may return more records than requested. Leave the rest for the next consumer.
-                    consumer.seek(&batch.partition, Position::Offset(stored.offset));
-                    break;
+    let (count, mut read, mut unwritten) = (count.unwrap_or(u64::MAX), 0_u64, Vec::new());
+    let interrupted = stop_requested()?;
+    let work = async {
+        while read < count {
+            let polled = consumer.poll(POLL).await.map_err(Failure::failed)?;
+            let firsts =
+                polled.iter().filter_map(|batch| Some((batch.partition.clone(), batch.records.first()?.offset)));
+            unwritten = firsts.collect();
+            for change in consumer.take_changes() {
+                let what = match change.kind {
+                    ChangeKind::Assigned => "assigned:",
+                    ChangeKind::Revoked | ChangeKind::Lost => "revoked:",
+                };
+                let partitions: Vec<String> = change.partitions.iter().map(ToString::to_string).collect();
+                if !partitions.is_empty() {
+                    eprintln!("{what} {}", partitions.join(", "));
                 }
-                (left, read) = (left - 1, read + 1);
-                is_written = is_written && lines.print(batch.partition.partition, stored)?;
             }
-        }
-        if !is_written || !lines.flush()? {
-            // The pipe is closed, and the output is buffered, so any record of this poll may be missing from it.
-            for (batch, first) in polled.iter().filter_map(|batch| Some((batch, batch.records.first()?))) {
-                consumer.seek(&batch.partition, Position::Offset(first.offset));
+            let mut taken = 0;
+            for batch in &polled {
+                for stored in &batch.records {
+                    if read + taken == count {
+                        // A poll may return more records than requested. Leave the rest for the next consumer.
+                        consumer.seek(&batch.partition, Position::Offset(stored.offset));
+                        break;
+                    }
+                    lines.push(batch.partition.partition, stored);
+                    taken += 1;
+                }
             }
-            (left, read) = (0, read_before);
+            if !lines.flush().await? {
+                break;
+            }
+            read += taken;
+            unwritten.clear();
         }
+        Ok(())
+    };
+    let result = tokio::select! {
+        biased;
+        () = interrupted => Ok(()),
+        result = work => result,
+    };
+    // Any record of the last poll may be missing from the output.
+    for (partition, first) in unwritten {
+        consumer.seek(&partition, Position::Offset(first));
     }
     eprintln!("{read} records read");
     consumer.close().await;
-    Ok(())
+    result
 }
 
 /// Where each partition ends now.
@@ -312,12 +320,10 @@ impl Reading {
                 for stored in wanted.take(usize::try_from(self.left).unwrap_or(usize::MAX)) {
                     self.left -= 1;
                     self.read += 1;
-                    if !self.lines.print(batch.partition.partition, stored)? {
-                        return Ok(());
-                    }
+                    self.lines.push(batch.partition.partition, stored);
                 }
             }
-            if !self.lines.flush()? {
+            if !self.lines.flush().await? {
                 return Ok(());
             }
         }
@@ -337,33 +343,35 @@ impl Reading {
     }
 }
 
-/// Records as lines. Each answer is false once nobody reads them any more, as after `head`.
+/// Records as lines on standard output.
 struct Lines {
-    output: BufWriter<std::io::Stdout>,
+    /// The lines of one poll.
+    output: Vec<u8>,
     key_separator: Option<String>,
     places: bool,
 }
 
 impl Lines {
-    fn print(&mut self, partition: i32, stored: &StoredRecord) -> Result<bool, Failure> {
-        let result = self.write(partition, stored);
-        still_read(result)
-    }
-
-    fn write(&mut self, partition: i32, stored: &StoredRecord) -> std::io::Result<()> {
+    fn push(&mut self, partition: i32, stored: &StoredRecord) {
         if self.places {
-            write!(self.output, "{partition}\t{}\t", stored.offset)?;
+            self.output.extend(format!("{partition}\t{}\t", stored.offset).as_bytes());
         }
         if let Some(separator) = &self.key_separator {
-            self.output.write_all(stored.record.key.as_deref().unwrap_or_default())?;
-            self.output.write_all(separator.as_bytes())?;
+            self.output.extend(stored.record.key.as_deref().unwrap_or_default());
+            self.output.extend(separator.as_bytes());
         }
-        self.output.write_all(stored.record.value.as_deref().unwrap_or_default())?;
-        self.output.write_all(b"\n")
+        self.output.extend(stored.record.value.as_deref().unwrap_or_default());
+        self.output.push(b'\n');
     }
 
-    fn flush(&mut self) -> Result<bool, Failure> {
-        still_read(self.output.flush())
+    /// False once nobody reads them any more, as after `head`. Another thread writes, so that heartbeats and signals
+    /// are handled while the output blocks.
+    async fn flush(&mut self) -> Result<bool, Failure> {
+        let output = std::mem::take(&mut self.output);
+        let write = move || stdout().write_all(&output).and_then(|()| stdout().flush());
+        #[allow(clippy::disallowed_methods, reason = "this command is never simulated")]
+        let written = tokio::task::spawn_blocking(write).await.map_err(Failure::failed)?;
+        still_read(written)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
-use client::{AcknowledgeType, ClientError, Delivery, ShareConfig, ShareConsumer, TopicPartition};
+use client::{AcknowledgeType, ClientError, ShareConfig, ShareConsumer, TopicPartition};
 use host::real::RealHost;
 
 use super::{Lines, POLL};
@@ -42,7 +42,8 @@ pub(super) async fn consume(
         while read < count {
             consumer.set_records_max(i32::try_from(count - read).unwrap_or(i32::MAX).min(records_max));
             let deliveries = consumer.poll(POLL).await.map_err(Failure::failed)?;
-            if !print(&mut lines, &deliveries)? {
+            deliveries.iter().for_each(|delivery| lines.push(delivery.partition.partition, &delivery.record));
+            if !lines.flush().await? {
                 break;
             }
             read += deliveries.len() as u64;
@@ -59,16 +60,6 @@ pub(super) async fn consume(
     warn(consumer.close().await);
     eprintln!("{read} records read");
     result
-}
-
-/// False if standard output is closed.
-fn print(lines: &mut Lines, deliveries: &[Delivery]) -> Result<bool, Failure> {
-    for delivery in deliveries {
-        if !lines.print(delivery.partition.partition, &delivery.record)? {
-            return Ok(false);
-        }
-    }
-    lines.flush()
 }
 
 fn warn(failures: BTreeMap<TopicPartition, ClientError>) {
