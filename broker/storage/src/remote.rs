@@ -80,6 +80,44 @@ pub struct SegmentWriter {
 }
 
 impl Chunk {
+    /// The intact batches of a chunk that [`Chunk::decode`] rejects, one chunk for each. `bytes` may be too short.
+    /// Transactional batches are left out, because the list of aborted ones has no checksum of its own.
+    pub fn salvage(bytes: &Bytes, place: &ChunkPlace, epochs: &Epochs) -> Vec<Chunk> {
+        let records = bytes.slice(..bytes.len().min(place.record_bytes as usize));
+        let (mut chunks, mut position, mut next, mut follows) = (Vec::new(), 0, place.offsets.start, true);
+        while position < records.len() {
+            // No checksum covers a base offset, so the previous batch or the next one must confirm it.
+            let fits = |header: &BatchHeader| {
+                let after = records.get(position + header.size..).map(BatchHeader::parse);
+                let end = match after {
+                    Some(Ok(after)) => after.base_offset,
+                    _ => place.offsets.end,
+                };
+                let last = header.base_offset.0.saturating_add(header.last_offset_delta.into());
+                let is_next = header.base_offset == next || position == 0 && header.base_offset < next;
+                (next.0..place.offsets.end.0).contains(&last)
+                    && (follows && is_next || next <= header.base_offset && last + 1 == end.0)
+                    && epochs.epoch_at(Offset(last)).is_none_or(|epoch| epoch == header.leader_epoch)
+            };
+            let found = BatchHeader::parse(&records[position..]).ok().filter(fits);
+            let found = found.and_then(|_| BatchHeader::verify(&records[position..]).ok());
+            follows = found.is_some();
+            let Some(header) = found else {
+                position += 1;
+                continue;
+            };
+            if !header.is_transactional() {
+                let (offsets, records) = (
+                    header.base_offset.max(next)..header.end_offset(),
+                    records.slice(position..position + header.size),
+                );
+                chunks.push(Chunk { offsets, records, aborted: Vec::new() });
+            }
+            (position, next) = (position + header.size, header.end_offset());
+        }
+        chunks
+    }
+
     /// The batches that were read from `from` on. None unless they are intact, consecutive and of the log's `epochs`.
     pub fn verified(records: Bytes, from: Offset, epochs: &Epochs) -> Option<Chunk> {
         let (mut rest, mut end) = (&records[..], from);

@@ -104,7 +104,7 @@ impl ObjectSource {
         Ok(())
     }
 
-    /// The intact chunks of an object.
+    /// The intact batches of an object.
     fn read(&self, path: &Path, segment: &RemoteSegment) -> Result<Option<(PartitionId, Vec<Chunk>)>, Failure> {
         #[allow(clippy::disallowed_methods, reason = "the file is an operator's, and no broker runs here")]
         let bytes = Bytes::from(std::fs::read(path).map_err(|error| unreadable(path, error))?);
@@ -112,12 +112,15 @@ impl ObjectSource {
         let Some((index, partition)) = SegmentIndex::with_partition(&bytes, segment) else {
             return damaged().map(|()| None);
         };
-        let places = index.chunks.iter().filter(|place| place.bytes.end <= bytes.len() as u64);
-        let chunks: Vec<Chunk> = places
-            .filter_map(|place| Chunk::decode(bytes.slice(place.bytes.start as usize..place.bytes.end as usize), place))
-            .collect();
-        if chunks.len() < index.chunks.len() {
-            damaged()?;
+        let mut chunks = Vec::new();
+        for place in &index.chunks {
+            let [start, end] = [place.bytes.start, place.bytes.end].map(|position| bytes.len().min(position as usize));
+            match Chunk::decode(bytes.slice(start..end), place) {
+                Some(chunk) => chunks.push(chunk),
+                None => {
+                    chunks.extend(damaged().map(|()| Chunk::salvage(&bytes.slice(start..end), place, &index.epochs))?)
+                }
+            }
         }
         Ok(Some((partition, chunks)))
     }
