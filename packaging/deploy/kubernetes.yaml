@@ -97,7 +97,8 @@ spec:
             periodSeconds: 5
           resources:
             requests: { cpu: 500m, memory: 256Mi }
-            # The page cache counts towards the limit, but is freed when memory is needed. The process itself stays under 256 MB.
+            # The page cache counts towards the limit, but is freed when memory is needed.
+            # The broker derives its limits from this one, and at all of them together it takes about 900 MB.
             limits: { memory: 1Gi }
           volumeMounts:
             - { name: data, mountPath: /var/lib/broker }

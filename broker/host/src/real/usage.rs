@@ -37,14 +37,15 @@ fn memory_by_files(read: impl Fn(&str) -> Option<String>) -> u64 {
     let total_kib = || read("/proc/meminfo")?.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<u64>().ok();
     let mut least = total_kib().map_or(MEMORY_BYTES_ASSUMED, |kib| kib << 10);
     for line in read("/proc/self/cgroup").unwrap_or_default().lines() {
-        let (root, group, file) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
-            [_, "", group] => ("/sys/fs/cgroup", group, "memory.max"),
-            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"),
+        let (root, group, files): (_, _, &[_]) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+            [_, "", group] => ("/sys/fs/cgroup", group, &["memory.max", "memory.high"]),
+            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, &["memory.limit_in_bytes"]),
             _ => continue,
         };
         // The limits of its ancestors apply too, and a container sees its own group as the root.
         let groups = std::iter::successors(Some(group), |group| Some(group.rsplit_once('/')?.0));
-        let limits = groups.filter_map(|group| read(&format!("{root}{group}/{file}"))?.trim().parse().ok());
+        let paths = groups.flat_map(|group| files.iter().map(move |file| format!("{root}{group}/{file}")));
+        let limits = paths.filter_map(|path| read(&path)?.trim().parse().ok());
         least = limits.fold(least, u64::min);
     }
     least
@@ -107,6 +108,7 @@ mod tests {
         };
         assert_eq!(with("0::/a/b\n", "/sys/fs/cgroup/a/b/memory.max", "max\n"), 8192);
         assert_eq!(with("0::/a/b\n", "/sys/fs/cgroup/a/memory.max", "500\n"), 500);
+        assert_eq!(with("0::/a/b\n", "/sys/fs/cgroup/a/b/memory.high", "400\n"), 400);
         assert_eq!(with("3:cpu:/\n2:memory:/docker/1\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes", "70\n"), 70);
     }
 
