@@ -2,6 +2,8 @@
 //! whether the log was restored from a backup. This is stored in `quorum-checkpoint`, which may lag by a second.
 
 use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::Config;
@@ -17,6 +19,9 @@ use super::mark::CommitMark;
 use super::state_file;
 
 const FILE: &str = "quorum-checkpoint";
+/// An empty tagged field in the Fetch responses of a leader whose log is not a restored backup, or no longer counts as
+/// one.
+pub(super) const NOT_RESTORED_TAG: i32 = 10_000;
 
 /// The checkpoint is written at most this often.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
@@ -76,6 +81,8 @@ pub(super) struct History<H: Host> {
     end_at_start: Offset,
     producer_id_min: ProducerId,
     marks: watch::Sender<CommitMark>,
+    /// A copy of the checkpoint's field, for responses to fetches.
+    pub(super) is_restored: Arc<AtomicBool>,
 }
 
 impl<H: Host> History<H> {
@@ -84,7 +91,10 @@ impl<H: Host> History<H> {
         let identity = host.disk().identity(log.directory());
         let is_empty = log.end() == Offset::ZERO;
         if !is_empty && checkpoint.identity.zip(identity).is_some_and(|(before, now)| before != now) {
-            tracing::info!(directory = log.directory(), "the metadata log is a copy; treating it as a restored backup");
+            tracing::info!(
+                directory = log.directory(),
+                "the metadata log is a copy; unless the quorum is running, it counts as a restored backup"
+            );
             checkpoint.is_restored = true;
         }
         checkpoint.identity = identity;
@@ -93,6 +103,7 @@ impl<H: Host> History<H> {
             host: host.clone(),
             path: path(config),
             marks: watch::Sender::new(checkpoint.mark),
+            is_restored: Arc::new(checkpoint.is_restored.into()),
             checkpoint,
             is_dirty: false,
             write_not_before: host.now(),
@@ -115,9 +126,16 @@ impl<H: Host> History<H> {
         // A registration that the backup does not have was decided by a controller that had taken over.
         let is_registration = |record: &Record| matches!(record, Record::RegisterBroker(_));
         if self.end_at_start <= batch.base && batch.records.iter().any(is_registration) {
-            self.checkpoint.is_restored = false;
+            self.end_restore();
         }
         self.advance(image, epoch, Some(batch.checksum));
+    }
+
+    /// A controller has taken over since the restore, or the quorum was never restored, and only this node's directory
+    /// was copied.
+    pub(super) fn end_restore(&mut self) {
+        self.is_dirty |= std::mem::take(&mut self.checkpoint.is_restored);
+        self.is_restored.store(false, Ordering::Relaxed);
     }
 
     /// The leader's snapshot was installed, and gave `image`.

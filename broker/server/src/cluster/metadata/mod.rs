@@ -69,6 +69,7 @@ pub(crate) struct Metadata<H: Host> {
     node_id: BrokerId,
     cluster_id: StrBytes,
     marks: watch::Receiver<CommitMark>,
+    is_restored: Arc<std::sync::atomic::AtomicBool>,
     voters: watch::Receiver<VoterSet>,
     request_timeout: Duration,
     calls: mpsc::Sender<Call>,
@@ -93,6 +94,7 @@ impl<H: Host> Clone for Metadata<H> {
             node_id: self.node_id,
             cluster_id: self.cluster_id.clone(),
             marks: self.marks.clone(),
+            is_restored: self.is_restored.clone(),
             sync_began: self.sync_began.clone(),
             voters: self.voters.clone(),
             request_timeout: self.request_timeout,
@@ -298,7 +300,7 @@ pub(crate) async fn open<H: Host>(
     }
     let access_at_start = (!config.security.protocols.is_empty()).then(|| Arc::new(with_access_of(&log, &image)));
     let history = History::new(host, config, checkpoint, &log);
-    let (marks, end_at_start) = (history.marks(), log.end());
+    let (marks, is_restored, end_at_start) = (history.marks(), history.is_restored.clone(), log.end());
     let state_path = state_file::path(config.metadata_directory());
     let configured = recovery::configured_voters(config);
     let positions = Positions::recovered(log.start(), log.end(), log.epochs(), snapshots.ids());
@@ -390,6 +392,7 @@ pub(crate) async fn open<H: Host>(
         node_id: config.node_id,
         cluster_id,
         marks,
+        is_restored,
         sync_began,
         voters: voters_seen,
         request_timeout: config.request_timeout,

@@ -15,9 +15,10 @@ use model::sorted::SortedMap;
 use model::{BrokerId, Bug, Endpoint, MetadataVersion};
 use protocol::messages::{AnyRequest, StrBytes};
 use roles::controller::RecordError;
-use roles::quorum::{Request, RequestId, VoterSet};
+use roles::quorum::{Body, Request, RequestId, VoterSet};
 use tokio::sync::{mpsc, watch};
 
+use super::history::NOT_RESTORED_TAG;
 use super::mark::CommitMark;
 use super::wire::{self, PeerRequest, QuorumResponse, VotersError, WireError};
 use crate::cluster::dialer::{Dialer, Purpose};
@@ -30,6 +31,8 @@ pub(super) struct Completion {
     pub(super) id: RequestId,
     pub(super) from: BrokerId,
     pub(super) outcome: Outcome,
+    /// The peer leads, has sent records, and says that its log is not a restored backup.
+    pub(super) is_from_live_quorum: bool,
 }
 
 /// The result of a request to a peer.
@@ -134,6 +137,7 @@ impl<H: Host> Peers<H> {
             newest: self.newest,
             timeout: self.timeout,
             channel: None,
+            is_not_restored: false,
             completions: self.completions.clone(),
         };
         let task = spawn(&self.host, peer.run(queue));
@@ -179,6 +183,8 @@ struct Peer<H: Host> {
     newest: MetadataVersion,
     timeout: Duration,
     channel: Option<Channel<H>>,
+    /// What the last response to a fetch said.
+    is_not_restored: bool,
     completions: mpsc::Sender<Completion>,
 }
 
@@ -216,7 +222,10 @@ impl<H: Host> Peer<H> {
                     outcome => outcome,
                 }
             };
-            if self.completions.send(Completion { id, from: self.id, outcome }).await.is_err() {
+            let has_records =
+                matches!(&outcome, Outcome::Response(one) if matches!(one.response.body, Body::Records { .. }));
+            let is_from_live_quorum = has_records && self.is_not_restored;
+            if self.completions.send(Completion { id, from: self.id, outcome, is_from_live_quorum }).await.is_err() {
                 return;
             }
             if next.is_none() {
@@ -257,6 +266,8 @@ impl<H: Host> Peer<H> {
             }
             PeerRequest::Fetch(request) => {
                 let response = call.send(wire::fetch_version(&request), &request).await;
+                self.is_not_restored =
+                    response.as_ref().is_ok_and(|one| one.unknown_tagged_fields.contains_key(&NOT_RESTORED_TAG));
                 response.map(|response| wire::parse_fetch_response(response, newest))
             }
             PeerRequest::FetchSnapshot(request) => {

@@ -50,7 +50,11 @@ impl<H: Host> Metadata<H> {
         let failed = |code| FetchResponse::default().with_error_code(code);
         let (fetch, mark) = (wire::parse_fetch_request(version, request), CommitMark::attached_to(request));
         let result = self.step(&request.cluster_id, fetch, None, mark);
-        result.await.map_or_else(failed, |response| wire::fetch_response(response, version))
+        let mut response = result.await.map_or_else(failed, |response| wire::fetch_response(response, version));
+        if !self.is_restored.load(std::sync::atomic::Ordering::Relaxed) {
+            response.unknown_tagged_fields.insert(super::history::NOT_RESTORED_TAG, bytes::Bytes::new());
+        }
+        response
     }
 
     pub(crate) async fn fetch_snapshot(&self, request: &FetchSnapshotRequest) -> FetchSnapshotResponse {

@@ -278,7 +278,11 @@ impl<H: Host> MetadataTask<H> {
         }
     }
 
-    fn on_completion(&mut self, Completion { id, from, outcome }: Completion) -> Result<(), TaskFailure> {
+    fn on_completion(&mut self, completion: Completion) -> Result<(), TaskFailure> {
+        let Completion { id, from, outcome, is_from_live_quorum } = completion;
+        if is_from_live_quorum {
+            self.history.end_restore();
+        }
         self.on_resignation_response(id);
         match outcome {
             Outcome::Response(received) if received.response.body == Body::Refused(Refusal::OtherHistory) => {
