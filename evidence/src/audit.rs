@@ -42,6 +42,8 @@ pub enum Audit {
     Responded { ticket: u32, fields: Fields },
     /// The segments on this node's disk contradict the reason for which it deletes some. `by_size` tells the reason.
     DeletedEarly { partition: PartitionId, by_size: bool, found: String },
+    /// This replica has replaced its damaged batches at `start..end` with intact copies.
+    BatchesRepaired { partition: PartitionId, start: Offset, end: Offset },
     /// This idle server still holds something that it no longer needs.
     Leaked(String),
 }
@@ -102,6 +104,9 @@ impl fmt::Display for Audit {
             Audit::NotDurable { reason, .. } => f.write_str(reason),
             Audit::Refused { key, request, error } => write!(f, "{request} for {key} is refused with {error}"),
             Audit::Accepted { key, request } => write!(f, "{request} for {key} succeeds"),
+            Audit::BatchesRepaired { partition, start, end } => {
+                write!(f, "{partition}: repairs the offsets {start}..{end} from intact copies")
+            }
             Audit::DirectoriesSynced => f.write_str("its file system syncs all directories"),
             Audit::EdgeRequested(request) => write!(f, "sends {request}"),
             Audit::EdgeResponded(response) => write!(f, "gets {response}"),

@@ -281,6 +281,7 @@ impl DiskState {
     }
 
     async fn wait_for_device(&self, path: &str, dirty: Dirty) {
+        let _running = self.begin_sync(path);
         let (clock, mut work) = {
             let state = &mut *self.0.state.lock();
             let delay = state.sync_delay;
@@ -452,6 +453,10 @@ impl host::Disk for SimDisk {
 
     fn is_stalled(&self, directory: &str) -> bool {
         self.state.is_stalled(directory)
+    }
+
+    fn longest_wait(&self, directory: &str) -> Duration {
+        self.state.longest_wait(directory)
     }
 
     fn witness_mutex(&self, directory: &str) {

@@ -166,6 +166,10 @@ impl host::Host for SimHost {
         self.note(Annotation::Remote(event).into());
     }
 
+    fn witness_repair(&self, partition: model::PartitionId, offsets: std::ops::Range<model::Offset>) {
+        self.note(Audit::BatchesRepaired { partition, start: offsets.start, end: offsets.end }.into());
+    }
+
     fn witness_response(&self, key: &str, request: &'static str, error: Option<&dyn Debug>) {
         let (key, request) = (key.to_owned(), request.trim_end_matches("Request"));
         let refused = &mut *self.0.refused.lock();

@@ -183,7 +183,9 @@ pub use group::{
 };
 pub use groups::{GroupInfo, GroupListing, GroupMember};
 pub use hanging::HangingTransaction;
-pub use log_dirs::{DAMAGED_LOGS_TAG, LogDir, LogInDir, NEAR_LIMITS_TAG, REMOTE_PROBLEMS_TAG, UNEXPLAINED_OBJECTS_TAG};
+pub use log_dirs::{
+    DAMAGED_LOGS_TAG, LogDir, LogInDir, NEAR_LIMITS_TAG, NOTICES_TAG, REMOTE_PROBLEMS_TAG, UNEXPLAINED_OBJECTS_TAG,
+};
 pub use model::{
     AcknowledgeType, Acl, AclFilter, AclOperation, BatchError, BrokerId, ClientAuth, ClusterId, DirectoryId, Endpoint,
     EntityName, LeaderEpoch, MetadataVersion, MetadataVersions, Offset, PatternFilter, PatternType, Permission,

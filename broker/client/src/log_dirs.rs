@@ -21,6 +21,9 @@ pub const UNEXPLAINED_OBJECTS_TAG: i32 = 10_001;
 pub const NEAR_LIMITS_TAG: i32 = 10_002;
 #[doc(hidden)]
 pub const DAMAGED_LOGS_TAG: i32 = 10_003;
+/// The same for the repairs, losses and logs set aside that the operator has not dismissed.
+#[doc(hidden)]
+pub const NOTICES_TAG: i32 = 10_004;
 
 /// One of a broker's `log.dirs`.
 #[derive(Clone, Debug, PartialEq, Eq)]

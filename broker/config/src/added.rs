@@ -23,7 +23,11 @@ impl Config {
         let dynamic = STATE_BUDGET.dynamic(image, self.node_id).and_then(|value| value.parse().ok());
         match dynamic.unwrap_or(self.added().state_budget_bytes) {
             0 if self.memory_bytes_max < MEMORY_BUDGET_DEFAULT => self.memory_bytes_max,
-            0 => self.memory_bytes_max.max(machine_bytes.unwrap_or(0) / 2),
+            // The limits add up to 13/8 of it. Requests take one budget, and what is outside the budget up to two.
+            0 => {
+                let left = machine_bytes.unwrap_or(0).saturating_sub(self.memory_bytes_max.saturating_mul(3));
+                self.memory_bytes_max.max(left / 2)
+            }
             bytes => bytes.max(STATE_BUDGET_MIN),
         }
     }
@@ -45,9 +49,16 @@ pub(crate) const KEYS: &[Key] = keys! {
         /// for `broker.session.timeout.ms` and `controller.quorum.fetch.timeout.ms`, as Kafka does.
         "fast.failure.detection.enable" => has_fast_failure_detection: bool, boolean();
 
-        /// The limits of groups, transactions and producer state are fractions of this. 0 is half of the memory of the
-        /// machine or container, and at least `memory.budget.bytes`; with a budget below the default, it is that
-        /// budget.
+        /// When one call to a disk, such as a sync, has taken this long, the replicas that wait for that disk leave
+        /// their in-sync sets. Other brokers lead their partitions within five more seconds.
+        "log.dir.stall.timeout.ms" => stall_timeout: Duration, milliseconds(1000, INT_MAX);
+        /// How often a broker begins to verify all its logs. The first time is at most five minutes after its start.
+        "log.scan.interval.ms" => scan_interval: Duration, milliseconds(100, LONG_MAX);
+        /// How fast that scan reads each log directory. 0 turns it off.
+        "log.scan.bytes.per.second" => scan_bytes_per_second: u64, bytes(0, LONG_MAX);
+        /// The limits of groups, transactions and producer state are fractions of this. 0 is half of what the machine
+        /// or container has beyond three times `memory.budget.bytes`, and at least that budget; with a budget below the
+        /// default, it is that budget.
         "memory.state.budget.bytes" => state_budget_bytes: usize, bytes(0, LONG_MAX);
 
         /// The most record bytes in a fetch response, whatever the client asks for. The first batch is always returned.

@@ -69,6 +69,11 @@ pub trait Disk: Clone + Send + Sync + 'static {
         false
     }
 
+    /// How long the oldest running call to the disk of this directory has taken so far. Syncs count too.
+    fn longest_wait(&self, _directory: &str) -> Duration {
+        Duration::ZERO
+    }
+
     /// Runs `wait`, which waits for a mutex whose holder may be waiting for a disk. It blocks only the calling task.
     fn wait_for_mutex<T>(&self, wait: impl FnOnce() -> T) -> T {
         wait()

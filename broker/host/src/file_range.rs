@@ -72,6 +72,18 @@ impl FileRange {
         }
     }
 
+    /// Fills `buffer` with the bytes after the first `skip`, as far as the range and the file go. Returns their count.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn read_into(&self, skip: usize, buffer: &mut [u8]) -> io::Result<usize> {
+        let (position, length) = (self.position + skip as u64, buffer.len().min(self.length.saturating_sub(skip)));
+        match &self.source {
+            Source::Kernel(file, threads) => threads.read_at(file, position, &mut buffer[..length]),
+            Source::Other(read_at) => read_at(position, &mut buffer[..length]),
+        }
+    }
+
     /// For bytes that are known to be in the page cache.
     pub(crate) fn read_here(&self) -> io::Result<Bytes> {
         let mut bytes = Vec::with_capacity(self.length);

@@ -153,6 +153,9 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Emits a trace event of tiered storage, for the invariant checks in a trial.
     fn witness_remote(&self, _event: RemoteEvent) {}
 
+    /// Tells a trial that this replica has replaced the damaged batches at `offsets` with intact copies.
+    fn witness_repair(&self, _partition: model::PartitionId, _offsets: std::ops::Range<model::Offset>) {}
+
     /// Tells a trial how the coordinator of `key`, a group id or a transactional id, has responded to this client.
     fn witness_response(&self, _key: &str, _request: &'static str, _error: Option<&dyn std::fmt::Debug>) {}
 

@@ -24,6 +24,10 @@ pub struct AddedSettings {
     pub connections_per_ip_overrides: String,
     /// By their whole keys, such as `listener.name.external.max.connections`.
     pub listener_limits: BTreeMap<String, u64>,
+    pub stall_timeout: Duration,
+    pub scan_interval: Duration,
+    /// Zero turns the scan off.
+    pub scan_bytes_per_second: u64,
     pub has_consumer_protocol: bool,
     pub has_streams_protocol: bool,
     /// Never empty. The first is the default.
@@ -55,6 +59,9 @@ impl Default for AddedSettings {
             connections_per_ip_max: i32::MAX as u64,
             connections_per_ip_overrides: String::new(),
             listener_limits: BTreeMap::new(),
+            stall_timeout: Duration::from_secs(10),
+            scan_interval: Duration::from_secs(24 * 3600),
+            scan_bytes_per_second: 8 << 20,
             has_consumer_protocol: true,
             has_streams_protocol: true,
             consumer_assignors: Assignor::ALL.into(),

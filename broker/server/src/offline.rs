@@ -13,6 +13,9 @@ use storage::journal::ReplayedDisk;
 use storage::repair::{BadSectors, Survey};
 use thiserror::Error;
 
+use crate::authentication::Authentication;
+use crate::cluster::dialer::Dialer;
+use crate::cluster::discovery;
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair, stored};
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 use crate::disks::log_repair::ClosedLog;
@@ -75,6 +78,29 @@ pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> R
         format!("make node {id} the only voter instead of {}, at metadata.version 2 or later", voters.join(", ")),
         "commit its metadata log as it is; changes that only the other voters had are lost".into(),
     ])
+}
+
+/// Asks the other voters whether the quorum has a leader. [`recover_quorum`] would then make the running nodes stop,
+/// and lose what they have committed since this one stopped.
+///
+/// # Errors
+/// If it has one, or if this node's security settings are not valid.
+pub async fn check_quorum_is_lost<H: Host>(config: &Config, host: &H) -> Result<(), OfflineError> {
+    let authentication = Box::pin(Authentication::load(config, host)).await.map_err(OfflineError::Refused)?;
+    let dialer = &Dialer::new(host.clone(), config.node_id, &authentication);
+    let known = repair::known_voters(config, host.disk());
+    let known = known.iter().map(|voter| (voter.id, &voter.endpoint));
+    let voters = known.chain(config.voters.iter().map(|voter| (voter.id, &voter.endpoint)));
+    let asked = voters.filter(|(id, _)| *id != config.node_id).map(|(_, endpoint)| async move {
+        Some((endpoint, discovery::quorum_leader(dialer, endpoint, config.request_timeout).await?))
+    });
+    match futures_util::future::join_all(asked).await.into_iter().flatten().next() {
+        None => Ok(()),
+        Some((endpoint, leader)) => Err(OfflineError::Refused(format!(
+            "the quorum is not lost: the voter at {endpoint} responds, and node {leader} leads. Just start this node. \
+             To recover a copy that will never reach that cluster, use --force"
+        ))),
+    }
 }
 
 /// Sets this node's copy of the metadata aside, so that it follows whatever the quorum has (`broker quorum reset`).
@@ -174,6 +200,24 @@ pub async fn set_aside<H: Host>(config: &Config, host: &H) -> Result<Vec<SetAsid
     Ok(entries)
 }
 
+/// Stops the reports about the entries at `paths`, or about all without any (`broker set-aside dismiss`). Returns
+/// them. The node may be running.
+///
+/// # Errors
+/// If there is no such entry; those of the disk.
+pub async fn dismiss<H: Host>(config: &Config, host: &H, paths: &[String]) -> Result<Vec<SetAside>, OfflineError> {
+    let mut entries = set_aside(config, host).await?;
+    let paths: Vec<&str> = paths.iter().map(|path| path.trim_end_matches('/')).collect();
+    if let Some(unknown) = paths.iter().find(|path| entries.iter().all(|entry| entry.path != **path)) {
+        return Err(OfflineError::Refused(format!("{unknown} is not in `broker set-aside list`")));
+    }
+    entries.retain(|entry| paths.is_empty() || paths.contains(&&*entry.path));
+    for entry in &entries {
+        set_aside::dismiss(host.disk(), entry).await.map_err(|error| StorageError::of(&entry.path, &error))?;
+    }
+    Ok(entries)
+}
+
 /// Moves the logs of the entry at `path` back (`broker set-aside restore`). The next start uses those that its metadata
 /// has, and sets the others aside again.
 ///
@@ -189,6 +233,9 @@ pub async fn restore_set_aside<H: Host>(
     let _locked = data_directory::lock(config, host)?;
     let found = set_aside(config, host).await?.into_iter().find(|entry| entry.path == path.trim_end_matches('/'));
     let entry = found.ok_or_else(|| OfflineError::Refused(format!("{path} is not in `broker set-aside list`")))?;
+    if entry.logs.is_empty() {
+        return Err(OfflineError::Refused(format!("{path} has no logs: `broker set-aside dismiss` ends its report")));
+    }
     let directory = entry.data_directory();
     let (mut steps, mut displaced) = (Vec::new(), Vec::new());
     let image = stored::read(disk, config.metadata_directory()).image;

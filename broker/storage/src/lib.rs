@@ -32,7 +32,7 @@
 //!    new segment file; bytes of two histories never mix in one file, in whatever order its sectors reach the device.
 //! 2. *A segment ends where the next one begins.* A file that is longer has a truncated tail, which the next file
 //!    hides; so a file is never removed while one that it bounds may still be longer on the device.
-//! 3. *Nothing is overwritten in place* but the last block of an index, which has its own checksum. Small state files
+//! 3. *Nothing intact is overwritten* but the last block of an index, which has its own checksum. Small state files
 //!    are replaced whole: temporary file, sync, rename, directory sync.
 //!
 //! This crate knows nothing of leadership, commits or clocks, and waits only for the disk.
@@ -49,6 +49,7 @@ mod copy;
 mod epoch_checkpoint;
 mod error;
 mod files;
+pub mod holes;
 mod index;
 mod index_file;
 pub mod inspect;
@@ -88,6 +89,7 @@ pub use copy::{CopyError, CopyStep, FormerFiles, LogCopy, StateFiles};
 pub use error::StorageError;
 pub use files::is_log_file;
 pub use log::Log;
+pub use range_checks::RangeCheck;
 pub use recent::RecentBatches;
 pub use recovery::Recovery;
 pub use removal::PendingRemoval;

@@ -68,6 +68,8 @@ pub struct Log<D: Disk> {
     pub(crate) syncs_begun: u64,
     pub(crate) recent: Option<Arc<RecentBatches>>,
     pub(crate) sent_offsets: parking_lot::Mutex<crate::range_checks::SentOffsets>,
+    /// See [`Log::verify_ranges`].
+    pub(crate) verifies_ranges: bool,
     pub(crate) end_at_open: Offset,
     /// False during a reset, when appends are forbidden.
     pub(crate) is_settled: bool,
@@ -135,6 +137,7 @@ impl<D: Disk> Log<D> {
             syncs_begun: 0,
             recent: None,
             sent_offsets: parking_lot::Mutex::default(),
+            verifies_ranges: false,
             end_at_open: Offset::ZERO,
             is_settled: recovery.begun_anew.is_none(),
             is_closed: false,
@@ -173,6 +176,11 @@ impl<D: Disk> Log<D> {
     /// The path of the log's directory.
     pub fn directory(&self) -> &str {
         &self.directory
+    }
+
+    /// The path of the segment that the log appends to.
+    pub fn active_path(&self) -> &str {
+        &self.active().path
     }
 
     /// Total size of the segments, including bytes below the log start offset.
@@ -261,7 +269,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// As [`Log::read`], but returns a large uncached read as a file range, which the recipient must verify.
+    /// As [`Log::read`], but returns a large uncached read as a file range, which is not verified.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -294,7 +302,7 @@ impl<D: Disk> Log<D> {
         segment.read_recent(self.recent.as_ref()?, from, below, bytes_max)
     }
 
-    fn read_and_check(
+    pub(crate) fn read_and_check(
         &self,
         segment: &Segment<D::File>,
         from: Offset,

@@ -37,7 +37,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// The first intact batch behind the damaged one that should hold offset `lost` at `position`.
-    fn search(
+    pub(crate) fn search(
         &self,
         segment: &Segment<D::File>,
         position: u64,

@@ -6,7 +6,7 @@ use host::FileRange;
 #[derive(Clone, Debug)]
 pub enum Records {
     InMemory(Bytes),
-    /// Not verified since they were written.
+    /// See [`RangeCheck`](crate::RangeCheck).
     InFile(FileRange),
 }
 

@@ -30,6 +30,8 @@ const KNOBS: &[Knob] = &[
     Knob { keys: &["max.incremental.fetch.session.cache.slots"], settings: &[&[0], &[2], &[4], &[1_000]] },
     // No journal, or one that reuses a file after 2, 7 or 500 frames.
     Knob { keys: &["log.dir.journal.bytes"], settings: &[&[0], &[24 << 10], &[64 << 10], &[4 << 20]] },
+    Knob { keys: &["log.scan.interval.ms"], settings: &[&[2_000], &[7_000], &[20_000]] },
+    Knob { keys: &["log.dir.stall.timeout.ms"], settings: &[&[3_000], &[5_000]] },
 ];
 
 struct Knob {

@@ -14,8 +14,23 @@ use super::{DiskState, Scope, SimDisk};
 use crate::digest::{Kind, fingerprint};
 use crate::tasks::Blocked;
 
+/// The frozen directories, and the device and start of each running sync on any disk.
 #[derive(Default)]
-pub(super) struct Frozen(Vec<Directory>);
+pub(super) struct Frozen(Vec<Directory>, Vec<(u64, Time)>);
+
+/// Held while a sync waits for its device.
+pub(super) struct RunningSync<'a>(&'a DiskState, (u64, Time));
+
+impl Drop for RunningSync<'_> {
+    fn drop(&mut self) {
+        let running = &mut self.0.0.state.lock().frozen.1;
+        running.iter().position(|sync| *sync == self.1).map(|index| running.swap_remove(index));
+    }
+}
+
+fn device_of(path: &str) -> u64 {
+    fingerprint(path.split('/').next().unwrap_or_default())
+}
 
 struct Directory {
     path: String,
@@ -34,6 +49,7 @@ impl Frozen {
     /// The process has ended, and its calls with it.
     pub(super) fn forget_calls(&mut self) {
         self.0.iter_mut().for_each(|directory| directory.first_call = None);
+        self.1.clear();
     }
 }
 
@@ -67,6 +83,19 @@ impl DiskState {
     pub(super) fn is_stalled(&self, path: &str) -> bool {
         let first_call = self.0.state.lock().frozen.of(path).and_then(|directory| directory.first_call);
         first_call.is_some_and(|first| first + STALLED_AFTER <= self.0.seam.lock().clock.now())
+    }
+
+    pub(super) fn begin_sync(&self, path: &str) -> RunningSync<'_> {
+        let sync = (device_of(path), self.0.seam.lock().clock.now());
+        self.0.state.lock().frozen.1.push(sync);
+        RunningSync(self, sync)
+    }
+
+    pub(super) fn longest_wait(&self, path: &str) -> std::time::Duration {
+        let (device, frozen) = (device_of(path), &mut self.0.state.lock().frozen);
+        let first_call = frozen.of(path).and_then(|directory| directory.first_call);
+        let syncs = frozen.1.iter().filter(|(of, _)| *of == device).map(|(_, began)| *began);
+        syncs.chain(first_call).min().map(|began| self.0.seam.lock().clock.now().since(began)).unwrap_or_default()
     }
 
     pub(super) async fn until_thawed(&self, path: &str) {

@@ -47,7 +47,7 @@ impl NodeAccess {
         super::serve::runtime(1)?.block_on(async {
             let host = RealHost::with_directories(&directories)
                 .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?;
-            act(config, host).await.map_err(Failure::failed)
+            act(config, host.with_tls(tls::load)).await.map_err(Failure::failed)
         })
     }
 }

@@ -53,8 +53,15 @@ enum What {
     /// Make a stopped voter the only voter, after a majority was permanently lost.
     ///
     /// Stop all nodes first. If several voters are left, choose the one with the longest metadata log (`broker log
-    /// dump`). Metadata changes that only the lost voters had are lost.
-    Recover(Procedure),
+    /// dump`). Metadata changes that only the lost voters had are lost. It is refused while another voter reports a
+    /// leader.
+    Recover {
+        #[command(flatten)]
+        procedure: Procedure,
+        /// Do not ask the other voters. Use it for a copy of a running cluster, on a network of its own.
+        #[arg(long)]
+        force: bool,
+    },
     /// Reset a stopped node's copy of the metadata, so that it fetches the quorum's.
     ///
     /// Use this for a node that refuses to start because its metadata differs from the quorum's. Nothing is deleted:
@@ -68,8 +75,14 @@ impl Quorum {
             What::Describe { json, cluster } => cluster.run(|host, config| describe(host, config, json)),
             What::Add { node, at, cluster } => cluster.run(|host, config| add(host, config, BrokerId(node), at)),
             What::Remove { node, cluster } => cluster.run(|host, config| remove(host, config, BrokerId(node))),
-            What::Recover(procedure) => procedure.run(
-                |config, host, mode| async move { offline::recover_quorum(&config, &host, mode).await },
+            What::Recover { procedure, force } => procedure.run(
+                |config, host, mode| async move {
+                    if !force {
+                        offline::recover_quorum(&config, &host, offline::Mode::DryRun).await?;
+                        offline::check_quorum_is_lost(&config, &host).await?;
+                    }
+                    offline::recover_quorum(&config, &host, mode).await
+                },
                 "start the nodes that still have their disks, and fix what `broker doctor` reports. Then start the \
                  others, and run `broker quorum add ID` for each new voter.",
             ),

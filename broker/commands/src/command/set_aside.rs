@@ -7,16 +7,18 @@ mod replay;
 use std::fmt::Write;
 
 use clap::{Args, Subcommand};
+use host::Host;
 use serde_json::{Value, json};
 use server::offline;
 
 use super::node_access::{NodeAccess, Procedure};
 use crate::failure::Failure;
 
-/// List and restore the logs that a node has set aside.
+/// List, restore and dismiss what a node has set aside.
 ///
 /// A node deletes records only if its metadata proves that they should be deleted. Otherwise it moves them to
 /// `set-aside` in its data directory, where they stay until you remove them.
+/// It notes its repairs and losses there too.
 #[derive(Args)]
 pub(crate) struct SetAside {
     #[command(subcommand)]
@@ -42,13 +44,28 @@ enum What {
         procedure: Procedure,
     },
     Replay(replay::Replay),
+    /// End the reports about entries in `broker doctor`, /ready and the metrics. Their files stay. The node may be
+    /// running.
+    Dismiss {
+        /// The entries, as `list` prints them.
+        #[arg(required_unless_present = "all")]
+        entries: Vec<String>,
+        /// Dismiss every entry of this node.
+        #[arg(long, conflicts_with = "entries")]
+        all: bool,
+        #[command(flatten)]
+        node: NodeAccess,
+    },
 }
 
 impl SetAside {
     pub(crate) fn run(self) -> Result<(), Failure> {
         match self.what {
             What::List { json, node } => {
-                let entries = node.run(|config, host| async move { offline::set_aside(&config, &host).await })?;
+                let entries = node.run(|config, host| async move {
+                    let entries = offline::set_aside(&config, &host).await?.into_iter();
+                    Ok(entries.map(|entry| (entry.is_dismissed(host.disk()), entry)).collect::<Vec<_>>())
+                })?;
                 super::print(&if json { format!("{}\n", to_json(&entries)) } else { to_text(&entries) })
             }
             What::Restore { entry, procedure } => procedure.run(
@@ -56,22 +73,27 @@ impl SetAside {
                 "start the node.",
             ),
             What::Replay(replay) => replay.run(),
+            What::Dismiss { entries, node, .. } => {
+                let entries =
+                    node.run(|config, host| async move { offline::dismiss(&config, &host, &entries).await })?;
+                super::print(&entries.iter().map(|entry| format!("dismissed {}\n", entry.path)).collect::<String>())
+            }
         }
     }
 }
 
-fn to_json(entries: &[offline::SetAside]) -> Value {
-    let entry = |entry: &offline::SetAside| {
+fn to_json(entries: &[(bool, offline::SetAside)]) -> Value {
+    let entry = |(is_dismissed, entry): &(bool, offline::SetAside)| {
         let logs: Vec<Value> = entry.logs.iter().map(|(name, bytes)| json!({ "name": name, "bytes": bytes })).collect();
-        json!({ "path": entry.path, "reason": entry.reason, "logs": logs })
+        json!({ "path": entry.path, "reason": entry.reason, "logs": logs, "dismissed": is_dismissed })
     };
     entries.iter().map(entry).collect()
 }
 
-fn to_text(entries: &[offline::SetAside]) -> String {
+fn to_text(entries: &[(bool, offline::SetAside)]) -> String {
     let mut text = String::from(if entries.is_empty() { "nothing is set aside\n" } else { "" });
-    for entry in entries {
-        let _ = writeln!(text, "{}: {}", entry.path, entry.reason);
+    for (is_dismissed, entry) in entries {
+        let _ = writeln!(text, "{}: {}{}", entry.path, entry.reason, if *is_dismissed { " (dismissed)" } else { "" });
         for (name, bytes) in &entry.logs {
             let _ = writeln!(text, "  {name}  {bytes} bytes");
         }

@@ -5,7 +5,7 @@
 //! That cannot wait until the call turns out to be slow: no other tokio worker can take the task that was woken last.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -23,7 +23,7 @@ pub(super) fn blocking<T>(call: impl FnOnce() -> T) -> T {
 pub(super) struct Calls(Mutex<Vec<Instant>>);
 
 impl Calls {
-    /// As [`blocking`], for a call that is quick on a healthy disk.
+    /// As [`blocking`], and notes when the call began.
     #[allow(clippy::disallowed_methods, reason = "this measures the real device")]
     pub(super) fn run<T>(&self, call: impl FnOnce() -> T) -> T {
         let began = Instant::now();
@@ -37,7 +37,11 @@ impl Calls {
     }
 
     pub(super) fn is_stalled(&self) -> bool {
-        self.running().first().is_some_and(|began| STALLED_AFTER <= began.elapsed())
+        STALLED_AFTER <= self.longest_wait()
+    }
+
+    pub(super) fn longest_wait(&self) -> Duration {
+        self.running().first().map_or(Duration::ZERO, Instant::elapsed)
     }
 
     fn running(&self) -> MutexGuard<'_, Vec<Instant>> {

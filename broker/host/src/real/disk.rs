@@ -190,8 +190,10 @@ impl disk::Disk for RealDisk {
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        let (_, place) = self.place(path)?;
-        for entry in blocking(|| std::fs::read_dir(place).map(Vec::from_iter)).map_err(open_files::explain)? {
+        let (root, place) = self.place(path)?;
+        for entry in
+            root.threads.long_call(|| std::fs::read_dir(place).map(Vec::from_iter)).map_err(open_files::explain)?
+        {
             let name = entry?.file_name();
             // A name that is not UTF-8 is not ours, and no path could open it.
             names.extend(name.into_string());
@@ -216,7 +218,8 @@ impl disk::Disk for RealDisk {
     }
 
     fn remove_directory(&self, path: &str) -> io::Result<()> {
-        blocking(|| std::fs::remove_dir_all(self.place(path)?.1)).map_err(open_files::explain)
+        let (root, place) = self.place(path)?;
+        root.threads.long_call(|| std::fs::remove_dir_all(place)).map_err(open_files::explain)
     }
 
     async fn sync_directory(&self, path: &str) -> io::Result<()> {
@@ -265,6 +268,11 @@ impl disk::Disk for RealDisk {
 
     fn is_stalled(&self, directory: &str) -> bool {
         self.0.iter().find(|root| root.strip(directory).is_some()).is_some_and(|root| root.threads.is_stalled())
+    }
+
+    fn longest_wait(&self, directory: &str) -> Duration {
+        let root = self.0.iter().find(|root| root.strip(directory).is_some());
+        root.map_or(Duration::ZERO, |root| root.threads.longest_wait())
     }
 
     fn wait_for_mutex<T>(&self, wait: impl FnOnce() -> T) -> T {
@@ -327,19 +335,7 @@ fn is_not_ours(error: &io::Error) -> bool {
 
 impl disk::File for RealFile {
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        #[cfg(target_os = "linux")]
-        let mut filled = super::cold::read_cached(&self.file, position, buffer).unwrap_or(0);
-        #[cfg(not(target_os = "linux"))]
-        let mut filled = 0;
-        while filled < buffer.len() {
-            match self.threads.call(|| self.file.read_at(&mut buffer[filled..], position + filled as u64)) {
-                Ok(0) => break,
-                Ok(count) => filled += count,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(filled)
+        self.threads.read_at(&self.file, position, buffer)
     }
 
     fn write_at(&self, position: u64, bytes: &[u8]) -> io::Result<()> {

@@ -8,8 +8,10 @@ use std::cell::Cell;
 use std::fmt;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
@@ -44,6 +46,8 @@ struct Threads {
     /// None only while this is dropped.
     runtime: Option<Runtime>,
     calls: Calls,
+    /// Syncs, and other calls that can take seconds on a healthy disk.
+    long_calls: Arc<Calls>,
     journal: WriteAhead,
     serving: Syncer,
     aside: Syncer,
@@ -62,14 +66,16 @@ impl DiskThreads {
             .on_thread_start(|| IS_ASIDE.set(true))
             .enable_time()
             .build()?;
-        let syncer = || Syncer::start(File::open(directory)?);
+        let long_calls = Arc::new(Calls::default());
+        let syncer = || Syncer::start(File::open(directory)?, long_calls.clone());
         Ok(DiskThreads(Arc::new(Threads {
             runtime: Some(runtime),
 
             calls: Calls::default(),
-            journal: WriteAhead::start()?,
+            journal: WriteAhead::start(long_calls.clone())?,
             serving: syncer()?,
             aside: syncer()?,
+            long_calls,
         })))
     }
 
@@ -83,6 +89,32 @@ impl DiskThreads {
     /// See [`Calls::run`].
     pub(crate) fn call<T>(&self, call: impl FnOnce() -> T) -> T {
         self.0.calls.run(call)
+    }
+
+    /// The same for a call that can take seconds on a healthy disk.
+    pub(super) fn long_call<T>(&self, call: impl FnOnce() -> T) -> T {
+        self.0.long_calls.run(call)
+    }
+
+    /// See [`File::read_at`](crate::File::read_at).
+    pub(crate) fn read_at(&self, file: &File, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
+        #[cfg(target_os = "linux")]
+        let mut filled = super::cold::read_cached(file, position, buffer).unwrap_or(0);
+        #[cfg(not(target_os = "linux"))]
+        let mut filled = 0;
+        while filled < buffer.len() {
+            match self.call(|| file.read_at(&mut buffer[filled..], position + filled as u64)) {
+                Ok(0) => break,
+                Ok(count) => filled += count,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(filled)
+    }
+
+    pub(super) fn longest_wait(&self) -> Duration {
+        self.0.calls.longest_wait().max(self.0.long_calls.longest_wait())
     }
 
     pub(super) fn is_stalled(&self) -> bool {

@@ -13,6 +13,7 @@ use std::thread;
 use rustix::io::Errno;
 use tokio::sync::oneshot;
 
+use super::blocking::Calls;
 use super::file_system::{self, FileSystem};
 
 /// As many files are synced one by one.
@@ -67,13 +68,15 @@ impl Syncer {
     ///
     /// # Errors
     /// What the system says if it gives no thread.
-    pub(super) fn start(root: File) -> io::Result<Syncer> {
+    pub(super) fn start(root: File, calls: Arc<Calls>) -> io::Result<Syncer> {
         let file_system = FileSystem::of(root).map(Arc::new);
 
-        Self::start_with(file_system, |file, kind| match kind {
-            Kind::Data => sync_data(file),
-            Kind::Directory => sync_directory(file),
-            Kind::FileSystem => file_system::sync(file),
+        Self::start_with(file_system, move |file, kind| {
+            calls.run(|| match kind {
+                Kind::Data => sync_data(file),
+                Kind::Directory => sync_directory(file),
+                Kind::FileSystem => file_system::sync(file),
+            })
         })
     }
 

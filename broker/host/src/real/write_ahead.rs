@@ -9,6 +9,7 @@ use std::thread;
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
+use super::blocking::Calls;
 use super::sync::{History, sync_data};
 use crate::{BLOCK_BYTES, NotDurable};
 
@@ -22,9 +23,10 @@ pub(super) struct WriteAhead {
 impl WriteAhead {
     /// # Errors
     /// If no thread can be started.
-    pub(super) fn start() -> io::Result<WriteAhead> {
+    pub(super) fn start(calls: Arc<Calls>) -> io::Result<WriteAhead> {
         let (jobs, received) = mpsc::channel::<Job>();
-        thread::Builder::new().name("disk-journal".into()).spawn(move || received.into_iter().for_each(|job| job()))?;
+        let run = move || received.into_iter().for_each(|job| calls.run(job));
+        thread::Builder::new().name("disk-journal".into()).spawn(run)?;
         Ok(WriteAhead { jobs })
     }
 
@@ -86,7 +88,7 @@ mod tests {
 
     #[tokio::test]
     async fn writes_with_and_without_the_page_cache_are_read_back_in_their_order() {
-        let thread = WriteAhead::start().unwrap();
+        let thread = WriteAhead::start(Arc::default()).unwrap();
         let (file, history) = (Arc::new(tempfile::tempfile().unwrap()), Arc::default());
         let mut expected = vec![0; 3 * BLOCK_BYTES];
         let writes =
@@ -104,7 +106,7 @@ mod tests {
     #[tokio::test]
     #[cfg(target_os = "linux")]
     async fn a_full_disk_is_an_error_of_the_write_and_not_of_the_sync() {
-        let thread = WriteAhead::start().unwrap();
+        let thread = WriteAhead::start(Arc::default()).unwrap();
         let file = Arc::new(File::options().write(true).open("/dev/full").unwrap());
         let result = thread.write_and_sync((&file, &Arc::default()), 0, aligned(1, BLOCK_BYTES)).await;
         assert!(matches!(result, Err(NotDurable::Write(error)) if error.kind() == io::ErrorKind::StorageFull));

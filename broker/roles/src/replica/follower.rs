@@ -133,6 +133,7 @@ impl Replica {
             Cut::NotYet => follower.shared_epoch = Some(epoch),
             Cut::Tail { to } => {
                 self.high_watermark = self.high_watermark.min(to);
+                self.checkpointed = self.checkpointed.min(to);
                 let partition = self.partition;
                 out.push(Output::Witness(Event::LogsParted { partition, leader_epoch, epoch, end }));
                 out.push(Output::Truncate { to });

@@ -248,6 +248,8 @@ pub struct Replica {
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) partition_epoch: PartitionEpoch,
     pub(crate) high_watermark: Offset,
+    /// The records below were committed before the log was opened. It is the high watermark once this replica leads.
+    checkpointed: Offset,
     /// Nothing has shown since the start that the log has every committed record (`handover.rs`).
     may_lack_records: bool,
     /// The partition has no leader and this replica is out of sync, so only an unclean election makes it the leader.
@@ -283,6 +285,7 @@ impl Replica {
             leader_epoch: LeaderEpoch::NONE,
             partition_epoch: PartitionEpoch(-1),
             high_watermark,
+            checkpointed: Offset::ZERO,
             may_lack_records: false,
             is_unclean_candidate: false,
             eligible: Vec::new(),
@@ -316,7 +319,7 @@ impl Replica {
             Input::PastLeader { leader_epoch, offset, leader_start } => {
                 self.past_leader(log, leader_epoch, offset, leader_start, out);
             }
-            Input::BegunAnew => self.high_watermark = log.end,
+            Input::BegunAnew => (self.high_watermark, self.checkpointed) = (log.end, Offset::ZERO),
             Input::InSyncRefused { partition_epoch } => self.in_sync_refused(partition_epoch, out),
             Input::InSyncInDoubt { partition_epoch } => self.in_sync_in_doubt(partition_epoch, out),
             Input::Tick => self.tick(now, log, out),
@@ -333,6 +336,16 @@ impl Replica {
 
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
+    }
+
+    /// Says that the log's records below `offset` were committed before it was opened.
+    pub fn set_checkpointed(&mut self, offset: Offset) {
+        self.checkpointed = offset;
+    }
+
+    /// The high watermark that this replica would start with as leader.
+    pub fn known_committed(&self) -> Offset {
+        self.high_watermark.max(self.checkpointed)
     }
 
     pub fn is_local(&self, broker: BrokerId) -> bool {
@@ -399,6 +412,11 @@ impl Replica {
     }
 
     fn become_leader(&mut self, now: Time, log: LogView<'_>, assignment: &Assignment, out: &mut Vec<Output>) {
+        if self.high_watermark < self.checkpointed {
+            model::reached!("a leader started from its checkpointed high watermark");
+            self.high_watermark = self.checkpointed;
+            out.push(Output::HighWatermark { to: self.checkpointed });
+        }
         if self.high_watermark < log.end {
             model::reached!("a leader began with records that it did not know to be committed");
         }

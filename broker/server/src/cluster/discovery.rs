@@ -6,7 +6,8 @@ use config::{Config, Voter};
 use host::Host;
 use model::{BrokerId, ClusterId, Endpoint};
 use protocol::NO_ERROR;
-use protocol::messages::DescribeClusterRequest;
+use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use protocol::messages::{DescribeClusterRequest, DescribeQuorumRequest, topic_name};
 
 use super::dialer::{Dialer, Purpose};
 
@@ -82,4 +83,18 @@ async fn describe_quorum<H: Host>(
         voters if voters.is_empty() => Err("the response lists no voters".into()),
         voters => Ok((ClusterId(response.cluster_id.to_string()), voters)),
     }
+}
+
+/// The leader of the quorum that the voter at `server` belongs to. A leader without a majority resigns within seconds.
+pub(crate) async fn quorum_leader<H: Host>(
+    dialer: &Dialer<H>,
+    server: &Endpoint,
+    timeout: Duration,
+) -> Option<BrokerId> {
+    let partition = PartitionData::default().with_partition_index(model::PartitionId::METADATA.index);
+    let topic = TopicData::default().with_topic_name(topic_name("__cluster_metadata")).with_partitions(vec![partition]);
+    let mut channel = dialer.connect(Purpose::ToController, server, timeout).await.ok()?;
+    let response = channel.call(0, &DescribeQuorumRequest::default().with_topics(vec![topic]), timeout).await.ok()?;
+    let described = response.topics.first()?.partitions.first()?;
+    (described.error_code == NO_ERROR).then_some(BrokerId(described.leader_id.0))
 }

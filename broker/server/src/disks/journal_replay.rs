@@ -2,25 +2,32 @@
 
 use std::io;
 
-use host::{Disk, Host};
+use host::{Disk, File, Host};
+use model::BatchHeader;
+use model::sorted::SortedMap;
 use storage::{StorageError, journal};
 
-use super::{free_space, incomplete, set_aside};
+use super::{free_space, incomplete, partition_directories, set_aside};
 
 /// Afterwards the directory is as if every log had synced its own files.
 pub(crate) async fn run<H: Host>(host: &H, directory: &str) -> io::Result<()> {
     let disk = host.disk();
-    let mut replayed = journal::replay(disk, directory, host.planted()).await;
+    let mut replayed = journal::replay_with_orphans(disk, directory, host.planted()).await;
     if matches!(replayed, Err(StorageError::Full { .. })) {
         free_space::release_reserve(disk, directory);
-        replayed = journal::replay(disk, directory, host.planted()).await;
+        replayed = journal::replay_with_orphans(disk, directory, host.planted()).await;
     }
-    let journal::Replayed { segments, bytes, damage } = replayed.map_err(|error| {
+    let (journal::Replayed { segments, bytes, damage }, orphans) = replayed.map_err(|error| {
         io::Error::other(format!("cannot replay the journal, which may have acknowledged records: {error}"))
     })?;
     if 0 < segments {
         model::reached!("a start replayed the journal");
         tracing::info!(directory, segments, bytes, "replayed the journal");
+    }
+    for ((segment, _), entries) in orphans {
+        if let Err(error) = save_orphans(disk, directory, &segment, entries).await {
+            tracing::error!(segment, %error, "cannot set aside the batches that only the journal has");
+        }
     }
     if let Some((file, position)) = damage
         && !model::planted!(host.planted(), "journal-loss-unnoticed",
@@ -50,4 +57,34 @@ pub(crate) async fn run<H: Host>(host: &H, directory: &str) -> io::Result<()> {
         }
     }
     journal::remove(disk, directory).await.map_err(io::Error::other)
+}
+
+/// Sets aside the [`journal::Orphans`] of one segment.
+async fn save_orphans<D: Disk>(
+    disk: &D,
+    directory: &str,
+    segment: &str,
+    entries: SortedMap<u64, Vec<u8>>,
+) -> io::Result<()> {
+    let name = segment.split('/').next().unwrap_or_default();
+    let Some(topic) = partition_directories::owner(disk, &format!("{directory}/{name}"))? else { return Ok(()) };
+    let (mut batches, mut end) = (Vec::new(), 0);
+    for (position, bytes) in entries {
+        batches.extend(bytes.iter().skip((end.max(position) - position) as usize));
+        end = end.max(position + bytes.len() as u64);
+    }
+    let Ok(first) = BatchHeader::parse(&batches) else { return Ok(()) };
+    model::reached!("a start set aside journal entries that had no marker");
+    let reason = format!(
+        "the journal has batches of {name} from offset {} on that its log lacks. They may have been acknowledged and \
+         are lost if its empty *.journal files were removed, as by a copy without empty files. If the topic was \
+         created again or the log was truncated just before the crash, they are outdated",
+        first.base_offset
+    );
+    tracing::warn!(directory, "{reason}. Setting them aside: `broker set-aside replay` writes them to a topic");
+    let target = set_aside::create(disk, directory, name, topic, &reason).await?;
+    let file = disk.create(&format!("{target}/{:020}.log", first.base_offset.0))?;
+    file.write_at(0, &batches)?;
+    file.sync().await?;
+    disk.sync_directory(&target).await
 }

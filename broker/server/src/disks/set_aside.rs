@@ -3,8 +3,10 @@
 //! ```text
 //!  set-aside/3/reason       why, for the operator
 //!  set-aside/3/orders-0/    the directory as it was, or the batches that were cut from it
+//!  set-aside/3/dismissed    empty; the operator has seen the entry
+//!  set-aside/4/notice       empty; this entry has no logs, and only reports a repair or a loss
 //! ```
-//! One entry has all that was set aside for one reason. The broker never reads or deletes it: `broker set-aside` does.
+//! One entry has all that was set aside for one reason. The node reports it until it is dismissed, and keeps it.
 
 use std::io;
 
@@ -16,6 +18,8 @@ use super::partition_directories;
 
 pub(crate) const DIRECTORY: &str = "set-aside";
 const REASON_FILE: &str = "reason";
+const NOTICE_FILE: &str = "notice";
+const DISMISSED_FILE: &str = "dismissed";
 
 /// Logs that were set aside together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +32,11 @@ pub struct SetAside {
 }
 
 impl SetAside {
+    /// True if the operator has seen it.
+    pub fn is_dismissed(&self, disk: &impl Disk) -> bool {
+        disk.list(&self.path).is_ok_and(|names| names.iter().any(|name| name == DISMISSED_FILE))
+    }
+
     /// The data directory that the entry is in.
     pub fn data_directory(&self) -> &str {
         self.path.rsplitn(3, '/').last().unwrap_or_default()
@@ -58,7 +67,11 @@ pub(crate) async fn move_back<D: Disk>(disk: &D, entry: &SetAside) -> io::Result
     }
     disk.sync_directory(entry.data_directory()).await?;
     disk.sync_directory(&entry.path).await?;
-    if disk.list(&entry.path)? == [REASON_FILE] { disk.remove_directory(&entry.path) } else { Ok(()) }
+    if disk.list(&entry.path)?.iter().all(|name| [REASON_FILE, NOTICE_FILE, DISMISSED_FILE].contains(&&**name)) {
+        disk.remove_directory(&entry.path)
+    } else {
+        Ok(())
+    }
 }
 
 /// Moves directories of `data_directory` into a new entry, and returns its path.
@@ -91,6 +104,24 @@ pub(crate) async fn create<D: Disk>(
     Ok(directory)
 }
 
+/// Logs `reason` as a warning, and keeps it for the operator if the disk allows.
+pub(crate) async fn notify<D: Disk>(disk: &D, data_directory: &str, reason: &str) {
+    tracing::warn!(directory = data_directory, "{reason}");
+    let noted = async { mark(disk, &new_entry(disk, data_directory, reason).await?, NOTICE_FILE).await };
+    if let Err(error) = noted.await {
+        tracing::warn!(directory = data_directory, %error, "cannot keep that warning for `broker doctor`");
+    }
+}
+
+pub(crate) async fn dismiss<D: Disk>(disk: &D, entry: &SetAside) -> io::Result<()> {
+    if entry.is_dismissed(disk) { Ok(()) } else { mark(disk, &entry.path, DISMISSED_FILE).await }
+}
+
+async fn mark<D: Disk>(disk: &D, entry: &str, name: &str) -> io::Result<()> {
+    disk.create(&format!("{entry}/{name}"))?;
+    disk.sync_directory(entry).await
+}
+
 async fn new_entry<D: Disk>(disk: &D, data_directory: &str, reason: &str) -> io::Result<String> {
     let parent = format!("{data_directory}/{DIRECTORY}");
     disk.create_directory(&parent)?;
@@ -109,26 +140,47 @@ async fn new_entry<D: Disk>(disk: &D, data_directory: &str, reason: &str) -> io:
     Ok(entry)
 }
 
-/// The entries of a data directory that have logs, oldest first.
-pub(crate) fn list<D: Disk>(disk: &D, data_directory: &str) -> io::Result<Vec<SetAside>> {
+/// The paths of all entries of a data directory, oldest first.
+pub(crate) fn paths<D: Disk>(disk: &D, data_directory: &str) -> io::Result<Vec<String>> {
     let parent = format!("{data_directory}/{DIRECTORY}");
+    Ok(numbers(disk, &parent)?.into_iter().map(|number| format!("{parent}/{number}")).collect())
+}
+
+/// One line for each entry of [`list`] that is not dismissed. Unlike that, it opens no log.
+pub(crate) fn undismissed<D: Disk>(disk: &D, data_directory: &str) -> io::Result<Vec<String>> {
+    let describe = |path: String| {
+        let names = disk.list(&path).ok()?;
+        let is_complete = names.iter().any(|name| name == NOTICE_FILE || is_log(name));
+        (is_complete && !names.iter().any(|name| name == DISMISSED_FILE)).then(|| {
+            let reason = read_file(disk, &format!("{path}/{REASON_FILE}")).ok().flatten().unwrap_or_default();
+            format!("{path}: {}", String::from_utf8_lossy(&reason).trim().replace('\n', " "))
+        })
+    };
+    Ok(paths(disk, data_directory)?.into_iter().filter_map(describe).collect())
+}
+
+fn is_log(name: &str) -> bool {
+    partition_directories::index_of(name).is_some() || name == storage::journal::DIRECTORY
+}
+
+/// The entries of a data directory that have logs or are notices, oldest first.
+pub(crate) fn list<D: Disk>(disk: &D, data_directory: &str) -> io::Result<Vec<SetAside>> {
     let mut entries = Vec::new();
-    for number in numbers(disk, &parent)? {
-        let path = format!("{parent}/{number}");
+    for path in paths(disk, data_directory)? {
         if disk.list(&path).is_err_and(|error| error.kind() == io::ErrorKind::NotADirectory) {
             continue;
         }
         let reason = read_file(disk, &format!("{path}/{REASON_FILE}"))?.unwrap_or_default();
         let mut logs = Vec::new();
-        let is_log =
-            |name: &String| partition_directories::index_of(name).is_some() || name == storage::journal::DIRECTORY;
-        for name in disk.list(&path)?.into_iter().filter(is_log) {
+        let names = disk.list(&path)?;
+        let is_notice = names.iter().any(|name| name == NOTICE_FILE);
+        for name in names.into_iter().filter(|name| is_log(name)) {
             let files = disk.list(&format!("{path}/{name}"))?;
             let sizes = files.iter().filter_map(|file| disk.open(&format!("{path}/{name}/{file}")).ok()?.length().ok());
             let bytes = sizes.sum();
             logs.push((name, bytes));
         }
-        if !logs.is_empty() {
+        if is_notice || !logs.is_empty() {
             entries.push(SetAside { path, reason: String::from_utf8_lossy(&reason).trim().to_owned(), logs });
         }
     }

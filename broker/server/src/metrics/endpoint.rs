@@ -100,7 +100,10 @@ async fn ready<H: Host>(replicas: &ReplicaManager<H>, catch_up: &CatchUp) -> Res
     let offline = catch_up::without_leader(&replicas.cluster.image(), replicas.config.node_id);
     let offline = offline.map(|partitions| format!("there is no leader for {partitions}"));
     let stalled = (0 < replicas.stalled_count()).then(|| "the disk of a log directory is stalled".to_owned());
-    let remarks: Vec<String> = damaged.into_iter().chain(offline).chain(stalled).collect();
+    let failed = (0 < replicas.directories.offline_count()).then(|| "a log directory is offline".to_owned());
+    let count = replicas.notices().len();
+    let notices = (0 < count).then(|| format!("{count} repairs, losses or logs are listed by `broker set-aside list`"));
+    let remarks: Vec<String> = [damaged, offline, stalled, failed, notices].into_iter().flatten().collect();
     Ok(if remarks.is_empty() { "ok".into() } else { format!("ok, but {}", remarks.join(", and ")) })
 }
 
@@ -140,6 +143,9 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
     }
     if replicas.are_all_stalled() {
         return Err("the disks of all log directories are stalled".into());
+    }
+    if replicas.are_all_hung() {
+        return Err("the disks of all log directories have stopped finishing syncs".into());
     }
     if replicas.is_metadata_held_up() {
         return Err("new metadata waits for a disk that does not finish a sync".into());

@@ -315,6 +315,8 @@ fn replicas<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image)
     page.gauge("kafka_log_logmanager_stalledlogdirectorycount", help, services.replicas.stalled_count())?;
     let damaged = "damaged logs that are not yet restored from another replica";
     page.gauge("kafka_log_logmanager_damagedlogcount", damaged, services.replicas.failed.damaged_count())?;
+    let help = "repairs, losses and logs set aside that are not dismissed";
+    page.gauge("kafka_log_logmanager_setasidecount", help, services.replicas.notices().len())?;
     page.gauge(
         "kafka_server_replicamanager_reassigningpartitions",
         "partitions led by this broker that are being reassigned",

@@ -31,8 +31,8 @@ use crate::network::limits::{self, Connections};
 use crate::network::listener;
 use crate::replication::producer_expiry::ProducerExpiry;
 use crate::replication::{
-    ReplicaManager, background, checkpoints, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks,
-    journal, moves, retention, tiering,
+    ReplicaManager, background, batch_repair, checkpoints, cleaner, directory_assignments, directory_watch,
+    failed_replicas, fetcher, high_watermarks, journal, moves, retention, scanner, tiering,
 };
 use crate::{LATE, metrics};
 
@@ -158,6 +158,7 @@ pub async fn run<H: Host>(
     tasks.push(spawn(&host, startup::until_ready(replicas.clone(), readiness)));
     for directory in 0..replicas.free_space.len() {
         tasks.push(spawn(&host, retention::watch_free_space(replicas.clone(), directory)));
+        tasks.push(spawn(&host, directory_watch::run(replicas.clone(), directory)));
     }
     let (broker_state, mut broker_state_seen) = watch::channel(BrokerState::Fenced);
     let (stopping, wants_to_stop) = watch::channel(false);
@@ -172,6 +173,7 @@ pub async fn run<H: Host>(
         for directory in replicas.directories.online() {
             tasks.push(spawn(&host, journal::run(replicas.clone(), directory)));
             tasks.push(spawn(&host, checkpoints::run(replicas.clone(), directory)));
+            tasks.push(spawn(&host, scanner::run(replicas.clone(), directory)));
         }
         tasks.push(spawn(&host, background::tick(replicas.clone(), memory)));
         tasks.push(spawn(&host, producer_expiry.clone().run()));
@@ -181,6 +183,7 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, high_watermarks::run(replicas.clone())));
         tasks.push(spawn(&host, fetcher::run(replicas.clone())));
         tasks.push(spawn(&host, failed_replicas::leave_in_sync_sets(replicas.clone())));
+        tasks.push(spawn(&host, batch_repair::run(replicas.clone())));
         tasks.push(spawn(&host, lifecycle::run(replicas.clone(), broker_state, wants_to_stop)));
         if 1 < config.log_directories.len() {
             tasks.push(spawn(&host, moves::run(replicas.clone())));

@@ -105,6 +105,7 @@ impl<H: Host> ReplicaManager<H> {
             }
         }
         self.remove_leftovers(image).await;
+        self.fill_closed_logs(image).await;
         self.reset_damaged_logs(image).await;
         self.repair_last_copies(image).await;
     }

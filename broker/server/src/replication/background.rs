@@ -135,6 +135,7 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
             .await;
         let (mut now, mut state) = ((0, 0), StateBytes::default());
         replicas.report_stalls();
+        replicas.give_way_on_frozen_disks();
         for partition in replicas.responsive_partitions() {
             let result = partition.drop_abandoned_responses().and_then(|()| partition.tick());
             if let Err(error) = result {

@@ -2,7 +2,8 @@
 //! and producers do not wait for them.
 //!
 //! ```text
-//!  damaged log ─┐                  ┌─ out of the in-sync set, in a new leader epoch ── log is reset ───┐
+//!                                  ┌─ its damaged batches are copied from other replicas ──────────────┐
+//!  damaged log ─┐                  ├─ out of the in-sync set, in a new leader epoch ── log is reset ───┤
 //!               ├─ stops fetching ─┤                                                                   ├─ follows
 //!  full disk ───┤                  ├─ out of the in-sync set ───────────────────────── space is freed ─┤
 //!  hung sync ───┘                  └─ out of the in-sync set ───────────────────────── the sync ends ──┘
@@ -15,6 +16,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use host::Host;
@@ -26,6 +28,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{self, Image, Topic};
 use roles::replica::InSyncProposal;
 use storage::StorageError;
+use storage::holes::Hole;
 use tokio::sync::{Notify, watch};
 
 use super::ReplicaManager;
@@ -41,8 +44,6 @@ const BACKOFF: Duration = Duration::from_millis(200);
 const REFUSED_BACKOFF: Duration = Duration::from_secs(10);
 /// How long a replica on a full disk stays in the in-sync set: retention may free space.
 const DISK_FULL_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a replica stays in the in-sync set while one of its syncs has not ended. A busy disk takes far less.
-pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The replicas of one broker that cannot do their part.
 pub(crate) struct FailedReplicas {
@@ -51,17 +52,33 @@ pub(crate) struct FailedReplicas {
     failures: watch::Sender<()>,
     /// Wakes the task that applies metadata, which also repairs logs.
     pub(crate) needs_repair: Notify,
+    last_serial: AtomicU64,
 }
 
 struct FailedReplica {
     /// The index of its log directory.
     directory: usize,
     cause: Cause,
-    /// Its bytes were read and are wrong, as opposed to a read error.
-    is_corrupt: bool,
+    /// The error with which the damage was found.
+    error: Option<StorageError>,
+    /// The serial of the current [`Search`]. None while the log is being reset or repaired.
+    search: Option<u64>,
+    was_searched: bool,
+    /// What the search has found for a log that is not open, and whether that is all that the log lacks.
+    copies: Option<(Vec<Hole>, bool)>,
+    /// The leader of this epoch has responded since the search, and has a log.
+    leader_responded_in: Option<LeaderEpoch>,
     repair_not_before: Option<Time>,
     /// Its disk cannot hold a new copy beside the damaged one.
     waits_for_space: bool,
+}
+
+/// The search for copies of the damaged batches of one log (`batch_repair`). It counts only while it is current.
+pub(super) struct Search {
+    pub(super) id: PartitionId,
+    pub(super) serial: u64,
+    pub(super) directory: usize,
+    pub(super) error: Option<StorageError>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,13 +89,25 @@ enum Cause {
     Incomplete { is_reported: bool },
     /// A write failed because the disk is full.
     Full { since: Time },
-    /// A sync has run for [`SYNC_TIMEOUT`].
+    /// See `stalls`.
     HungSync,
 }
 
 impl FailedReplica {
     fn new(directory: usize, cause: Cause) -> FailedReplica {
-        FailedReplica { directory, cause, is_corrupt: false, repair_not_before: None, waits_for_space: false }
+        let (error, search, was_searched, copies, leader_responded_in, repair_not_before, waits_for_space) =
+            Default::default();
+        FailedReplica {
+            directory,
+            cause,
+            error,
+            search,
+            was_searched,
+            copies,
+            leader_responded_in,
+            repair_not_before,
+            waits_for_space,
+        }
     }
 }
 
@@ -111,7 +140,12 @@ impl Cause {
 
 impl Default for FailedReplicas {
     fn default() -> FailedReplicas {
-        FailedReplicas { known: Mutex::default(), failures: watch::Sender::new(()), needs_repair: Notify::new() }
+        FailedReplicas {
+            known: Mutex::default(),
+            failures: watch::Sender::new(()),
+            needs_repair: Notify::new(),
+            last_serial: AtomicU64::new(0),
+        }
     }
 }
 
@@ -132,8 +166,72 @@ impl FailedReplicas {
         damaged.map(|(&id, failed)| (id, failed.directory)).collect()
     }
 
+    /// True if its bytes were read and are wrong, as opposed to a read error.
     pub(super) fn is_corrupt(&self, id: PartitionId) -> bool {
-        self.known.lock().get(&id).is_some_and(|failed| failed.is_corrupt)
+        let is_corrupt = |error: &StorageError| !matches!(error, StorageError::Unreadable { .. });
+        self.known.lock().get(&id).is_some_and(|failed| failed.error.as_ref().is_some_and(is_corrupt))
+    }
+
+    /// Changes when a replica fails, or needs a new search.
+    pub(super) fn subscribe(&self) -> watch::Receiver<()> {
+        self.failures.subscribe()
+    }
+
+    pub(super) fn searches(&self) -> Vec<Search> {
+        let search = |(&id, failed): (&PartitionId, &FailedReplica)| {
+            Some(Search { id, serial: failed.search?, directory: failed.directory, error: failed.error.clone() })
+        };
+        self.known.lock().iter().filter_map(search).collect()
+    }
+
+    pub(super) fn is_current(&self, search: &Search) -> bool {
+        self.known.lock().get(&search.id).is_some_and(|failed| failed.search == Some(search.serial))
+    }
+
+    /// The search has not left an open log without damage. `is_all` if `copies` are all that a closed log lacks.
+    pub(super) fn searched(&self, search: &Search, copies: Vec<Hole>, is_all: bool) {
+        self.update(search, |failed| {
+            (failed.was_searched, failed.copies) = (true, (!copies.is_empty()).then_some((copies, is_all)));
+        });
+    }
+
+    pub(super) fn leader_responded(&self, search: &Search, epoch: LeaderEpoch) {
+        self.update(search, |failed| failed.leader_responded_in = Some(epoch));
+    }
+
+    fn update(&self, search: &Search, change: impl FnOnce(&mut FailedReplica)) {
+        if let Some(failed) = self.known.lock().get_mut(&search.id).filter(|one| one.search == Some(search.serial)) {
+            change(failed);
+            self.needs_repair.notify_one();
+        }
+    }
+
+    pub(super) fn was_searched(&self, id: PartitionId) -> bool {
+        self.known.lock().get(&id).is_some_and(|failed| failed.was_searched && failed.copies.is_none())
+    }
+
+    /// Ends the search, because the caller changes the files of the log.
+    pub(super) fn take_copies(&self, id: PartitionId) -> Option<(Vec<Hole>, bool)> {
+        let mut known = self.known.lock();
+        let failed = known.get_mut(&id).filter(|failed| failed.copies.is_some())?;
+        failed.search = None;
+        failed.copies.take()
+    }
+
+    /// The same. False if the search has repaired the log meanwhile, or has found copies.
+    pub(super) fn end_search(&self, id: PartitionId) -> bool {
+        let mut known = self.known.lock();
+        let failed = known.get_mut(&id).filter(|failed| failed.was_searched && failed.copies.is_none());
+        failed.map(|failed| failed.search = None).is_some()
+    }
+
+    /// Begins a new search, if the log is still damaged.
+    pub(super) fn restart_search(&self, id: PartitionId) {
+        if let Some(failed) = self.known.lock().get_mut(&id).filter(|one| matches!(one.cause, Cause::Damaged { .. })) {
+            (failed.was_searched, failed.copies, failed.leader_responded_in) = (false, None, None);
+            failed.search = Some(self.last_serial.fetch_add(1, Ordering::Relaxed));
+            self.failures.send_replace(());
+        }
     }
 
     pub(super) fn is_due(&self, id: PartitionId, now: Time) -> bool {
@@ -220,10 +318,11 @@ impl FailedReplicas {
     /// The damaged logs that may be reset, each with its log directory.
     fn resettable(&self, own: BrokerId, image: &Image) -> Vec<(PartitionId, usize)> {
         let known = self.known.lock();
-        let may_reset = |id, cause: Cause| {
-            image.partition(id).is_some_and(|state| cause.may_reset(own, state, image.eligible_replicas(id)))
+        let may_reset = |id, failed: &FailedReplica| {
+            let state = image.partition(id).filter(|state| failed.leader_responded_in == Some(state.leader_epoch));
+            state.is_some_and(|state| failed.cause.may_reset(own, state, image.eligible_replicas(id)))
         };
-        let resettable = known.iter().filter(|(id, failed)| may_reset(**id, failed.cause));
+        let resettable = known.iter().filter(|(id, failed)| may_reset(**id, failed));
         resettable.map(|(&id, failed)| (id, failed.directory)).collect()
     }
 }
@@ -292,9 +391,8 @@ impl<H: Host> ReplicaManager<H> {
         );
         let fetched_in = self.partition(id).map_or(LeaderEpoch::NONE, |partition| partition.pause_fetching());
         self.failed.add(id, directory, Cause::Damaged { fetched_in });
-        let is_corrupt = !matches!(error, StorageError::Unreadable { .. });
-        self.failed.known.lock().entry(id).and_modify(|failed| failed.is_corrupt = is_corrupt);
-        self.schedule_repair(id);
+        self.failed.known.lock().entry(id).and_modify(|failed| failed.error = Some(error.clone()));
+        self.failed.restart_search(id);
     }
 
     /// True while the last in-sync replica keeps leading after a read error, because no eligible replica has fetched
@@ -354,30 +452,32 @@ impl<H: Host> ReplicaManager<H> {
         back.into_iter().for_each(|partition| self.host.witness(Event::RoomAgain { partition }));
     }
 
-    /// Has a replica leave its in-sync set while its sync hangs, and lets it fetch again afterwards.
-    pub(super) fn check_sync(&self, partition: &Partition<H>) {
-        let is_hung = partition.awaited_sync_began().is_some_and(|began| SYNC_TIMEOUT <= self.host.now().since(began))
-            && !model::planted!(self.host.planted(), "hung-sync-keeps-leading",
-                missing: "A replica whose sync does not end leaves the in-sync set.",
-                had: "Trial's broker", breaks: "a leader on a hung disk acknowledges nothing, beside healthy replicas");
+    /// Has a replica leave its in-sync set while its disk hangs, and lets it fetch again afterwards. It does not take
+    /// the partition's lock.
+    pub(super) fn set_hung(&self, partition: &Partition<H>, is_hung: bool) {
         let mut known = self.failed.known.lock();
+        partition.gives_way.store(is_hung, Ordering::Relaxed);
         match known.get(&partition.id).map(|failed| failed.cause) {
             None if is_hung => {
                 model::reached!("a replica gave way because its sync hung");
-                tracing::error!(
-                    partition = %partition.id,
-                    "a sync has not ended for {SYNC_TIMEOUT:?}; leaving the in-sync set until it does. Check the disk"
-                );
-                partition.pause_fetching();
                 known.insert(partition.id, FailedReplica::new(partition.directory(), Cause::HungSync));
                 self.failed.failures.send_replace(());
             }
-            Some(Cause::HungSync) if !is_hung => {
-                tracing::info!(partition = %partition.id, "the sync has ended; the replica fetches again");
-                known.remove(&partition.id);
-                partition.resume_fetching();
-            }
+            Some(Cause::HungSync) if !is_hung => _ = known.remove(&partition.id),
             _ => {}
+        }
+    }
+
+    /// The search has filled all holes of an open log.
+    pub(super) fn on_log_repaired(&self, search: &Search) {
+        let mut known = self.failed.known.lock();
+        if known.get(&search.id).is_some_and(|failed| failed.search == Some(search.serial))
+            && self.partition(search.id).is_some_and(|partition| partition.on_repaired())
+        {
+            known.remove(&search.id);
+        } else {
+            drop(known);
+            self.failed.searched(search, Vec::new(), false);
         }
     }
 
@@ -389,6 +489,7 @@ impl<H: Host> ReplicaManager<H> {
         if !failed.cause.is_damage() {
             model::reached!("a replica moved away from a full disk");
             known.remove(&partition.id);
+            partition.gives_way.store(false, Ordering::Relaxed);
             partition.resume_fetching();
             self.host.witness(Event::RoomAgain { partition: partition.id });
         }
@@ -414,12 +515,16 @@ impl<H: Host> ReplicaManager<H> {
                 }
                 continue;
             }
+            if !self.failed.end_search(id) {
+                continue;
+            }
             let result = self.reset_log(id, directory, topic, state, image).await;
             if result.as_ref().is_ok_and(|&is_done| is_done) {
                 continue;
             }
             // The next AlterPartition request changes the metadata, which triggers the next attempt.
             self.failed.add(id, directory, Cause::Damaged { fetched_in: state.leader_epoch });
+            self.failed.restart_search(id);
             if let Err(error) = &result {
                 tracing::error!(partition = %id, %error, "cannot reset the damaged log; will retry");
             }

@@ -2,20 +2,23 @@
 //! at a clean shutdown.
 //!
 //! It decides whether a follower saves records before it truncates them (`partition/saving.rs`), and shows that a
-//! missing log had records. Nothing is served or truncated based on it, so a stale, missing or damaged file is safe.
+//! missing log had records. A restarted leader serves what it says is committed, even while too few replicas are in
+//! sync to commit more. Nothing is truncated based on it, so a stale, missing or damaged file is safe.
 //!
-//! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset.
+//! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset. A second entry, with
+//! the complement of the index, has the leader epoch of the last committed record in place of the offset. It shows
+//! whether the log still has that record, or was truncated since. Earlier releases ignore it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut};
-use host::{Host, on_disk};
+use host::{Disk, Host, on_disk};
 use model::sorted::SortedMap;
 use model::{Offset, PartitionId, TopicId};
 use parking_lot::Mutex;
-use storage::StorageError;
 use storage::checkpoint::{read_file, replace_file, seal, unseal};
+use storage::{Log, StorageError};
 
 use super::ReplicaManager;
 use super::partition::Partition;
@@ -44,9 +47,19 @@ impl HighWatermarks {
         status.high_watermark.max(kept.unwrap_or_default()).min(status.end)
     }
 
+    /// The offset below which `log`, which was just opened, has only committed records.
+    pub(super) fn checkpointed<D: Disk>(&self, directory: usize, id: PartitionId, log: &Log<D>) -> Option<Offset> {
+        let known = self.known.lock();
+        let (offset, epoch) = known.get(&directory).and_then(|known| known.get(&id).zip(known.get(&epoch_key(id))))?;
+        let offset = log.end().min(*offset);
+        log.epochs().epoch_at(offset.plus(-1)).filter(|last| i64::from(last.0) == epoch.0).map(|_| offset)
+    }
+
     /// The replica has moved to another log directory.
     pub(super) fn moved(&self, id: PartitionId, from: usize, to: usize) {
         let mut known = self.known.lock();
+        let epoch = known.entry(from).or_default().remove(&epoch_key(id));
+        known.entry(to).or_default().extend(epoch.map(|epoch| (epoch_key(id), epoch)));
         let offset = known.entry(from).or_default().remove(&id);
         known.entry(to).or_default().insert(id, offset.unwrap_or_default());
     }
@@ -54,8 +67,20 @@ impl HighWatermarks {
     /// The log may have been truncated: what it gets in the place of the removed records is not known to be committed.
     pub(crate) fn update<H: Host>(&self, partition: &Partition<H>) {
         let committed = self.committed(partition);
-        self.known.lock().entry(partition.directory()).or_default().insert(partition.id, committed);
+        let epoch = partition.committed_epoch(committed);
+        let mut known = self.known.lock();
+        let known = known.entry(partition.directory()).or_default();
+        known.insert(partition.id, committed);
+        match epoch {
+            Some(epoch) => known.insert(epoch_key(partition.id), Offset(epoch.0.into())),
+            None => known.remove(&epoch_key(partition.id)),
+        };
     }
+}
+
+/// The key of a replica's second entry, and the other way round.
+fn epoch_key(id: PartitionId) -> PartitionId {
+    PartitionId { index: !id.index, ..id }
 }
 
 /// Reads the checkpoints, and keeps them up to date for as long as the node runs.
@@ -90,7 +115,9 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
         let offsets = {
             let mut known = checkpoints.known.lock();
             let offsets = known.entry(directory).or_default();
-            offsets.retain(|&id, offset| Offset::ZERO < *offset && is_assigned(id));
+            offsets.retain(|&id, offset| {
+                if id.index < 0 { is_assigned(epoch_key(id)) } else { Offset::ZERO < *offset && is_assigned(id) }
+            });
             offsets.clone()
         };
         let mut written = checkpoints.written.clone().lock_owned().await;
@@ -98,7 +125,7 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
             continue;
         }
         let (disk, path, first) =
-            (replicas.host.disk().clone(), path(replicas, directory), offsets.keys().next().copied());
+            (replicas.host.disk().clone(), path(replicas, directory), offsets.keys().copied().find(|id| 0 <= id.index));
         let writing = async move {
             replace_file(&disk, &path, &encode(&offsets)).await.map_err(|error| StorageError::of(&path, &error))?;
             written.insert(directory, offsets);
@@ -114,9 +141,11 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
 }
 
 /// The checkpoint of a log directory; empty if it cannot be read.
-pub(crate) fn read(disk: &impl host::Disk, log_directory: &str) -> Offsets {
+pub(crate) fn read(disk: &impl Disk, log_directory: &str) -> Offsets {
     let bytes = read_file(disk, &format!("{log_directory}/{FILE}")).ok().flatten();
-    bytes.and_then(|bytes| decode(&bytes)).unwrap_or_default()
+    let mut offsets = bytes.and_then(|bytes| decode(&bytes)).unwrap_or_default();
+    offsets.retain(|id, _| 0 <= id.index);
+    offsets
 }
 
 fn path<H: Host>(replicas: &ReplicaManager<H>, directory: usize) -> String {

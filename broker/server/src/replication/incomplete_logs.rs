@@ -10,7 +10,7 @@ use model::{Event, PartitionId};
 use roles::controller::{Image, ROLLED_BACK, TopicSetting};
 
 use super::{ReplicaManager, high_watermarks};
-use crate::disks::{incomplete, moved_logs, partition_directories};
+use crate::disks::{incomplete, moved_logs, partition_directories, set_aside};
 
 impl<H: Host> ReplicaManager<H> {
     /// Finds them at a start, before any log is opened.
@@ -29,6 +29,7 @@ impl<H: Host> ReplicaManager<H> {
             (self.host.disk().clone(), log_directory.to_owned(), self.config.log_directories.clone());
         let finding = async move {
             let committed = high_watermarks::read(&disk, &here);
+            let mut absent = Vec::new();
             assigned.retain(|id, (topic, is_expected, destination)| {
                 let path = |parent| partition_directories::directory_of(parent, topic, id.index);
                 // The copy of a move counts only where the replica is known to be.
@@ -39,8 +40,20 @@ impl<H: Host> ReplicaManager<H> {
                 };
                 let is_gone = || all.iter().map(String::as_str).enumerate().all(has_none);
                 let had_log = committed.contains_key(id) || destination.is_some();
+                if *is_expected && !had_log && is_gone() {
+                    absent.push(format!("{topic}-{}", id.index));
+                }
                 incomplete::is_marked(&disk, &path(&here)) || *is_expected && had_log && is_gone()
             });
+            if let [first, others @ ..] = &absent[..] {
+                model::reached!("a start found no log for an in-sync replica");
+                let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+                let reason = format!(
+                    "the log of {first}{others} is missing, and starts empty. Either the broker was down when it \
+                     should have created it, or its files were removed, and this replica has lost its first records"
+                );
+                set_aside::notify(&disk, &here, &reason).await;
+            }
             assigned
         };
         for (id, (topic, ..)) in on_disk(&self.host, log_directory, finding).await {
@@ -72,6 +85,12 @@ impl<H: Host> ReplicaManager<H> {
                         the next start will report the log again");
                 }
                 self.failed.set_reported(id);
+                let reason = format!(
+                    "the log of {}-{} may have lost acknowledged records, because its files were missing or the \
+                     journal was damaged. Another in-sync replica has them, if there is one",
+                    image.topics[&id.topic].name, id.index
+                );
+                set_aside::notify(self.host.disk(), self.directories.path(directory), &reason).await;
             }
             if accepts_loss || state.leader.is_some() {
                 self.failed.forget(id);

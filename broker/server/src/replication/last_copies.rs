@@ -1,4 +1,5 @@
-//! Brings back a damaged log whose replica is the last one in sync, by repairing it in place.
+//! Brings back a damaged log whose replica is the last one in sync, by repairing it in place. It gives up the
+//! batches of which `batch_repair` has found no copy.
 //!
 //! | the partition has | the log is repaired when | consumers of the lost offsets |
 //! |---|---|---|
@@ -30,6 +31,7 @@ impl<H: Host> ReplicaManager<H> {
     pub(super) fn needs_repair(&self, image: &Image, id: PartitionId) -> bool {
         let own = [self.config.node_id];
         image.partition(id).is_some_and(|state| match self.partition(id) {
+            _ if !self.failed.was_searched(id) => false,
             Some(open) if open.blocks_followers() => true,
             // A coordinator skips damage by itself, and reports which groups or transactions that concerns.
             Some(open) => state.replicas == own && open.internal_topic.is_none() && self.failed.is_corrupt(id),
@@ -49,8 +51,13 @@ impl<H: Host> ReplicaManager<H> {
             {
                 continue;
             }
+            if !self.failed.end_search(id) {
+                continue;
+            }
             let began = self.host.now();
-            let Err(error) = self.reopen(directory, id, topic, state, image).await else { continue };
+            let reopened = self.reopen(directory, id, topic, state, image).await;
+            self.failed.restart_search(id);
+            let Err(error) = reopened else { continue };
             tracing::error!(
                 partition = format!("{}-{}", topic.name, id.index),
                 %error,

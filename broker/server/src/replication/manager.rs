@@ -54,6 +54,8 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(crate) directories: LogDirectories,
     pub(crate) failed: FailedReplicas,
     pub(super) stalls: Stalls,
+    /// What `directory_watch` has last found in the `set-aside` of each directory.
+    pub(super) notices: Mutex<SortedMap<usize, Vec<String>>>,
     /// By the number of the log directory; then that of the metadata directory, if it is separate.
     pub(crate) free_space: Vec<Arc<FreeSpace<H::Disk>>>,
     /// By the number of the log directory. Empty if no response waits for a sync.
@@ -123,6 +125,7 @@ impl<H: Host> ReplicaManager<H> {
             directories: LogDirectories::new(directories.logs.clone()),
             failed: FailedReplicas::default(),
             stalls: Stalls::default(),
+            notices: Mutex::default(),
             throttles: Throttles::default(),
             store: objects.map(|objects| Arc::new(RemoteStore::new(host.clone(), objects, cluster.id.clone(), config))),
             remote_sizes: Mutex::default(),

@@ -2,9 +2,11 @@
 
 mod apply;
 pub(crate) mod background;
+pub(crate) mod batch_repair;
 pub(crate) mod checkpoints;
 pub(crate) mod cleaner;
 pub(crate) mod directory_assignments;
+pub(crate) mod directory_watch;
 mod disk_errors;
 pub(crate) mod end_offsets;
 pub(crate) mod errors;
@@ -12,6 +14,7 @@ pub(crate) mod failed_replicas;
 pub(crate) mod fetcher;
 pub(crate) mod high_watermarks;
 mod incomplete_logs;
+pub(crate) mod intact_copies;
 mod isr_updates;
 pub(crate) mod journal;
 mod last_copies;
@@ -23,6 +26,7 @@ pub(crate) mod partition;
 pub(crate) mod producer_expiry;
 mod removing;
 pub(crate) mod retention;
+pub(crate) mod scanner;
 mod stalls;
 mod strays;
 mod throttle;

@@ -365,6 +365,12 @@ impl<H: Host> ReplicaManager<H> {
         let mut replica = Replica::new(id, self.config.node_id, self.config.replica_lag_time_max, planted, log.start());
         if origin == Origin::Disk {
             replica.distrust_log();
+            let checkpointed = self.high_watermarks.checkpointed(directory_number, id, &log).filter(|_| {
+                !model::planted!(planted, "high-watermark-restarts-at-zero",
+                    missing: "A restarted leader starts from the high watermark in its checkpoint.",
+                    had: "Trial's broker", breaks: "below min.insync.replicas, consumers see an empty partition")
+            });
+            replica.set_checkpointed(checkpointed.unwrap_or_default());
         }
         let shared = Shared {
             host: self.host.clone(),

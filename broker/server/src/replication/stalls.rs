@@ -1,4 +1,4 @@
-//! Log directories whose disk does not respond, as during `fsfreeze`.
+//! Log directories whose disk does not respond, as during `fsfreeze`, or does not finish a sync.
 //!
 //! A call to such a disk blocks its task, which may hold a partition's lock. So tasks that write to logs exist once for
 //! each directory, and those that serve several directories skip the stalled ones. Requests are refused, or their
@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use config::FlushPolicy;
 use host::{Disk, Host};
 use model::sorted::SortedSet;
 use model::{PartitionId, Time, TopicId};
@@ -14,13 +15,14 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::ReplicaManager;
-use super::failed_replicas::SYNC_TIMEOUT;
 use super::partition::Partition;
 
 #[derive(Default)]
 pub(super) struct Stalls {
     /// The directories that were stalled when that was last checked.
     reported: Mutex<SortedSet<usize>>,
+    /// The same for [`ReplicaManager::is_hung`].
+    hung: Mutex<SortedSet<usize>>,
     /// The topics that have outdated or unopened partitions, each with the directory that those wait for.
     outdated: Mutex<SortedSet<(TopicId, usize)>>,
     /// The directory of each removal that continues in the background.
@@ -70,8 +72,44 @@ impl<H: Host> ReplicaManager<H> {
                 had: "Trial's broker", breaks: "the partitions of healthy disks stop too")
     }
 
+    /// True if one call to the disk, which may be a sync, has taken `log.dir.stall.timeout.ms`.
+    pub(super) fn is_hung(&self, directory: usize) -> bool {
+        self.config.added().stall_timeout <= self.host.disk().longest_wait(self.directories.path(directory))
+    }
+
+    pub(crate) fn is_stalled_or_hung(&self, directory: usize) -> bool {
+        self.is_stalled(directory) || self.is_hung(directory)
+    }
+
     pub(crate) fn stalled_count(&self) -> usize {
-        self.directories.online().into_iter().filter(|&directory| self.is_stalled(directory)).count()
+        self.directories.online().into_iter().filter(|&directory| self.is_stalled_or_hung(directory)).count()
+    }
+
+    /// True if the broker can acknowledge no write.
+    pub(crate) fn are_all_hung(&self) -> bool {
+        self.config.flush_policy == FlushPolicy::Commit
+            && (1..=self.stalled_count()).contains(&self.directories.online().len())
+    }
+
+    /// Has a replica leave its in-sync set while its own sync waits for a hung disk. A long sync of other files alone
+    /// does not keep it from committing.
+    pub(super) fn check_sync(&self, partition: &Partition<H>) {
+        let is_late = |began| self.config.added().stall_timeout / 2 <= self.host.now().since(began);
+        let gives_way = partition.gives_way.load(Ordering::Relaxed);
+        let is_hung = (gives_way || partition.awaited_sync_began().is_some_and(is_late))
+            && self.is_hung(partition.directory())
+            && !model::planted!(self.host.planted(), "hung-sync-keeps-leading",
+                missing: "A replica whose sync does not end leaves the in-sync set.",
+                had: "Trial's broker", breaks: "a leader on a hung disk acknowledges nothing, beside healthy replicas");
+        if is_hung || gives_way {
+            self.set_hung(partition, is_hung);
+        }
+    }
+
+    /// The same for the replicas whose locks cannot be taken, because a stalled call may hold them.
+    pub(super) fn give_way_on_frozen_disks(&self) {
+        let frozen = self.directories.online().into_iter().filter(|&one| self.is_stalled(one) && self.is_hung(one));
+        frozen.flat_map(|directory| self.partitions_in(directory)).for_each(|one| self.set_hung(&one, true));
     }
 
     /// True if the broker can serve no partition.
@@ -80,11 +118,11 @@ impl<H: Host> ReplicaManager<H> {
         !online.is_empty() && online.into_iter().all(|directory| self.is_stalled(directory))
     }
 
-    /// True if new metadata has waited for [`SYNC_TIMEOUT`]: for a sync of its log, or for a partition's log to be
-    /// created. The only broker goes on, because no other can take over.
+    /// True if new metadata has waited for `log.dir.stall.timeout.ms`: for a sync of its log, or for a partition's
+    /// log to be created. The only broker goes on, because no other can take over.
     pub(crate) fn is_metadata_held_up(&self) -> bool {
         let waits = [*self.stalls.opened_at.lock(), *self.cluster.metadata.sync_began.lock()];
-        waits.into_iter().flatten().any(|since| SYNC_TIMEOUT <= self.host.now().since(since))
+        waits.into_iter().flatten().any(|since| self.config.added().stall_timeout <= self.host.now().since(since))
             && 1 < self.cluster.image().brokers.len()
     }
 
@@ -201,11 +239,29 @@ impl<H: Host> ReplicaManager<H> {
                 tracing::info!(directory, "the disk responds again");
             }
         }
+        self.report_hung_disks();
         if !reported.is_empty() {
             self.stalls.detected.notify_waiters();
         }
         if self.stalls.outdated.lock().iter().any(|(_, directory)| !reported.contains(directory)) {
             self.failed.needs_repair.notify_one();
+        }
+    }
+
+    fn report_hung_disks(&self) {
+        let mut hung = self.stalls.hung.lock();
+        for number in self.directories.online() {
+            let (directory, is_hung) = (self.directories.path(number), self.is_hung(number));
+            if is_hung && hung.insert(number) {
+                tracing::error!(
+                    directory,
+                    "a call to the disk has not returned for {:?}; the replicas that wait for it leave their in-sync \
+                     sets until it does. Check the disk",
+                    self.config.added().stall_timeout
+                );
+            } else if !is_hung && hung.remove(&number) {
+                tracing::info!(directory, "the call to the disk has returned; its replicas fetch again");
+            }
         }
     }
 

@@ -41,7 +41,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 
 pub(crate) use self::marker::{Marker, is_marker};
-pub use self::replay::{Replayed, replay};
+pub use self::replay::{Orphans, Replayed, replay, replay_with_orphans};
 pub use self::scan::for_each_entry;
 pub use self::view::{ReplayedDisk, ReplayedFile};
 use crate::StorageError;

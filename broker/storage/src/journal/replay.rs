@@ -9,6 +9,7 @@ use super::format::Entry;
 use super::scan::{Flaws, Marked, open, scan};
 use super::{SYNCS_AT_ONCE, failed};
 use crate::StorageError;
+use crate::recovery::base_of;
 use crate::sync_marker::SyncMarker;
 
 /// What [`replay`] did.
@@ -28,7 +29,15 @@ struct Replay<'a, D: Disk> {
     /// By marker id. None if the marker is gone.
     segments: SortedMap<u64, Option<Target<D::File>>>,
     replayed: Replayed,
+    /// By marker id, for the markers that are gone: the file that such entries might continue.
+    unmarked: SortedMap<u64, Option<D::File>>,
+    orphans: Orphans,
 }
+
+/// Batches that continue the last segment of a log which has no marker at all. Either the markers were lost, and these
+/// are acknowledged records, or the log was replaced shortly before the crash. By the path of the segment relative to
+/// the log directory, the marker id, and the position.
+pub type Orphans = SortedMap<(String, u64), SortedMap<u64, Vec<u8>>>;
 
 /// A segment that has entries.
 struct Target<F> {
@@ -45,7 +54,20 @@ struct Target<F> {
 /// # Errors
 /// Disk errors. The journal is unchanged, and can be replayed again.
 pub async fn replay<D: Disk>(disk: &D, log_directory: &str, planted: Planted) -> Result<Replayed, StorageError> {
-    let mut replay = Replay { disk, log_directory, planted, segments: SortedMap::new(), replayed: Replayed::default() };
+    Ok(replay_with_orphans(disk, log_directory, planted).await?.0)
+}
+
+/// As [`replay`], and also returns the entries that may be acknowledged but were not applied.
+///
+/// # Errors
+/// As for [`replay`].
+pub async fn replay_with_orphans<D: Disk>(
+    disk: &D,
+    log_directory: &str,
+    planted: Planted,
+) -> Result<(Replayed, Orphans), StorageError> {
+    let (segments, replayed, unmarked, orphans) = Default::default();
+    let mut replay = Replay { disk, log_directory, planted, segments, replayed, unmarked, orphans };
     let Flaws { damage, torn } = scan(disk, log_directory, |entry| replay.apply(entry))?;
     if let Some((file, position)) = torn {
         tracing::warn!(
@@ -70,7 +92,7 @@ pub async fn replay<D: Disk>(disk: &D, log_directory: &str, planted: Planted) ->
     if 0 < replay.replayed.segments {
         disk.sync_names_below(log_directory).await.map_err(|error| failed(log_directory, &error))?;
     }
-    Ok(replay.replayed)
+    Ok((replay.replayed, replay.orphans))
 }
 
 impl<D: Disk> Replay<'_, D> {
@@ -80,6 +102,7 @@ impl<D: Disk> Replay<'_, D> {
             self.segments.insert(entry.marker, segment);
         }
         let Some(Some(Target { path, file, marked, synced })) = self.segments.get_mut(&entry.marker) else {
+            self.keep_if_orphan(entry);
             return Ok(());
         };
         if !marked.admits(self.disk, path, entry) {
@@ -94,6 +117,29 @@ impl<D: Disk> Replay<'_, D> {
             Err(error) => return Err(StorageError::of(path, &error)),
         }
         Ok(())
+    }
+
+    fn keep_if_orphan(&mut self, entry: &Entry<'_>) {
+        let (disk, path) = (self.disk, format!("{}/{}", self.log_directory, entry.path));
+        let file = self.unmarked.entry(entry.marker).or_insert_with(|| {
+            let (directory, name) = path.rsplit_once('/')?;
+            let names = disk.list(directory).ok()?;
+            let is_last = names.iter().filter_map(|name| base_of(name)).max() == base_of(name);
+            (is_last && !names.iter().any(|name| super::is_marker(name))).then(|| disk.open(&path).ok())?
+        });
+        let Some(file) = file else { return };
+        let mut found = vec![0; entry.bytes.len()];
+        if file.read_at(entry.position, &mut found).is_err() || found == entry.bytes {
+            return;
+        }
+        if found.iter().zip(entry.bytes).all(|(found, written)| found == written || *found == 0) {
+            let of_segment = self.orphans.entry((entry.path.to_owned(), entry.marker)).or_default();
+            of_segment.insert(entry.position, entry.bytes.to_vec());
+        } else {
+            // The file has other records, so it has replaced the one of these entries.
+            self.unmarked.insert(entry.marker, None);
+            self.orphans.remove(&(entry.path.to_owned(), entry.marker));
+        }
     }
 
     fn open_segment(&self, entry: &Entry<'_>) -> Result<Option<Target<D::File>>, StorageError> {

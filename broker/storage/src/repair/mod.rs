@@ -5,6 +5,7 @@
 //! [saves](Survey::save) what will leave the log, and then [repairs](Survey::repair) it. Each segment is replaced
 //! atomically, and an interrupted repair can be repeated.
 
+mod copies;
 mod extent;
 mod misplaced;
 mod reader;
@@ -19,6 +20,7 @@ use host::{Disk, File};
 use model::sorted::{SortedMap, SortedSet};
 use model::{BatchHeader, EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers, Timestamp, patch_batch};
 
+pub use self::copies::read_copy;
 use self::extent::Extent;
 use self::reader::{Reader, append};
 use self::transactions::RESTORED_MARKER_TIME;

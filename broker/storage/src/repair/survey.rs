@@ -44,6 +44,15 @@ impl<D: Disk> Survey<D> {
         Ok(())
     }
 
+    /// The intact batches of one segment.
+    pub(super) fn intact_spans(&mut self, segment: Offset) -> Result<Vec<Span>, StorageError> {
+        let (mut reader, mut intact) = (self.reader(segment)?, Vec::new());
+        let next_segment = self.extent.bases.iter().copied().find(|base| segment < *base);
+        let part = Part { segment, position: 0, offset: segment, next_segment, length: reader.length };
+        self.find_intact(&mut reader, &part, &mut intact)?;
+        Ok(intact)
+    }
+
     fn find_intact(
         &mut self,
         reader: &mut Reader<impl File>,

@@ -2,8 +2,8 @@
 //!
 //! Violated if it has no working leader for [`bound`], although all that time these were healthy: a majority of the
 //! voters, and `min.insync.replicas` replicas with every committed record, one of which is electable. A replica on a
-//! full, failing or hung disk counts as working only while the records that clients send are committed. Frozen disks
-//! and partial network faults can stall a partition for as long as they last, so the time counts from their end.
+//! full, failing, hung or frozen disk counts as working only while the records that clients send are committed.
+//! Partial network faults can stall a partition for as long as they last, so the time counts from their end.
 
 use std::time::Duration;
 

@@ -3,11 +3,12 @@
 //! Violated if a reopened log ends below (a) its last reported sync, unless it was truncated since; (b) its previous
 //! end, without a power loss: the page cache outlives a process. A power loss may tear the tail. Also violated if (c)
 //! synced data is found damaged on a disk that no fault has damaged, or a fully traced node recovers a log that it
-//! never wrote. Not checked if a fault has damaged the log on this node.
+//! never wrote; (d) after a clean shutdown it leads with a lower high watermark than it had.
+//! Not checked if a fault has damaged the log on this node.
 
-use evidence::{Entry, Excuse, What};
-use model::sorted::SortedSet;
-use model::{Event, Offset};
+use evidence::{Effect, Entry, Excuse, What};
+use model::sorted::{SortedMap, SortedSet};
+use model::{Event, Offset, PartitionId};
 
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
@@ -15,6 +16,8 @@ use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 pub(crate) struct RecoveryKeepsSynced {
     /// Nodes whose disks a fault has ever damaged.
     hurt: SortedSet<NodeId>,
+    /// The high watermark of each replica when its broker last shut down cleanly.
+    committed: SortedMap<(NodeId, PartitionId), Offset>,
     judged: u64,
 }
 
@@ -33,6 +36,34 @@ impl Invariant for RecoveryKeepsSynced {
             What::Witnessed(Event::Synced { .. } | Event::Appended { .. }) => {
                 self.judged += 1;
                 Ok(())
+            }
+            What::NodeStopped { error: None } => {
+                self.committed.extend(before.partitions_of(node).map(|(id, one)| ((node, id), one.high_watermark)));
+                Ok(())
+            }
+            What::Operator(_) => {
+                self.committed.clear();
+                Ok(())
+            }
+            What::Witnessed(
+                Event::Truncated { partition, .. }
+                | Event::LogBegunAnew { partition, .. }
+                | Event::ReplicaRemoved { partition },
+            ) => {
+                self.committed.remove(&(node, partition));
+                Ok(())
+            }
+            What::Witnessed(Event::BecameLeader { partition, high_watermark, .. }) => {
+                let had_fault =
+                    [Effect::Disk, Effect::DiskFailure].map(|one| before.faults.first(one, node)) != [None; 2];
+                match self.committed.remove(&(node, partition)).filter(|_| !had_fault && !self.hurt.contains(&node)) {
+                    Some(committed) if high_watermark < committed => Err(format!(
+                        "{partition}: {} leads with the high watermark {high_watermark}, but had {committed} before \
+                         its clean shutdown",
+                        before.name(node)
+                    )),
+                    _ => Ok(()),
+                }
             }
             What::DiskHurt { .. } => {
                 self.hurt.insert(node);

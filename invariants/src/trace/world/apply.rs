@@ -218,7 +218,10 @@ impl World {
                 if self.brings_back(partition, node, high_watermark) {
                     self.advanced(entry, node, partition, epoch, high_watermark);
                 }
-                self.replica_mut(partition, node).role_changed_at = entry.time;
+                // It may have started from its checkpoint.
+                let committed = high_watermark.min(self.high_watermark(partition));
+                let replica = self.replica_mut(partition, node);
+                (replica.high_watermark, replica.role_changed_at) = (replica.high_watermark.max(committed), entry.time);
             }
             Event::InSyncProposed { partition, ref members, .. } => {
                 let members = members.iter().map(|(member, _)| *member).collect();

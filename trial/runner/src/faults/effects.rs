@@ -23,7 +23,12 @@ pub(super) fn of(kind: &FaultKind) -> Effect {
 /// Follows the `FaultBegan` of fault `id`.
 pub(super) fn announce(id: u32, effect: Effect, targets: &[String], nodes: &Nodes) {
     if effect != Effect::Unknown {
-        let effects = (effect == Effect::HungSyncs).then_some(Effect::Disk).into_iter().chain([effect]);
+        let implied: &[Effect] = match effect {
+            Effect::HungSyncs => &[Effect::Disk],
+            Effect::FrozenMetadata => &[Effect::Disk, Effect::HungSyncs],
+            _ => &[],
+        };
+        let effects = implied.iter().copied().chain([effect]);
         let on_targets = |effect| targets.iter().map(move |name| (effect, NodeName(name.as_str().into())));
         let effects = effects.flat_map(on_targets).collect();
         nodes.world.note(Annotation::Fault { id, effects }.into());

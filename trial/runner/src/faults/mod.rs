@@ -576,9 +576,8 @@ impl Faults {
             FaultAction::FrozenDisk(fault) if !matches!(fault.log_dir, Some(scenarios::LogDir::Number(2..))) => {
                 effects::announce(id, Effect::FrozenMetadata, &targets, nodes)
             }
-            FaultAction::FrozenDisk(_) | FaultAction::DamagedFile(_) => {
-                effects::announce(id, Effect::Disk, &targets, nodes)
-            }
+            FaultAction::FrozenDisk(_) => effects::announce(id, Effect::HungSyncs, &targets, nodes),
+            FaultAction::DamagedFile(_) => effects::announce(id, Effect::Disk, &targets, nodes),
             // It excuses no server: writes and local reads must go on.
             FaultAction::ObjectStore(_) => effects::announce(id, Effect::Disk, &[], nodes),
             other => effects::announce(id, other.base().map_or(Effect::Unknown, effects::of), &targets, nodes),

@@ -34,6 +34,8 @@ pub(super) struct Facts {
     unexplained_objects: Vec<String>,
     near_limits: Vec<String>,
     damaged_logs: Vec<String>,
+    /// The entries in `set-aside` that are not dismissed.
+    notices: Vec<String>,
     /// What could not be checked, and why.
     unchecked: Vec<String>,
 }
@@ -95,6 +97,13 @@ pub(super) fn check(facts: &Facts) -> Report {
          for it. If there are none, or that does not help, stop the broker and run `broker log repair`",
     );
     findings.extend(damaged.about(facts.damaged_logs.iter().cloned()));
+    let notices = Finding::warning(
+        "set-aside",
+        "brokers have repaired logs, lost records, or set logs aside",
+        "read each line. `broker set-aside replay` writes records that were set aside to a topic. Then run \
+         `broker set-aside dismiss` on that broker's machine",
+    );
+    findings.extend(notices.about(facts.notices.iter().cloned()));
     let remote = Finding::critical(
         "tiered-storage",
         "tiered storage is failing: older records may be unreadable, \

@@ -359,9 +359,9 @@ fn leftovers(facts: &Facts) -> [Option<Finding>; 2] {
     [
         Finding::warning(
             "set-aside",
-            "logs were set aside instead of deleted: they may have the only copy of some records",
-            "recover what you need with `broker set-aside restore` or `broker set-aside replay`, and delete the other \
-             entries",
+            "the node has repaired logs, lost records, or set logs aside that may have the only copy of some records",
+            "recover what you need with `broker set-aside restore` or `broker set-aside replay`, then delete or \
+             dismiss the entries",
         )
         .run([format!("broker set-aside list {node}")])
         .about(facts.directories.iter().flat_map(|one| one.set_aside.clone())),

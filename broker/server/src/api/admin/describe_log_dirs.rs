@@ -22,9 +22,10 @@ impl Handler for DescribeLogDirsRequest {
         let replicas: Vec<_> = services.replicas.responsive_partitions().map(|one| (one.directory(), one)).collect();
         let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
             let result = DescribeLogDirsResult::default().with_log_dir(string(path));
-            if services.replicas.is_stalled(directory) {
+            if services.replicas.is_stalled_or_hung(directory) {
                 return result.with_error_code(ErrorCode::KafkaStorageError.code());
             }
+            services.replicas.refresh_notices(directory);
             match services.host.disk().space(path) {
                 Ok(space) if failure.is_none() => with_space(result, space).with_topics(topics(
                     services,
@@ -41,6 +42,7 @@ impl Handler for DescribeLogDirsRequest {
             (client::UNEXPLAINED_OBJECTS_TAG, tiering::unexplained_objects(&services.replicas)),
             (client::NEAR_LIMITS_TAG, services.nearly_reached_limits()),
             (client::DAMAGED_LOGS_TAG, services.replicas.damaged_logs()),
+            (client::NOTICES_TAG, services.replicas.notices()),
         ] {
             // Only flexible versions have tagged fields.
             if !lines.is_empty() && 2 <= context.version {

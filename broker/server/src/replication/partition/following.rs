@@ -1,5 +1,7 @@
 //! A partition as follower: where it fetches from, and how it handles the leader's responses.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use host::Host;
 use model::{BrokerId, Bug, LeaderEpoch, LogStartReason, Offset};
@@ -47,7 +49,8 @@ impl<H: Host> Partition<H> {
         let view = state.view(self.flush_policy);
         let is_starting_past_end = state.next_start.is_some_and(|(to, _)| view.end < to);
         let is_busy = is_starting_past_end || state.reset.is_some() || state.saving == Saving::Running;
-        if state.is_fetching_paused || view.safe_end < view.end || is_busy {
+        let is_paused = state.is_fetching_paused || self.gives_way.load(Ordering::Relaxed);
+        if is_paused || view.safe_end < view.end || is_busy {
             return None;
         }
         state.replica.fetch_position(view)

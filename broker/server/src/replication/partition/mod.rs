@@ -5,6 +5,7 @@
 //! [`BackgroundTask`].
 
 mod compaction;
+mod damage;
 mod decisions;
 mod following;
 mod local_retention;
@@ -133,6 +134,8 @@ pub(crate) struct Partition<H: Host> {
     pub(super) is_outdated: AtomicBool,
     /// Its disk has been stalled since the last step of its role.
     pub(super) was_stalled: AtomicBool,
+    /// Its disk hangs, so it must not fetch and rejoin the in-sync set.
+    pub(super) gives_way: AtomicBool,
     host: H,
     flush_policy: FlushPolicy,
     background: Queues,
@@ -260,6 +263,7 @@ impl<H: Host> Partition<H> {
             directory,
             is_outdated: AtomicBool::new(false),
             was_stalled: AtomicBool::new(false),
+            gives_way: AtomicBool::new(false),
             host,
             flush_policy,
             background,
@@ -537,6 +541,12 @@ impl<H: Host> Partition<H> {
             segments: state.log.segment_count(),
             lag,
         }
+    }
+
+    /// The leader epoch of the record before `end`, if this replica knows that record to be committed.
+    pub(crate) fn committed_epoch(&self, end: Offset) -> Option<LeaderEpoch> {
+        let state = self.lock();
+        state.log.epochs().epoch_at(end.plus(-1)).filter(|_| end <= state.replica.known_committed())
     }
 
     /// The log start offset that clients see.

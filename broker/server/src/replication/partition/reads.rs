@@ -4,7 +4,7 @@ use bytes::Bytes;
 use host::{Disk, Host};
 use model::{BrokerId, Offset, Planted, ProducerId};
 use roles::replica::{ConsumerFetch, FollowerFetch, Input, LogView, Refusal};
-use storage::{Log, ReadLimits, Records, StorageError};
+use storage::{Log, RangeCheck, ReadLimits, Records, StorageError};
 
 use super::remote::RemoteRead;
 use super::watchers::{Change, Watcher, wake};
@@ -27,6 +27,8 @@ pub(crate) struct Read {
     /// The producer state at the fetch offset, for a follower of a tiered partition whose log is empty. Without it, the
     /// follower would as leader write a retried batch again whose original is only in the object store.
     pub(crate) producers: Option<Bytes>,
+    /// What remains to be done before `records` may be sent to a consumer.
+    pub(crate) check: Option<RangeCheck>,
 }
 
 /// The tagged field of a partition in a Fetch response that has [`Read::producers`].
@@ -71,10 +73,11 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
-        let state = &mut *self.lock();
-        let view = state.view(self.flush_policy);
-        let below = state.with_client_view(view, |view| state.replica.admit_read(view, &fetch))?;
-        self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
+        self.verified(|state| {
+            let view = state.view(self.flush_policy);
+            let below = state.with_client_view(view, |view| state.replica.admit_read(view, &fetch))?;
+            self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
+        })
     }
 
     /// Reads committed batches for a consumer, as leader or as follower (KIP-392).
@@ -85,15 +88,30 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
-        let state = &mut *self.lock();
-        let view = state.view(self.flush_policy);
-        let admit = |view: LogView<'_>| state.replica.admit_read_near(view, &fetch, state.leader_high_watermark);
-        let below = state.with_client_view(view, admit)?;
-        // A follower's metadata may not have the latest uploads.
-        if fetch.offset < state.log.start() && !state.replica.is_leader() {
-            return Err(Refusal::NotLeaderOrFollower.into());
+        self.verified(|state| {
+            let view = state.view(self.flush_policy);
+            let admit = |view: LogView<'_>| state.replica.admit_read_near(view, &fetch, state.leader_high_watermark);
+            let below = state.with_client_view(view, admit)?;
+            // A follower's metadata may not have the latest uploads.
+            if fetch.offset < state.log.start() && !state.replica.is_leader() {
+                return Err(Refusal::NotLeaderOrFollower.into());
+            }
+            self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
+        })
+    }
+
+    /// Reads under the lock, and verifies a file range outside it, so that producers do not wait for that.
+    fn verified(&self, read: impl Fn(&mut State<H>) -> Result<Read, PartitionError>) -> Result<Read, PartitionError> {
+        let mut found = read(&mut self.lock())?;
+        if found.check.take().is_none_or(RangeCheck::passes) {
+            return Ok(found);
         }
-        self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
+        model::reached!("a file range for a consumer was damaged");
+        let mut state = self.lock();
+        state.log.verify_ranges(true);
+        let found = read(&mut state);
+        state.log.verify_ranges(false);
+        found
     }
 
     fn read_committed(
@@ -146,7 +164,8 @@ impl<H: Host> Partition<H> {
             Isolation::ReadCommitted => self.read_with_aborted(&state.log, offset..local_end, limits)?,
         };
         let backlog = if is_there { backlog(&state.log, &records, offset, below)? } else { Backlog::None };
-        let read = Read { aborted, backlog, ..found(state, records) };
+        let check = state.log.range_check(&records, offset)?;
+        let read = Read { aborted, backlog, check, ..found(state, records) };
         // More is there for it once more is committed.
         let is_watched = state.fetches.watch_if_too_little(watcher, Change::Commit, &read);
         let is_settled = is_watched && below.max(state.log.start()) <= offset;
@@ -232,6 +251,7 @@ fn found<H: Host>(state: &State<H>, records: Records) -> Read {
         awaits_next_fetch: false,
         backlog: Backlog::None,
         producers: None,
+        check: None,
     }
 }
 

@@ -49,6 +49,7 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
         client::UNEXPLAINED_OBJECTS_TAG,
         client::NEAR_LIMITS_TAG,
         client::DAMAGED_LOGS_TAG,
+        client::NOTICES_TAG,
     ];
     let reports = join_all(live().map(|(_, broker)| admin.reported_lines(&broker.endpoint, tags))).await;
     for ((id, _), report) in live().zip(reports) {
@@ -57,6 +58,7 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
             &mut facts.unexplained_objects,
             &mut facts.near_limits,
             &mut facts.damaged_logs,
+            &mut facts.notices,
         ];
         // Other checks report a broker that does not respond.
         for (list, lines) in lists.into_iter().zip(report.unwrap_or_default()) {

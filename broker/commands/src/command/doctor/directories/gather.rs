@@ -71,9 +71,12 @@ fn directory(path: &str, is_log_directory: bool) -> Directory {
 }
 
 fn set_aside(path: &str) -> Vec<String> {
-    let describe = |SetAside { path, reason, logs }| format!("{path}: {} log(s), because {reason}", logs.len());
+    let describe = |SetAside { path, reason, logs }| match logs.len() {
+        0 => format!("{path}: {reason}"),
+        count => format!("{path}: {count} log(s), because {reason}"),
+    };
     match inventory::set_aside(&ReadOnlyDisk, path) {
-        Ok(entries) => entries.into_iter().map(describe).collect(),
+        Ok(entries) => entries.into_iter().filter(|entry| !entry.is_dismissed(&ReadOnlyDisk)).map(describe).collect(),
         Err(error) if Path::new(path).join("set-aside").exists() => vec![format!("{path}/set-aside: {error}")],
         // The directory itself is reported.
         Err(_) => Vec::new(),

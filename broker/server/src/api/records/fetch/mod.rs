@@ -28,6 +28,7 @@ use crate::api::{Access, EagerHandler, Handled, Reply, RequestContext, Services}
 use crate::counters::Traffic;
 use crate::memory::Charge;
 use crate::replication::errors::error_code;
+use crate::replication::intact_copies;
 use crate::replication::partition::{Backlog, Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
 /// First version in which a consumer sends its rack and can be redirected to a follower there (KIP-392).
@@ -79,6 +80,12 @@ impl EagerHandler for FetchRequest {
         }
         if !context.session.listener.serves(Listeners::Broker) {
             return Handled::now(FetchResponse::default().with_error_code(ErrorCode::InvalidRequest.code()));
+        }
+        if let Some((id, wanted)) = intact_copies::wanted(&request) {
+            if let Some(code) = context.access.cluster_denial() {
+                return Handled::now(FetchResponse::default().with_error_code(code));
+            }
+            return Handled::later(async move { context.services.replicas.serve_copy(id, wanted).await });
         }
         let now = services.host.now();
         let fetcher = fetcher(version, &request);

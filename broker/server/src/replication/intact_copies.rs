@@ -1,0 +1,155 @@
+//! How brokers get copies of single batches from each other, for `batch_repair`.
+//!
+//! The request is a Fetch for one partition, with the tagged field [`COPY_TAG`]: the offset below which batches are
+//! wanted. Any replica responds at once, from its log or from what it has set aside. A broker of an earlier release
+//! takes the request for that of a consumer, and its response is just as good.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use client::Channel;
+use host::{Host, on_disk};
+use model::sorted::SortedMap;
+use model::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use protocol::ErrorCode;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use protocol::messages::{FetchRequest, FetchResponse, topic_id, uuid};
+use storage::holes::{Hole, Wanted};
+
+use super::ReplicaManager;
+use crate::cluster::dialer::Purpose;
+use crate::disks::{partition_directories, set_aside};
+
+/// Its value is the offset below which batches are wanted (8 bytes), and the leader epoch of the first one (4).
+const COPY_TAG: i32 = 10_000;
+const FETCH_VERSION: i16 = 15;
+const RESPONSE_BYTES_MAX: usize = 4 << 20;
+/// The most that one repair keeps in memory. A replica with more damage fetches the whole log again.
+pub(super) const REPAIR_BYTES_MAX: u64 = 64 << 20;
+
+/// The other replicas of one partition, during one attempt to repair it.
+pub(super) struct Sources<'a, H: Host> {
+    replicas: &'a Arc<ReplicaManager<H>>,
+    id: PartitionId,
+    /// None for a broker that has not responded. It is not asked again.
+    channels: SortedMap<BrokerId, Option<Channel<H>>>,
+}
+
+impl<'a, H: Host> Sources<'a, H> {
+    pub(super) fn new(replicas: &'a Arc<ReplicaManager<H>>, id: PartitionId) -> Sources<'a, H> {
+        Sources { replicas, id, channels: SortedMap::new() }
+    }
+
+    /// True if the hole has a complete copy afterwards.
+    pub(super) async fn fetch(&mut self, hole: &mut Hole) -> bool {
+        let image = self.replicas.cluster.image();
+        let brokers = image.partition(self.id).map(|state| state.replicas.clone()).unwrap_or_default();
+        // Each broker may have only a part, and the first one a later part than the second.
+        for &broker in brokers.iter().chain(&brokers) {
+            while let Some(wanted) = hole.wanted().filter(|_| hole.bytes() <= REPAIR_BYTES_MAX) {
+                let copy = if broker == self.replicas.config.node_id {
+                    Some(self.replicas.copy_from_files(self.id, wanted, Files::SetAside).await)
+                } else {
+                    self.ask(broker, wanted).await.and_then(|response| response.records)
+                };
+                if !copy.is_some_and(|copy| hole.offer(&copy)) {
+                    break;
+                }
+            }
+        }
+        hole.wanted().is_none()
+    }
+
+    /// True if this broker responds, and has an open log.
+    pub(super) async fn has_open_log(&mut self, broker: BrokerId) -> bool {
+        let response = self.ask(broker, Wanted::new(Offset::ZERO, Offset::ZERO, LeaderEpoch::NONE)).await;
+        response.is_some_and(|one| 0 <= one.high_watermark || one.error_code == ErrorCode::OffsetOutOfRange.code())
+    }
+
+    async fn ask(&mut self, broker: BrokerId, wanted: Wanted) -> Option<PartitionData> {
+        let (cluster, timeout) = (&self.replicas.cluster, self.replicas.config.request_timeout);
+        let mut channel = match self.channels.insert(broker, None) {
+            Some(known) => known?,
+            None => cluster.dialer.connect(Purpose::Broker, &cluster.endpoint(broker)?, timeout).await.ok()?,
+        };
+        let response = channel.call(FETCH_VERSION, &request(self.id, wanted), timeout).await.ok()?;
+        self.channels.insert(broker, Some(channel));
+        response.responses.into_iter().next()?.partitions.into_iter().next()
+    }
+}
+
+fn request(id: PartitionId, wanted: Wanted) -> FetchRequest {
+    let bytes_max = RESPONSE_BYTES_MAX as i32;
+    let partition = FetchPartition::default().with_partition(id.index).with_fetch_offset(wanted.from.0);
+    let topic = FetchTopic::default().with_topic_id(uuid(id.topic));
+    let mut request = FetchRequest::default().with_max_bytes(bytes_max);
+    request.topics = vec![topic.with_partitions(vec![partition.with_partition_max_bytes(bytes_max)])];
+    let tag = [&wanted.below.0.to_be_bytes()[..], &wanted.epoch.0.to_be_bytes()].concat();
+    request.unknown_tagged_fields.insert(COPY_TAG, tag.into());
+    request
+}
+
+/// What this Fetch wants, if it is a request for a copy.
+pub(crate) fn wanted(request: &FetchRequest) -> Option<(PartitionId, Wanted)> {
+    let (below, epoch) = request.unknown_tagged_fields.get(&COPY_TAG)?.split_first_chunk()?;
+    let (below, epoch) = (i64::from_be_bytes(*below), i32::from_be_bytes(epoch.try_into().ok()?));
+    let (topic, partition) = request.topics.first().and_then(|topic| Some((topic, topic.partitions.first()?)))?;
+    let id = PartitionId { topic: topic_id(topic.topic_id), index: partition.partition };
+    Some((id, Wanted::new(Offset(partition.fetch_offset), Offset(below), LeaderEpoch(epoch))))
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Files {
+    SetAside,
+    /// Also those of the log itself, which is not open.
+    All,
+}
+
+impl<H: Host> ReplicaManager<H> {
+    pub(crate) async fn serve_copy(&self, id: PartitionId, wanted: Wanted) -> FetchResponse {
+        let open = self.partition(id).filter(|partition| self.is_responsive(partition));
+        let read = open.as_ref().map(|partition| partition.read_copy(wanted, RESPONSE_BYTES_MAX));
+        if let Some(Err(error)) = &read {
+            self.handle_storage_error_of(id, error);
+        }
+        let records = match read.and_then(Result::ok).filter(|batches| wanted.is_first_of(batches)) {
+            Some(batches) => batches,
+            None if wanted.below <= wanted.from => Bytes::new(),
+            None => self.copy_from_files(id, wanted, if open.is_some() { Files::SetAside } else { Files::All }).await,
+        };
+        let data = PartitionData::default().with_partition_index(id.index).with_records(Some(records));
+        let data = data.with_high_watermark(open.map_or(-1, |partition| partition.log_status().high_watermark.0));
+        let topic = FetchableTopicResponse::default().with_topic_id(uuid(id.topic)).with_partitions(vec![data]);
+        FetchResponse::default().with_responses(vec![topic])
+    }
+
+    fn handle_storage_error_of(&self, id: PartitionId, error: &storage::StorageError) {
+        if error.is_damage() {
+            self.handle_error(id, &error.clone().into());
+        }
+    }
+
+    /// Empty if none of these files has the first wanted batch.
+    async fn copy_from_files(&self, id: PartitionId, wanted: Wanted, files: Files) -> Bytes {
+        let Some(topic) = self.cluster.image().topics.get(&id.topic).cloned() else { return Bytes::new() };
+        for directory in self.directories.online().into_iter().filter(|&directory| !self.is_stalled(directory)) {
+            let (disk, parent) = (self.host.disk().clone(), self.directories.path(directory).to_owned());
+            let name = format!("{}-{}", topic.name, id.index);
+            let search = async move {
+                let entries = set_aside::paths(&disk, &parent).unwrap_or_default();
+                let parents = (files == Files::All).then_some(parent).into_iter().chain(entries.into_iter().rev());
+                parents.map(|parent| format!("{parent}/{name}")).find_map(|log| {
+                    partition_directories::owner(&disk, &log).ok()?.filter(|owner| *owner == id.topic)?;
+                    let copy = storage::repair::read_copy(&disk, &log, wanted, RESPONSE_BYTES_MAX).ok();
+                    copy.filter(|batches| wanted.is_first_of(batches))
+                })
+            };
+            if let Some(copy) = on_disk(&self.host, self.directories.path(directory), search).await {
+                model::reached!("a log that is not open had the copy of a damaged batch");
+                return copy;
+            }
+        }
+        Bytes::new()
+    }
+}
