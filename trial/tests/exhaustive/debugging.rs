@@ -89,7 +89,15 @@ fn why_traces_each_kind_of_failure_back_to_the_planted_check() {
         let folder = tempfile::tempdir().unwrap();
         let seed = first_failing_seed(folder.path(), scenario, bug);
         let why = json(folder.path(), &format!("why runs/{scenario}-{seed} --no-forks"), 0);
-        let is_near = |check: &Value| check.as_u64().unwrap().abs_diff(why["cause"].as_u64().unwrap()) <= 10;
+        // Other nodes may have any number of events in between.
+        let saved =
+            std::fs::read_to_string(folder.path().join(format!("runs/{scenario}-{seed}/why/failing/run.jsonl")));
+        let events: Vec<Value> = saved.unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let node = &events.iter().find(|event| event["index"] == why["cause"]).unwrap()["node"];
+        let own =
+            Vec::from_iter(events.iter().filter(|one| one["node"] == *node).filter_map(|one| one["index"].as_u64()));
+        let place = |event: &Value| own.partition_point(|index| Some(*index) < event.as_u64());
+        let is_near = |check: &Value| place(check).abs_diff(place(&why["cause"])) <= 10;
         assert!(why["planted_checks"].as_array().unwrap().iter().any(is_near), "{bug}: {why}");
         assert!(why["chain"].to_string().contains(expected), "{bug}: {why}");
     }
