@@ -183,7 +183,8 @@ fn losing_the_target_disk_of_a_move_leaves_the_replica_offline_with_its_old_log(
     assert!(printed(node.run("topic describe orders")).contains("none"), "an empty log must not lead");
 
     printed(node.run("elect orders --unclean"));
-    let (kept, deadline) = (node.path("one/set-aside/1/orders-0/00000000000000000000.log"), Instant::now() + TIMEOUT);
+    // The first entry reports the loss.
+    let (kept, deadline) = (node.path("one/set-aside/2/orders-0/00000000000000000000.log"), Instant::now() + TIMEOUT);
     while !kept.exists() {
         assert!(Instant::now() < deadline);
         std::thread::sleep(Duration::from_millis(20));

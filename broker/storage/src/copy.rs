@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use host::{Disk, File};
-use model::Offset;
 use model::sorted::{SortedMap, SortedSet};
+use model::{Epochs, Offset};
 
 use crate::journal::Marker;
 use crate::recovery::segment_path;
@@ -57,6 +57,8 @@ pub struct CopyStep<D: Disk> {
     obsolete: Vec<Offset>,
     segments: Vec<(Offset, Extent, D::File)>,
     bytes_max: u64,
+    /// A checksum covers neither the offset nor the leader epoch of a batch.
+    epochs: Epochs,
     /// All that the copy lacks, also beyond this step.
     pub bytes_left: u64,
     /// The copy will have everything that the log had when this was planned.
@@ -115,7 +117,7 @@ impl<D: Disk> Log<D> {
         }
         let (source, obsolete) = (self.directory.clone(), obsolete.into_iter().collect());
         let is_last = are_all_planned && bytes_left <= bytes_max;
-        CopyStep { source, obsolete, segments, bytes_max, bytes_left, is_last }
+        CopyStep { source, obsolete, segments, bytes_max, epochs: self.epochs.clone(), bytes_left, is_last }
     }
 
     fn extent(&self, segment: &Segment<D::File>) -> Extent {
@@ -227,7 +229,7 @@ impl<D: Disk> LogCopy<D> {
             let empty = Extent { length: 0, end: base, index: None, has_snapshot: false, ..wanted.clone() };
             let mut copied = self.segments.get(&base).cloned().unwrap_or(empty);
             let (before, bytes_max) = (copied.length, step.bytes_max.saturating_sub(written));
-            let result = self.write_segment((&step.source, base, &file), &mut copied, &wanted, bytes_max);
+            let result = self.write_segment((&step.source, base, &file), &step.epochs, &mut copied, &wanted, bytes_max);
             written += copied.length - before;
             self.segments.insert(base, copied);
             result?;
@@ -238,6 +240,7 @@ impl<D: Disk> LogCopy<D> {
     fn write_segment(
         &mut self,
         (source, base, file): (&str, Offset, &D::File),
+        epochs: &Epochs,
         copied: &mut Extent,
         wanted: &Extent,
         bytes_max: u64,
@@ -249,10 +252,16 @@ impl<D: Disk> LogCopy<D> {
         }
         let limit = wanted.length.min(copied.length.saturating_add(bytes_max));
         let (mut walk, mut buffer) = (Walk::new(file, copied.length, wanted.length, WHOLE_CHUNK), Vec::new());
+        let mut next = copied.end;
         while walk.position() < limit {
             let position = walk.position();
             let unreadable = |error| CopyError::Source(refused(&from, position, error));
             let Some(header) = walk.verified().map_err(unreadable)? else { break };
+            if header.base_offset != next || epochs.epoch_at(next).is_some_and(|epoch| epoch != header.leader_epoch) {
+                let reason = format!("the batch at offset {next} has another offset or leader epoch");
+                return Err(CopyError::Source(StorageError::Corrupt { file: from, position, reason }));
+            }
+            next = header.end_offset();
             buffer.extend_from_slice(walk.batch(&header).map_err(unreadable)?);
             walk.step(&header);
             if WHOLE_CHUNK <= buffer.len() || limit <= walk.position() {

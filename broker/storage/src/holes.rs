@@ -3,6 +3,10 @@
 //! Two logs that have a batch of the same leader epoch at an offset agree up to there. So a [`Hole`] accepts a copy up
 //! to the last batch whose epoch this log knows. The copy must also be exactly as long as the damaged bytes, because
 //! replicas compact at different times. The file thus gets its original bytes back, and its index stays valid.
+//!
+//! If no replica has some batch of a hole, the runs of batches around it are still written, and smaller holes remain.
+
+mod scan;
 
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
@@ -10,7 +14,7 @@ use std::sync::Arc;
 use host::{Disk, File};
 use model::{BatchHeader, Epochs, LeaderEpoch, Offset, batches};
 
-use crate::walk::{WHOLE_CHUNK, Walk};
+pub use self::scan::{Scan, Scanned};
 use crate::{Log, StorageError};
 
 /// Adjacent damaged batches of one segment, and the copies of them that were accepted so far.
@@ -23,9 +27,32 @@ pub struct Hole {
     epochs: KnownEpochs,
     /// The file may have lost its end, and compaction has not reached these offsets.
     may_be_longer: bool,
+    /// The log is not open, and has no intact batch after it. It may have been longer than any of its files shows.
+    pub(crate) is_at_log_end: bool,
+    /// The batches of the current run.
     copy: Vec<u8>,
-    /// The end offset of `copy`.
+    /// The offsets at which `copy` begins and ends.
+    first: Offset,
     next: Offset,
+    /// The runs that have ended at a batch without a copy.
+    runs: Vec<Run>,
+}
+
+/// Consecutive batches that cover a part of a hole.
+struct Run {
+    offsets: Range<Offset>,
+    batches: Vec<u8>,
+    /// Where in the file they belong. [`Hole::place`] finds that.
+    position: Option<u64>,
+}
+
+/// The least space that is left for the batches between two runs.
+const GAP_BYTES: usize = model::BATCH_HEADER_LENGTH;
+
+/// False for what compaction or a repair has left of a batch, which has another size on another replica.
+fn have_all_records(copy: &[u8]) -> bool {
+    let is_whole = |header: &BatchHeader| i64::from(header.record_count) == i64::from(header.last_offset_delta) + 1;
+    batches(copy).all(|one| one.is_ok_and(|(header, _)| is_whole(&header)))
 }
 
 /// What a log knows about the leader epochs of a hole.
@@ -72,8 +99,20 @@ impl Wanted {
 
 impl Hole {
     pub(crate) fn new(path: String, bytes: Range<u64>, offsets: Range<Offset>, epochs: KnownEpochs) -> Hole {
-        let next = offsets.start;
-        Hole { path, identity: None, bytes, offsets, epochs, may_be_longer: false, copy: Vec::new(), next }
+        let (first, next, copy, runs) = (offsets.start, offsets.start, Vec::new(), Vec::new());
+        Hole {
+            path,
+            identity: None,
+            bytes,
+            offsets,
+            epochs,
+            may_be_longer: false,
+            is_at_log_end: false,
+            copy,
+            first,
+            next,
+            runs,
+        }
     }
 
     pub(crate) fn at_end_of_uncompacted_file(self) -> Hole {
@@ -86,10 +125,74 @@ impl Hole {
 
     /// The memory that its copy takes, or will take at least.
     pub fn bytes(&self) -> u64 {
-        (self.bytes.end - self.bytes.start).max(self.copy.len() as u64)
+        let copied = self.copy.len() + self.runs.iter().map(|run| run.batches.len()).sum::<usize>();
+        (self.bytes.end - self.bytes.start).max(copied as u64)
     }
 
-    /// None once it has a complete copy.
+    /// True if the log may still lack records after it is filled.
+    pub fn is_at_log_end(&self) -> bool {
+        self.is_at_log_end
+    }
+
+    pub fn is_complete(&self) -> bool {
+        (self.first..self.next) == self.offsets
+    }
+
+    /// The offsets for which it has a copy to write.
+    pub fn filled(&self) -> Vec<Range<Offset>> {
+        let placed = self.runs.iter().filter(|run| run.position.is_some()).map(|run| run.offsets.clone());
+        self.is_complete().then(|| self.offsets()).into_iter().chain(placed).collect()
+    }
+
+    /// No replica has the wanted batch, nor any other before `offset`.
+    pub fn skip_to(&mut self, offset: Offset) {
+        let (offsets, batches) = (self.first..self.next, std::mem::take(&mut self.copy));
+        if !offsets.is_empty() && have_all_records(&batches) {
+            self.runs.push(Run { offsets, batches, position: None });
+        }
+        self.first = offset.max(self.next.plus(1)).min(self.offsets.end);
+        self.next = self.first;
+    }
+
+    /// Finds the places of an incomplete copy. A run at either end of the hole has only one. Another belongs where the
+    /// damaged bytes still have one of its headers. Without one, any place will do for a later repair.
+    pub fn place(&mut self, disk: &impl Disk) {
+        if self.is_complete() {
+            return;
+        }
+        self.skip_to(self.offsets.end);
+        let gap_after = |run: &Run| if run.offsets.end < self.offsets.end { GAP_BYTES } else { 0 };
+        let Some(first) = self.runs.first() else { return };
+        let mut lowest = if self.offsets.start < first.offsets.start { GAP_BYTES } else { 0 };
+        let mut needed: usize = self.runs.iter().map(|run| run.batches.len() + gap_after(run)).sum();
+        let space = (self.bytes.end - self.bytes.start) as usize;
+        if space < lowest + needed && !self.may_be_longer {
+            return;
+        }
+        let mut damaged = vec![0; space.max(lowest + needed)];
+        let _unread_bytes_stay_zero =
+            disk.open(&self.path).and_then(|file| file.read_at(self.bytes.start, &mut damaged));
+        for run in &mut self.runs {
+            let (highest, gap) = (damaged.len() - needed, gap_after(run));
+            let has_header_at = |at: usize| {
+                let mut starts = batches(&run.batches)
+                    .flatten()
+                    .take(4)
+                    .scan(at, |next, (_, batch)| Some((std::mem::replace(next, *next + batch.len()), &batch[..12])));
+                starts.any(|(at, offset_and_length)| damaged[at..].starts_with(offset_and_length))
+            };
+            let at = match gap {
+                _ if run.offsets.start == self.offsets.start => 0,
+                0 => highest,
+                _ => (lowest..=highest).find(|at| has_header_at(*at)).unwrap_or(lowest.midpoint(highest)),
+            };
+            let is_new = !damaged[at..].starts_with(&run.batches);
+            run.position = is_new.then_some(self.bytes.start + at as u64);
+            (lowest, needed) = (at + run.batches.len() + gap, needed - run.batches.len() - gap);
+        }
+    }
+
+    /// None once it has a copy of every batch that it has not skipped.
     pub fn wanted(&self) -> Option<Wanted> {
         let (below, epoch) = (self.offsets.end.max(self.epochs.certain.end), self.epochs.at(self.next));
         (self.next < self.offsets.end).then(|| Wanted::new(self.next, below, epoch.unwrap_or(LeaderEpoch::NONE)))
@@ -120,23 +223,22 @@ impl Hole {
         self.copy.extend_from_slice(&offered[..confirmed]);
         if !self.may_fit() {
             model::reached!("the copy of damaged batches was compacted differently");
-            (self.copy, self.next) = (Vec::new(), self.offsets.start);
+            (self.copy, self.next) = (Vec::new(), self.first);
         }
         before < self.next
     }
 
     fn may_fit(&self) -> bool {
         let (length, space) = (self.copy.len() as u64, self.bytes.end - self.bytes.start);
-        let has_all_records =
-            |header: &BatchHeader| i64::from(header.record_count) == header.last_offset_delta as i64 + 1;
         match length.cmp(&space) {
+            _ if self.offsets.start < self.first => true,
             std::cmp::Ordering::Less => self.next < self.offsets.end,
             std::cmp::Ordering::Equal if self.next == self.offsets.end => true,
-            _ => self.may_be_longer && batches(&self.copy).all(|one| one.is_ok_and(|(one, _)| has_all_records(&one))),
+            _ => self.may_be_longer && have_all_records(&self.copy),
         }
     }
 
-    /// Writes the complete copy into a log that is not open, and has not changed since it was surveyed.
+    /// Writes the copy into a log that is not open, and has not changed since it was surveyed.
     ///
     /// # Errors
     /// Disk errors.
@@ -154,57 +256,15 @@ impl Hole {
 
     /// A failed write leaves the bytes damaged, and no others in doubt.
     fn write(&self, file: &impl File) -> Result<(), StorageError> {
-        assert!(self.wanted().is_none(), "only a complete copy may be written");
-        file.write_at(self.bytes.start, &self.copy).map_err(|error| StorageError::Unreadable {
-            file: self.path.clone(),
-            position: self.bytes.start,
-            reason: format!("cannot rewrite it: {error}"),
-        })
-    }
-}
-
-/// Verifies a part of one segment, without the lock of its log.
-pub struct Scan<F> {
-    file: F,
-    bytes: Range<u64>,
-    /// The offset at the start of `bytes`.
-    next: Offset,
-    segment_end: Offset,
-    log_start: Offset,
-    epochs: Epochs,
-}
-
-/// How far a [`Scan`] has got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Scanned {
-    /// The first offset that is not verified.
-    pub next: Offset,
-    pub bytes: u64,
-    /// The position of the batch at `next`, if that seems damaged. A truncation during the scan can look the same.
-    suspect: Option<u64>,
-}
-
-impl<F: File> Scan<F> {
-    /// Reads about `bytes_max` bytes, and at least up to the batch that holds `from`.
-    pub fn run(mut self, from: Offset, bytes_max: u64) -> Scanned {
-        let mut walk = Walk::new(&self.file, self.bytes.start, self.bytes.end, WHOLE_CHUNK);
-        loop {
-            let bytes = walk.position() - self.bytes.start;
-            if self.segment_end <= self.next || from < self.next && bytes_max <= bytes {
-                return Scanned { next: self.next, bytes, suspect: None };
+        let placed = self.runs.iter().filter_map(|run| Some((run.position?, &run.batches)));
+        let mut writes = self.is_complete().then_some((self.bytes.start, &self.copy)).into_iter().chain(placed);
+        writes.try_for_each(|(position, bytes)| file.write_at(position, bytes)).map_err(|error| {
+            StorageError::Unreadable {
+                file: self.path.clone(),
+                position: self.bytes.start,
+                reason: format!("cannot rewrite it: {error}"),
             }
-            let epoch = self.epochs.epoch_at(self.next.max(self.log_start));
-            let fits = |header: &BatchHeader| {
-                let is_deleted = || header.end_offset() <= self.log_start;
-                header.base_offset == self.next && (Some(header.leader_epoch) == epoch || is_deleted())
-            };
-            let Some(header) = walk.verified().ok().flatten().filter(fits) else {
-                return Scanned { next: self.next, bytes, suspect: Some(walk.position()) };
-            };
-            self.next = header.end_offset();
-            walk.step(&header);
-        }
+        })
     }
 }
 
@@ -259,7 +319,7 @@ impl<D: Disk> Log<D> {
         Some(segment.index.before_position(*position).map_or(segment.base, |place| place.offset).max(self.start))
     }
 
-    /// Writes the complete copy. None if the damaged bytes are no longer part of the log.
+    /// Writes the copy. None if the damaged bytes are no longer part of the log.
     ///
     /// # Errors
     /// `Unreadable` if the write fails; the log's earlier failure.

@@ -178,9 +178,9 @@ impl<D: Disk> Log<D> {
         &self.directory
     }
 
-    /// The path of the segment that the log appends to.
-    pub fn active_path(&self) -> &str {
-        &self.active().path
+    /// The path and the length of each segment. The log appends to the last.
+    pub fn segment_files(&self) -> impl DoubleEndedIterator<Item = (&str, u64)> {
+        self.segments.iter().map(|segment| (segment.path.as_str(), segment.length))
     }
 
     /// Total size of the segments, including bytes below the log start offset.

@@ -47,7 +47,7 @@ fn a_node_stays_down_until_the_last_of_its_faults_ends() {
         let own = finished.run.entries.iter().filter(|entry| &*entry.node.0 == "broker 1");
         let life = own.filter(|entry| matches!(entry.what, What::PowerLost | What::NodeCrashed | What::NodeStarted));
         let [_, down, up] = Vec::from_iter(life.map(|entry| entry.time))[..] else { panic!("{first}") };
-        assert_eq!(up.since(down), Duration::from_secs(6), "{first}");
+        assert_eq!(up.since(down).as_millis(), 6_000, "{first}");
     }
 }
 

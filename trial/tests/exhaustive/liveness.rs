@@ -63,12 +63,12 @@ fn producers_leave_a_controller_whose_metadata_disk_is_frozen() {
 #[test]
 fn followers_stay_in_sync_when_the_disk_of_their_leader_thaws() {
     let text = r#"
-        title = "A leader's disk freezes for longer than replica.lag.time.max.ms"
+        title = "A leader's disk freezes for longer than replica.lag.time.max.ms, but not until it gives way"
         teaches = "The followers do not lag because the leader refuses their fetches."
         cluster = { controllers = 1, log_dirs = 2, config = { "replica.lag.time.max.ms" = 4000 } }
         topics = [{ name = "orders" }]
         producers = [{ topic = "orders", rate = "20/s", for = "20s" }]
-        faults = [{ at = "2s", frozen_disk = { of = "leader of orders/0", log_dir = "of orders/0" }, for = "12s" }]
+        faults = [{ at = "2s", frozen_disk = { of = "leader of orders/0", log_dir = "of orders/0" }, for = "9s" }]
         expect = { reach = ["a log directory was stalled"] }
     "#;
     for seed in 1..=4 {

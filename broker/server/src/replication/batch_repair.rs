@@ -65,16 +65,24 @@ async fn keep_searching<H: Host>(replicas: &Arc<ReplicaManager<H>>, search: Sear
     let ignores_copies = model::planted!(replicas.host.planted(), "intact-copies-unused",
         missing: "A damaged replica copies its damaged batches from the replicas that have them.",
         had: "Trial's broker", breaks: "replicas that are damaged in different places lose records");
-    let (mut due, mut responded_in) = (Some(host.now()), None);
+    let finds_nothing = host::buggify!(*host, "no copy of a damaged batch was found", 0.5);
+    let (mut due, mut responded_in, mut was_blocking) = (Some(host.now()), None, false);
     while replicas.failed.is_current(&search) {
         let turn = turns.acquire().await;
         let mut sources = Sources::new(replicas, search.id);
         let new_leader = new_leader(replicas, &search, responded_in, &mut sources).await;
-        // The leader may have been unreachable during the last search.
-        if due.is_some_and(|due| due <= host.now() || new_leader.is_some() && responded_in.is_none()) {
+        let open = replicas.partition(search.id).filter(|open| replicas.is_responsive(open));
+        let is_blocking = open.is_some_and(|open| open.blocks_followers());
+        // The leader, or the followers that now wait for a damaged batch, may have been unreachable in the last search.
+        if due.is_some_and(|due| due <= host.now() || new_leader.is_some() && responded_in.is_none())
+            || is_blocking && !was_blocking
+        {
+            was_blocking = is_blocking;
             let began = host.now();
             let outcome = match replicas.partition(search.id) {
                 _ if ignores_copies => Outcome::Hopeless,
+                // The last in-sync replica would then give up batches that another has.
+                Some(_) if finds_nothing && !is_last_in_sync(replicas, search.id) => Outcome::Incomplete,
                 Some(partition) => repair_open(replicas, &partition, &search, &mut sources).await,
                 None => search_for_closed(replicas, &search, &mut sources).await,
             };
@@ -85,6 +93,7 @@ async fn keep_searching<H: Host>(replicas: &Arc<ReplicaManager<H>>, search: Sear
                 Outcome::Found(holes, is_all) => replicas.failed.searched(&search, holes, is_all),
                 Outcome::Incomplete | Outcome::Hopeless => replicas.failed.searched(&search, Vec::new(), false),
             }
+            replicas.failed.asked_all_followers(&search, is_blocking);
         }
         if let Some(epoch) = new_leader {
             responded_in = Some(epoch);
@@ -96,6 +105,10 @@ async fn keep_searching<H: Host>(replicas: &Arc<ReplicaManager<H>>, search: Sear
         }
     }
     search.serial
+}
+
+fn is_last_in_sync<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId) -> bool {
+    replicas.cluster.image().partition(id).is_some_and(|state| state.in_sync == [replicas.config.node_id])
 }
 
 /// The current leader epoch, if it is not `known`, and its leader is another broker that responds.
@@ -127,12 +140,13 @@ async fn repair_open<H: Host>(
         while next < end && replicas.failed.is_current(search) {
             let Some(step) = replicas.scan(partition, next).await else { break };
             next = step.next;
-            let Some((mut hole, _)) = step.damage else { continue };
-            let filled = match sources.fetch(&mut hole).await {
-                true => partition.fill(&hole).await.inspect_err(|error| replicas.handle_error(partition.id, error)),
-                false => Ok(false),
-            };
-            if filled.unwrap_or(false) { repaired.push(hole.offsets()) } else { has_holes = true }
+            let Some((hole, _)) = step.damage else { continue };
+            let hole = sources.fetch(hole, replicas.directories.path(partition.directory())).await;
+            let report_error = |error: &PartitionError| replicas.handle_error(partition.id, error);
+            let is_written =
+                !hole.filled().is_empty() && partition.fill(&hole).await.inspect_err(report_error).unwrap_or(false);
+            repaired.extend(hole.filled().into_iter().filter(|_| is_written));
+            has_holes |= !is_written || !hole.is_complete();
         }
     }
     report(replicas, partition.id, partition.directory(), &repaired).await;
@@ -156,16 +170,20 @@ async fn search_for_closed<H: Host>(
     let survey = async move { Survey::holes(&log.disk, &log.path()) };
     let holes = on_disk(&replicas.host, replicas.directories.path(search.directory), survey).await.unwrap_or_default();
     let (count, mut found, mut bytes) = (holes.len(), Vec::new(), 0);
-    for mut hole in holes {
-        if bytes + hole.bytes() <= REPAIR_BYTES_MAX && sources.fetch(&mut hole).await {
-            bytes += hole.bytes();
-            found.push(hole);
+    for hole in holes {
+        if bytes + hole.bytes() <= REPAIR_BYTES_MAX {
+            let hole = sources.fetch(hole, replicas.directories.path(search.directory)).await;
+            if !hole.filled().is_empty() {
+                bytes += hole.bytes();
+                found.push(hole);
+            }
         }
     }
+    let is_all = found.iter().filter(|hole| hole.is_complete()).count() == count;
     match found.len() {
         _ if count == 0 => Outcome::Hopeless,
         0 => Outcome::Incomplete,
-        filled => Outcome::Found(found, filled == count),
+        _ => Outcome::Found(found, is_all),
     }
 }
 
@@ -187,7 +205,7 @@ impl<H: Host> ReplicaManager<H> {
     /// Writes the copies that were found for logs that are not open, and opens those that are complete.
     pub(super) async fn fill_closed_logs(&self, image: &Image) {
         for (id, directory) in self.failed.damaged() {
-            let Some((holes, is_all)) = self.failed.take_copies(id) else { continue };
+            let Some((holes, is_all)) = self.failed.take_copies(self.config.node_id, image, id) else { continue };
             let result = self.fill_closed_log(id, directory, &holes, is_all.then_some(image)).await;
             self.failed.restart_search(id);
             if let Err(PartitionError::Storage(error)) = &result {
@@ -208,7 +226,7 @@ impl<H: Host> ReplicaManager<H> {
         for hole in holes {
             hole.fill_closed(self.host.disk()).await?;
         }
-        report(self, id, directory, &holes.iter().map(Hole::offsets).collect::<Vec<_>>()).await;
+        report(self, id, directory, &holes.iter().flat_map(Hole::filled).collect::<Vec<_>>()).await;
         let Some((image, topic)) = image.and_then(|image| Some((image, image.topics.get(&id.topic)?))) else {
             return Ok(());
         };

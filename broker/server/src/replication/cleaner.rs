@@ -114,6 +114,9 @@ async fn compact<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>
             Outcome::Aborted
         }
     };
+    if !matches!(outcome, Outcome::Done) {
+        partition.abandon_compaction();
+    }
     let Stats { read_bytes, files, records_kept, batches_rewritten } = stats;
     tracing::info!(
         partition = %partition.id,

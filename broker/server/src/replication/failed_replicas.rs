@@ -64,6 +64,8 @@ struct FailedReplica {
     /// The serial of the current [`Search`]. None while the log is being reset or repaired.
     search: Option<u64>,
     was_searched: bool,
+    /// The last search began when every follower had fetched up to a damaged batch.
+    has_asked_all_followers: bool,
     /// What the search has found for a log that is not open, and whether that is all that the log lacks.
     copies: Option<(Vec<Hole>, bool)>,
     /// The leader of this epoch has responded since the search, and has a log.
@@ -103,6 +105,7 @@ impl FailedReplica {
             error,
             search,
             was_searched,
+            has_asked_all_followers: false,
             copies,
             leader_responded_in,
             repair_not_before,
@@ -195,6 +198,14 @@ impl FailedReplicas {
         });
     }
 
+    pub(super) fn asked_all_followers(&self, search: &Search, has_asked: bool) {
+        self.update(search, |failed| failed.has_asked_all_followers = has_asked);
+    }
+
+    pub(super) fn has_asked_all_followers(&self, id: PartitionId) -> bool {
+        self.known.lock().get(&id).is_some_and(|failed| failed.has_asked_all_followers)
+    }
+
     pub(super) fn leader_responded(&self, search: &Search, epoch: LeaderEpoch) {
         self.update(search, |failed| failed.leader_responded_in = Some(epoch));
     }
@@ -210,10 +221,16 @@ impl FailedReplicas {
         self.known.lock().get(&id).is_some_and(|failed| failed.was_searched && failed.copies.is_none())
     }
 
-    /// Ends the search, because the caller changes the files of the log.
-    pub(super) fn take_copies(&self, id: PartitionId) -> Option<(Vec<Hole>, bool)> {
-        let mut known = self.known.lock();
-        let failed = known.get_mut(&id).filter(|failed| failed.copies.is_some())?;
+    /// Ends the search, because the caller changes the files of the log. A log that has lost its end would look whole
+    /// afterwards, although it may be shorter than before. So it waits while it could be elected over another replica.
+    pub(super) fn take_copies(&self, own: BrokerId, image: &Image, id: PartitionId) -> Option<(Vec<Hole>, bool)> {
+        let (state, eligible, mut known) = (image.partition(id)?, image.eligible_replicas(id), self.known.lock());
+        let failed = known.get_mut(&id)?;
+        let may_be_shorter =
+            failed.cause.may_reset(own, state, eligible) || state.in_sync == [own] && eligible.is_empty();
+        if failed.copies.as_ref()?.0.iter().any(Hole::is_at_log_end) && !may_be_shorter {
+            return None;
+        }
         failed.search = None;
         failed.copies.take()
     }
@@ -549,6 +566,9 @@ impl<H: Host> ReplicaManager<H> {
             }
             // It may have moved since the damage was found.
             directory = partition.directory();
+        }
+        if host::buggify!(self.host, "a damaged log was given up late", 0.9) {
+            self.host.sleep(BACKOFF).await;
         }
         // The disk may have been slow, and an unclean election can choose any replica.
         if self.cluster.metadata.image().partition(id).is_some_and(|now| now.in_sync.contains(&self.config.node_id)) {

@@ -51,7 +51,11 @@ impl HighWatermarks {
     pub(super) fn checkpointed<D: Disk>(&self, directory: usize, id: PartitionId, log: &Log<D>) -> Option<Offset> {
         let known = self.known.lock();
         let (offset, epoch) = known.get(&directory).and_then(|known| known.get(&id).zip(known.get(&epoch_key(id))))?;
-        let offset = log.end().min(*offset);
+        let mut offset = log.end().min(*offset);
+        // A later compaction may have merged the batches on both sides of it.
+        if (log.start()..log.end()).contains(&offset) {
+            offset = model::BatchHeader::parse(&log.read(offset, log.end(), 1).ok()?).ok()?.base_offset.min(offset);
+        }
         log.epochs().epoch_at(offset.plus(-1)).filter(|last| i64::from(last.0) == epoch.0).map(|_| offset)
     }
 

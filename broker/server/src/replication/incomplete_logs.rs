@@ -19,18 +19,18 @@ impl<H: Host> ReplicaManager<H> {
         let mut assigned = SortedMap::new();
         for (id, state) in image.partitions().filter(|(_, state)| state.replicas.contains(&own)) {
             let is_electable = state.in_sync.contains(&own) || image.eligible_replicas(id).contains(&own);
-            let is_expected = is_electable && state.directories.get(&own).copied() == self.directories.id(directory);
             let destination = self.unreported_destination(id, state);
             let destination = destination.map(|id| self.directories.find_online(id));
             let topic = image.topics[&id.topic].name.clone();
-            assigned.insert(id, (topic, is_expected, destination));
+            let is_here = state.directories.get(&own).copied() == self.directories.id(directory);
+            assigned.insert(id, (topic, is_electable && is_here, is_here, destination));
         }
         let (disk, here, all) =
             (self.host.disk().clone(), log_directory.to_owned(), self.config.log_directories.clone());
         let finding = async move {
             let committed = high_watermarks::read(&disk, &here);
             let mut absent = Vec::new();
-            assigned.retain(|id, (topic, is_expected, destination)| {
+            assigned.retain(|id, (topic, is_expected, is_here, destination)| {
                 let path = |parent| partition_directories::directory_of(parent, topic, id.index);
                 // The copy of a move counts only where the replica is known to be.
                 let has_none = |(number, parent): (usize, _)| {
@@ -40,7 +40,9 @@ impl<H: Host> ReplicaManager<H> {
                 };
                 let is_gone = || all.iter().map(String::as_str).enumerate().all(has_none);
                 let had_log = committed.contains_key(id) || destination.is_some();
-                if *is_expected && !had_log && is_gone() {
+                // A replica that cannot be elected puts nothing at risk, but its loss is still reported.
+                let may_start_empty = if *is_expected { !had_log } else { *is_here && committed.contains_key(id) };
+                if may_start_empty && is_gone() {
                     absent.push(format!("{topic}-{}", id.index));
                 }
                 incomplete::is_marked(&disk, &path(&here)) || *is_expected && had_log && is_gone()
@@ -50,7 +52,7 @@ impl<H: Host> ReplicaManager<H> {
                 let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
                 let reason = format!(
                     "the log of {first}{others} is missing, and starts empty. Either the broker was down when it \
-                     should have created it, or its files were removed, and this replica has lost its first records"
+                     should have created it, or its files were removed, and this replica has lost its records"
                 );
                 set_aside::notify(&disk, &here, &reason).await;
             }

@@ -1,7 +1,8 @@
 //! How brokers get copies of single batches from each other, for `batch_repair`.
 //!
 //! The request is a Fetch for one partition, with the tagged field [`COPY_TAG`]: the offset below which batches are
-//! wanted. Any replica responds at once, from its log or from what it has set aside. A broker of an earlier release
+//! wanted. Any replica responds at once, from its log or from what it has set aside. If it lacks the first
+//! wanted batch, it begins with the next one that it has. A broker of an earlier release
 //! takes the request for that of a consumer, and its response is just as good.
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use bytes::Bytes;
 use client::Channel;
 use host::{Host, on_disk};
 use model::sorted::SortedMap;
-use model::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use model::{BatchHeader, BrokerId, LeaderEpoch, Offset, PartitionId};
 use protocol::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -41,24 +42,49 @@ impl<'a, H: Host> Sources<'a, H> {
         Sources { replicas, id, channels: SortedMap::new() }
     }
 
-    /// True if the hole has a complete copy afterwards.
-    pub(super) async fn fetch(&mut self, hole: &mut Hole) -> bool {
+    /// Gets a copy of each batch of the hole that any replica has.
+    pub(super) async fn fetch(&mut self, mut hole: Hole, directory: &str) -> Hole {
         let image = self.replicas.cluster.image();
         let brokers = image.partition(self.id).map(|state| state.replicas.clone()).unwrap_or_default();
-        // Each broker may have only a part, and the first one a later part than the second.
-        for &broker in brokers.iter().chain(&brokers) {
-            while let Some(wanted) = hole.wanted().filter(|_| hole.bytes() <= REPAIR_BYTES_MAX) {
-                let copy = if broker == self.replicas.config.node_id {
-                    Some(self.replicas.copy_from_files(self.id, wanted, Files::SetAside).await)
-                } else {
-                    self.ask(broker, wanted).await.and_then(|response| response.records)
-                };
-                if !copy.is_some_and(|copy| hole.offer(&copy)) {
-                    break;
+        let (mut reached, end) = (hole.offsets().start, hole.offsets().end);
+        while hole.wanted().is_some() && hole.bytes() <= REPAIR_BYTES_MAX {
+            // The first batch after the wanted one that some replica has.
+            let mut later = end;
+            for &broker in &brokers {
+                while let Some(wanted) = hole.wanted().filter(|_| hole.bytes() <= REPAIR_BYTES_MAX) {
+                    let copy = self.copy(broker, wanted).await.unwrap_or_default();
+                    if !hole.offer(&copy) {
+                        later = later.min(first_offset(&copy).filter(|first| wanted.from < *first).unwrap_or(end));
+                        break;
+                    }
                 }
             }
+            // A hole goes back if it finds that a copy does not fit.
+            match hole.wanted().map(|wanted| wanted.from) {
+                Some(next) if reached < next => reached = next,
+                Some(_) => {
+                    reached = if reached < later { later } else { end };
+                    hole.skip_to(reached);
+                }
+                None => {}
+            }
         }
-        hole.wanted().is_none()
+        if hole.is_complete() || REPAIR_BYTES_MAX < hole.bytes() {
+            return hole;
+        }
+        let disk = self.replicas.host.disk().clone();
+        on_disk(&self.replicas.host, directory, async move {
+            hole.place(&disk);
+            hole
+        })
+        .await
+    }
+
+    async fn copy(&mut self, broker: BrokerId, wanted: Wanted) -> Option<Bytes> {
+        if broker == self.replicas.config.node_id {
+            return Some(self.replicas.copy_from_files(self.id, wanted, Files::SetAside).await);
+        }
+        self.ask(broker, wanted).await?.records
     }
 
     /// True if this broker responds, and has an open log.
@@ -77,6 +103,10 @@ impl<'a, H: Host> Sources<'a, H> {
         self.channels.insert(broker, Some(channel));
         response.responses.into_iter().next()?.partitions.into_iter().next()
     }
+}
+
+fn first_offset(batches: &[u8]) -> Option<Offset> {
+    BatchHeader::parse(batches).ok().map(|first| first.base_offset)
 }
 
 fn request(id: PartitionId, wanted: Wanted) -> FetchRequest {
@@ -102,7 +132,7 @@ pub(crate) fn wanted(request: &FetchRequest) -> Option<(PartitionId, Wanted)> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Files {
     SetAside,
-    /// Also those of the log itself, which is not open.
+    /// Also those of the log itself, which is not open or cannot be read there.
     All,
 }
 
@@ -113,10 +143,11 @@ impl<H: Host> ReplicaManager<H> {
         if let Some(Err(error)) = &read {
             self.handle_storage_error_of(id, error);
         }
+        let files = if matches!(read, Some(Ok(_))) { Files::SetAside } else { Files::All };
         let records = match read.and_then(Result::ok).filter(|batches| wanted.is_first_of(batches)) {
             Some(batches) => batches,
             None if wanted.below <= wanted.from => Bytes::new(),
-            None => self.copy_from_files(id, wanted, if open.is_some() { Files::SetAside } else { Files::All }).await,
+            None => self.copy_from_files(id, wanted, files).await,
         };
         let data = PartitionData::default().with_partition_index(id.index).with_records(Some(records));
         let data = data.with_high_watermark(open.map_or(-1, |partition| partition.log_status().high_watermark.0));
@@ -130,26 +161,29 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// Empty if none of these files has the first wanted batch.
+    /// The copy in these files that begins with the first wanted batch, or else soonest after it. May be empty.
     async fn copy_from_files(&self, id: PartitionId, wanted: Wanted, files: Files) -> Bytes {
         let Some(topic) = self.cluster.image().topics.get(&id.topic).cloned() else { return Bytes::new() };
+        let mut best = Bytes::new();
         for directory in self.directories.online().into_iter().filter(|&directory| !self.is_stalled(directory)) {
             let (disk, parent) = (self.host.disk().clone(), self.directories.path(directory).to_owned());
             let name = format!("{}-{}", topic.name, id.index);
             let search = async move {
                 let entries = set_aside::paths(&disk, &parent).unwrap_or_default();
                 let parents = (files == Files::All).then_some(parent).into_iter().chain(entries.into_iter().rev());
-                parents.map(|parent| format!("{parent}/{name}")).find_map(|log| {
+                let copies = parents.map(|parent| format!("{parent}/{name}")).filter_map(|log| {
                     partition_directories::owner(&disk, &log).ok()?.filter(|owner| *owner == id.topic)?;
-                    let copy = storage::repair::read_copy(&disk, &log, wanted, RESPONSE_BYTES_MAX).ok();
-                    copy.filter(|batches| wanted.is_first_of(batches))
-                })
+                    storage::repair::read_copy(&disk, &log, wanted, RESPONSE_BYTES_MAX).ok()
+                });
+                let is_useful = |copy: &Bytes| wanted.is_first_of(copy) || Some(wanted.from) < first_offset(copy);
+                copies.chain([best]).filter(is_useful).min_by_key(|copy| first_offset(copy)).unwrap_or_default()
             };
-            if let Some(copy) = on_disk(&self.host, self.directories.path(directory), search).await {
+            best = on_disk(&self.host, self.directories.path(directory), search).await;
+            if wanted.is_first_of(&best) {
                 model::reached!("a log that is not open had the copy of a damaged batch");
-                return copy;
+                break;
             }
         }
-        Bytes::new()
+        best
     }
 }

@@ -32,7 +32,7 @@ impl<H: Host> ReplicaManager<H> {
         let own = [self.config.node_id];
         image.partition(id).is_some_and(|state| match self.partition(id) {
             _ if !self.failed.was_searched(id) => false,
-            Some(open) if open.blocks_followers() => true,
+            Some(open) if open.blocks_followers() => self.failed.has_asked_all_followers(id),
             // A coordinator skips damage by itself, and reports which groups or transactions that concerns.
             Some(open) => state.replicas == own && open.internal_topic.is_none() && self.failed.is_corrupt(id),
             // An eligible replica has every committed record, and would truncate its log to the repaired one.

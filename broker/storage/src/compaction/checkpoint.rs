@@ -82,6 +82,14 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
+    /// Removes the files of a compaction that has ended early. What remains is removed at the next start.
+    pub fn abandon_compaction(&self) {
+        let names = crate::files::list(&self.disk, &self.directory).unwrap_or_default();
+        for name in names.iter().filter(|name| name.ends_with(super::UNFINISHED)) {
+            let _or_at_the_next_start = self.disk.remove(&format!("{}/{name}", self.directory));
+        }
+    }
+
     /// Removes the cleaner checkpoint if a truncation to `end` reaches below it.
     pub(crate) fn forget_compaction_from(&mut self, end: Offset) -> Result<(), StorageError> {
         if self.compacted.is_some_and(|compacted| end < compacted) {

@@ -168,6 +168,12 @@ impl<D: Disk> Journal<D> {
         }
     }
 
+    /// True if a start after a crash would read entries from its files.
+    pub fn has_entries(&self) -> bool {
+        let state = self.state.lock();
+        state.is_writing && !state.current.is_empty()
+    }
+
     /// The size of all frames so far.
     pub fn written_bytes(&self) -> u64 {
         self.written_bytes.load(Ordering::Relaxed)

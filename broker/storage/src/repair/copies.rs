@@ -27,8 +27,9 @@ impl<D: Disk> Survey<D> {
         let holes = lost.map(|(index, span)| {
             let (before, after) = (survey.spans[..index].last(), survey.spans.get(index + 1));
             let epochs = survey.known_epochs(span, before, after);
-            let hole =
+            let mut hole =
                 Hole::new(segment_path(directory, span.segment), span.bytes.clone(), span.offsets.clone(), epochs);
+            hole.is_at_log_end = survey.spans[index..].iter().all(Span::is_lost);
             let is_last = after.is_none_or(|after| after.segment != span.segment);
             if is_last && compacted <= span.offsets.start { hole.at_end_of_uncompacted_file() } else { hole }
         });
@@ -57,7 +58,8 @@ impl<D: Disk> Survey<D> {
     }
 }
 
-/// As [`Log::read_copy`](crate::Log::read_copy), from segments that may be damaged anywhere. Reads a whole segment.
+/// As [`Log::read_copy`](crate::Log::read_copy), from segments that may be damaged anywhere. If the first wanted batch
+/// is damaged, the copy begins with the next intact one. Reads a whole segment.
 ///
 /// # Errors
 /// Disk errors.
@@ -71,6 +73,9 @@ pub fn read_copy<D: Disk>(disk: &D, directory: &str, wanted: Wanted, bytes_max: 
     };
     let (mut reader, mut copy, mut next) = (survey.reader(segment)?, BytesMut::new(), wanted.from);
     for span in survey.intact_spans(segment)?.iter().filter(|span| wanted.from < span.offsets.end) {
+        if copy.is_empty() {
+            next = next.max(span.offsets.start);
+        }
         let mut position = span.bytes.start;
         while let Some(header) = reader.header(position)?.filter(|_| position < span.bytes.end) {
             if next < header.base_offset || below <= next || !copy.is_empty() && bytes_max < copy.len() + header.size {

@@ -10,6 +10,7 @@ mod copy;
 mod disk;
 mod full_disk;
 mod histories;
+mod holes;
 mod indexes;
 mod inspect;
 mod journal;

@@ -90,3 +90,22 @@ fn a_batch_is_aborted_only_within_an_aborted_transaction_of_its_own_producer() {
     let flags: Vec<bool> = chunk.batches().map(|(.., is_aborted)| is_aborted).collect();
     assert_eq!(flags, [false, true, false, true, false, true]);
 }
+
+#[test]
+fn a_flipped_bit_in_a_chunk_costs_only_its_own_batch() {
+    let epochs = Epochs::from_entries([EpochStart { epoch: LeaderEpoch(1), start: Offset(0) }]);
+    let batches: Vec<Vec<u8>> = (0..4).map(|number| batch(2 * number, 1, 2, 10)).collect();
+    let mut writer = SegmentWriter::new(PARTITION, Offset(0));
+    writer.push(Chunk::verified(batches.concat().into(), Offset(0), &epochs).unwrap());
+    let (segment, _, parts) = writer.finish(UploadId::default(), |latest| latest);
+    let object = parts.concat();
+    let place = &SegmentIndex::decode(&object, PARTITION, &segment).unwrap().chunks[0];
+    for position in 0..batches.concat().len() {
+        let mut bytes = object[place.bytes.start as usize..place.bytes.end as usize].to_vec();
+        bytes[position] ^= 1;
+        let salvaged = Chunk::salvage(&bytes.into(), place, &epochs);
+        let intact = (0..4).filter(|number| *number as usize != position / batches[0].len());
+        let expected: Vec<_> = intact.map(|number| Offset(2 * number)..Offset(2 * number + 2)).collect();
+        assert_eq!(salvaged.into_iter().map(|chunk| chunk.offsets).collect::<Vec<_>>(), expected, "byte {position}");
+    }
+}

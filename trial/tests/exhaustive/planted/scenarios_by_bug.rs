@@ -116,6 +116,8 @@ cases! {
     log_start_unsynced: "power-fails-with-tight-retention", 5, [RETENTION, OFFSET_ORDER, RECOVERY, READABLE]
         and "files-change-without-a-power-loss", 1, [DURABLE];
     never_elect: "controller-crashes-once", 3, [CONVERGES];
+    intact_copies_unused: "replicas-are-damaged-apart", 3, [SURVIVE];
+    high_watermark_restarts_at_zero: "leader-restarts-alone", 1, [RECOVERY];
     hung_sync_keeps_leading: "leader-never-finishes-a-sync", 1, [TAKES_WRITES];
     full_disk_keeps_leading: "leader-is-left-broken", 20, [CONVERGES];
     end_without_epoch: "two-leaders-fall-in-turn", 5, [COUNT, AGREE];

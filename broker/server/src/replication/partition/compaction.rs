@@ -86,6 +86,12 @@ impl<H: Host> Partition<H> {
         Ok(is_done)
     }
 
+    pub(crate) fn abandon_compaction(&self) {
+        if let Some(state) = Some(self.lock()).filter(|state| !state.is_removed) {
+            state.log.abandon_compaction();
+        }
+    }
+
     /// All files are in their places.
     pub(crate) fn finish_compaction(&self, kept: KeptCompaction) -> Result<(), PartitionError> {
         let mut state = self.lock();

@@ -1,12 +1,13 @@
 //! Finding and repairing damaged batches in an open log. `storage/holes` describes the steps.
 
 use bytes::Bytes;
-use host::{Disk, Host};
+use host::{Disk, File, Host};
 use model::Offset;
+use model::sorted::SortedSet;
 use storage::StorageError;
 use storage::holes::{Hole, Scan, Scanned, Wanted};
 
-use super::{Partition, PartitionError};
+use super::{Partition, PartitionError, State};
 
 impl<H: Host> Partition<H> {
     pub(crate) fn begin_scan(&self, from: Offset) -> Option<Scan<<H::Disk as Disk>::File>> {
@@ -42,15 +43,38 @@ impl<H: Host> Partition<H> {
         self.lock().log.read_copy(wanted, bytes_max)
     }
 
-    /// The file that the log appends to, if that no longer has its name.
-    pub(crate) fn removed_file(&self) -> Option<String> {
-        let is_gone = |path: &String| {
-            self.host.disk().open(path).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+    /// The segment that the log appends to, if its name is gone, or belongs to a copy that lacks the latest batches.
+    pub(crate) fn removed_active_segment(&self) -> Option<String> {
+        let is_gone = |(path, length): &(String, u64)| match self.host.disk().open(path) {
+            Ok(file) => file.length().is_ok_and(|found| found < *length),
+            Err(error) => error.kind() == std::io::ErrorKind::NotFound,
         };
-        let path = self.lock().log.active_path().to_owned();
+        let active =
+            |state: &State<H>| state.log.segment_files().next_back().map(|(path, length)| (path.into(), length));
+        let before = active(&self.lock())?;
         // The log may have removed it in the meantime.
-        let state = is_gone(&path).then(|| self.lock())?;
-        let is_in_use = !state.is_removed && !state.is_switching && state.reset.is_none() && !state.is_start_moving();
-        Some(state.log.active_path().to_owned()).filter(|path| is_in_use && is_gone(path))
+        let state = Some(is_gone(&before).then(|| self.lock())?).filter(|state| state.keeps_its_files())?;
+        active(&state).filter(is_gone).map(|(path, _)| path)
+    }
+
+    /// The first of its segments whose name is gone.
+    pub(crate) fn removed_segment(&self) -> Option<String> {
+        let first_gone = |paths: Vec<String>| {
+            let names: SortedSet<String> = match self.host.disk().list(paths.first()?.rsplit_once('/')?.0) {
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => SortedSet::new(),
+                names => names.ok()?.into_iter().collect(),
+            };
+            paths.into_iter().find(|path| path.rsplit('/').next().is_some_and(|name| !names.contains(name)))
+        };
+        let paths = |state: &State<H>| state.log.segment_files().map(|(path, _)| path.to_owned()).collect();
+        let before = paths(&self.lock());
+        first_gone(before)?;
+        first_gone(paths(&*Some(self.lock()).filter(|state| state.keeps_its_files())?))
+    }
+}
+
+impl<H: Host> State<H> {
+    fn keeps_its_files(&self) -> bool {
+        !self.is_removed && !self.is_switching && self.reset.is_none() && !self.is_start_moving()
     }
 }
