@@ -343,3 +343,21 @@ fn a_group_does_not_commit_records_that_a_closed_pipe_refused() {
     assert!(crate::support::broker(&consume).stdout(writer).status().unwrap().success());
     assert_eq!(printed(run(&consume)), "first\n");
 }
+
+#[test]
+fn a_group_member_whose_output_blocks_leaves_on_a_signal_and_commits_nothing_unwritten() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_node, address) = single(directory.path().to_str().unwrap());
+    printed(run(&["topic", "create", "orders", "--bootstrap", &address]));
+    let record = format!("{}\n", "x".repeat(500_000));
+    assert!(run_with(&["produce", "orders", "--bootstrap", &address], &record).status.success());
+    let consume = ["consume", "orders", "--group", "billing", "--count", "1", "--bootstrap", &address];
+    let (mut reader, writer) = std::io::pipe().unwrap();
+    let mut member = crate::support::broker(&consume).stdout(writer).spawn().unwrap();
+    std::io::Read::read_exact(&mut reader, &mut [0]).unwrap();
+    crate::support::signal("TERM", member.id());
+    assert!(member.wait().unwrap().success());
+    let group = printed(run(&["group", "list", "--bootstrap", &address]));
+    assert!(!group.contains("Stable"), "{group}");
+    assert!(printed(run(&consume)) == record);
+}

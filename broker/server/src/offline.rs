@@ -91,6 +91,9 @@ pub async fn check_quorum_is_lost<H: Host>(config: &Config, host: &H) -> Result<
     let known = repair::known_voters(config, host.disk());
     let known = known.iter().map(|voter| (voter.id, &voter.endpoint));
     let voters = known.chain(config.voters.iter().map(|voter| (voter.id, &voter.endpoint)));
+    if config.voters.iter().all(|voter| voter.id == config.node_id) {
+        check_brokers_are_stopped(config, host).await?;
+    }
     let asked = voters.filter(|(id, _)| *id != config.node_id).map(|(_, endpoint)| async move {
         Some((endpoint, discovery::quorum_leader(dialer, endpoint, config.request_timeout).await?))
     });
@@ -198,6 +201,21 @@ pub async fn set_aside<H: Host>(config: &Config, host: &H) -> Result<Vec<SetAsid
         entries.extend(set_aside::list(host.disk(), &directory).map_err(|error| StorageError::of(&directory, &error))?);
     }
     Ok(entries)
+}
+
+/// Without the node's configuration file, only the metadata tells where the other nodes are, and not how to log in.
+async fn check_brokers_are_stopped<H: Host>(config: &Config, host: &H) -> Result<(), OfflineError> {
+    let image = stored::read(host.disk(), config.metadata_directory()).image;
+    for (id, broker) in image.brokers.iter().filter(|(id, _)| **id != config.node_id) {
+        if matches!(host::timeout(host, config.request_timeout, host.connect(&broker.endpoint)).await, Ok(Ok(_))) {
+            return Err(OfflineError::Refused(format!(
+                "the quorum may not be lost: broker {id} accepts connections at {}. Stop every node first. To recover \
+                 a copy that will never reach that cluster, use --force",
+                broker.endpoint
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Stops the reports about the entries at `paths`, or about all without any (`broker set-aside dismiss`). Returns

@@ -31,7 +31,7 @@ impl Nodes {
         self.directory.path().join(name)
     }
 
-    fn address(&self, node: usize) -> String {
+    pub(crate) fn address(&self, node: usize) -> String {
         format!("127.0.0.1:{}", self.ports[node - 1])
     }
 

@@ -2,8 +2,8 @@
 
 use std::cell::OnceCell;
 
-use super::nodes::{ALL, Nodes, batch_headers, contents, offline, refuses_to_run, until};
-use crate::support::{Running, printed};
+use super::nodes::{ALL, Nodes, batch_headers, contents, copy, offline, refuses_to_run, until};
+use crate::support::{Running, printed, refused, run};
 
 #[test]
 fn the_quorum_is_recovered_from_the_survivor_after_empty_voters_form_a_new_cluster() {
@@ -99,4 +99,33 @@ fn are_all_in_sync(nodes: &Nodes) -> bool {
     topic
         .split_once("in sync ")
         .is_some_and(|(_, rest)| rest.lines().take(1).flat_map(|ids| ids.split(',')).count() == 3)
+}
+
+#[test]
+fn a_voter_of_a_running_quorum_is_not_recovered_and_its_copied_directory_is_no_restore() {
+    let nodes = Nodes::new();
+    let [first, second, third] = nodes.start([1, 2, 3], ALL);
+    printed(nodes.call("topic create orders --replicas 3 --partitions 1"));
+    first.stop();
+    let config = nodes.configure(1, ALL);
+    until("the others have a leader", || !nodes.voters().is_empty());
+    let before = contents(&nodes.path("data-1"));
+    let said = refused(run(&["quorum", "recover", "--config", &config]), 1);
+    assert!(said.contains("the quorum is not lost") && contents(&nodes.path("data-1")) == before, "{said}");
+    let said = refused(run(&["quorum", "recover", "--data", nodes.path("data-1").to_str().unwrap()]), 1);
+    assert!(said.contains("Stop every node") && contents(&nodes.path("data-1")) == before, "{said}");
+
+    // Each of the three then has a copied directory, so one of them becomes the active controller.
+    let mut running = [None, Some(second), Some(third)];
+    for &node in ALL {
+        running[node - 1].take().into_iter().for_each(Running::stop);
+        let (data, old) = (nodes.path(&format!("data-{node}")), nodes.path(&format!("old-{node}")));
+        std::fs::rename(&data, &old).unwrap();
+        copy(&old, &data);
+        running[node - 1] = nodes.start([node], ALL).into_iter().next();
+        until("all replicas are in sync", || are_all_in_sync(&nodes));
+    }
+    printed(nodes.call_with("produce orders --acks all", "one\n"));
+    let epoch = batch_headers(&nodes.path("data-1/orders-0"))[0].leader_epoch;
+    assert!(epoch.0 < 100, "{epoch:?}");
 }

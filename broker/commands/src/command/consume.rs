@@ -368,6 +368,11 @@ impl Lines {
     /// are handled while the output blocks.
     async fn flush(&mut self) -> Result<bool, Failure> {
         let output = std::mem::take(&mut self.output);
+        // `Stdout` reports success for a descriptor that is not open for writing.
+        #[cfg(unix)]
+        let write =
+            move || std::fs::File::from(std::os::fd::AsFd::as_fd(&stdout()).try_clone_to_owned()?).write_all(&output);
+        #[cfg(not(unix))]
         let write = move || stdout().write_all(&output).and_then(|()| stdout().flush());
         #[allow(clippy::disallowed_methods, reason = "this command is never simulated")]
         let written = tokio::task::spawn_blocking(write).await.map_err(Failure::failed)?;
