@@ -70,8 +70,8 @@ def test(cluster: Cluster, home: pathlib.Path) -> None:
     tools.streams_groups("--delete --group word-count --delete-all-internal-topics", "successful")
 
     subprocess.run([cluster.binary, "features", "downgrade", "--to", "4", "--bootstrap", cluster.bootstrap], check=True, capture_output=True)
-    tools.run("FeatureCommand", "upgrade --release-version 4.2", "metadata.version was upgraded to 29")
-    until("the level is 4.2", lambda: "FinalizedVersionLevel: 4.2-IV1" in tools.run("FeatureCommand", "describe"))
+    tools.run("FeatureCommand", "upgrade --release-version 4.3", "metadata.version was upgraded to 30")
+    until("the level is 4.4", lambda: "FinalizedVersionLevel: 4.4-IV2" in tools.run("FeatureCommand", "describe"))
 
 
 def main() -> None:

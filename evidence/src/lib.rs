@@ -30,7 +30,7 @@ pub use history::{
 };
 pub use operator::{FoundLog, OperatorStep};
 pub use order::Order;
-pub use probe::{Probe, Seen};
+pub use probe::{GUEST_ADDRESS, Probe, Seen};
 pub use serde_json::Value as Json;
 pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};
 

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeName;
 
+/// The address from which every guest connects.
+pub const GUEST_ADDRESS: std::net::Ipv4Addr = std::net::Ipv4Addr::new(10, 1, 2, 3);
+
 /// It is in the trace at the time of the response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probe {

@@ -60,6 +60,7 @@ pub struct SecurityChange {
     /// Time from the start of the run.
     pub at: Range,
     /// Adds an ACL: "alice Read Topic orders". The user may be `*`, and a name that ends with `*` is a prefix.
+    /// "from 10.1.0.0/16" may follow; guests connect from 10.1.2.3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow: Option<String>,
     /// Adds an ACL that denies.
@@ -125,16 +126,23 @@ impl SecurityChange {
 }
 
 fn acl(text: &str, permission: Permission) -> Result<Acl, String> {
-    let [user, operation, resource, name] = text.split_whitespace().collect::<Vec<_>>()[..] else {
-        return Err("an ACL has four words: user, operation, resource type and name".into());
+    let (user, operation, resource, name, host) = match text.split_whitespace().collect::<Vec<_>>()[..] {
+        [user, operation, resource, name] => (user, operation, resource, name, Acl::WILDCARD),
+        [user, operation, resource, name, "from", host] => (user, operation, resource, name, host),
+        _ => return Err("an ACL has four words: user, operation, resource type and name".into()),
     };
+    let (network, length) = host.split_once('/').unwrap_or((host, "32"));
+    let is_subnet = network.parse::<std::net::Ipv4Addr>().is_ok() && (0..=32).any(|one| length == one.to_string());
+    if host != Acl::WILDCARD && !is_subnet {
+        return Err(format!("{host:?} is no IPv4 address or subnet: write one like 10.1.0.0/16"));
+    }
     let prefix = name.strip_suffix('*').filter(|prefix| !prefix.is_empty());
     let acl = Acl {
         resource: resource.parse()?,
         pattern: if prefix.is_some() { PatternType::Prefixed } else { PatternType::Literal },
         name: prefix.unwrap_or(name).into(),
         principal: format!("User:{user}"),
-        host: Acl::WILDCARD.into(),
+        host: host.into(),
         operation: operation.parse()?,
         permission,
     };

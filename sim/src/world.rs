@@ -82,6 +82,8 @@ impl World {
     }
 
     /// The node of this name. A missing one is created, powered on and without a process.
+    ///
+    /// Servers see the name as its address, or the last word if that is an IPv4 address: `client from 10.1.2.3`.
     pub fn node(&self, name: &str) -> Node {
         let nodes = &mut *self.core.nodes.lock();
         if let Some(state) = nodes.iter().find(|state| *state.name.0 == *name) {

@@ -18,6 +18,9 @@ Schema = dict[str, Any]
 EMBEDDED = ["ConsumerProtocolSubscription", "ConsumerProtocolAssignment"]
 """Messages that travel inside a `bytes` field."""
 
+OLD_NAMES = {("TxnOffsetCommitRequest", "GenerationIdOrMemberEpoch"): "GenerationId"}
+"""Fields that Kafka has renamed. They keep their names here, because saved programs use them."""
+
 
 def snake_case(name: str) -> str:
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z]{2})", "_", name).lower()
@@ -29,7 +32,8 @@ def field_lines(fields: list[Schema], message: Schema, depth: int) -> Iterator[s
         element = field["type"].removeprefix("[]")
         children = field.get("fields", common.get(element))
         kind = field["type"].replace(element, "struct") if children else field["type"]
-        words = [snake_case(field["name"]), kind, field["versions"]]
+        name: str = OLD_NAMES.get((message["name"], field["name"])) or field["name"]
+        words = [snake_case(name), kind, field["versions"]]
         options = {"nullableVersions": "nullable", "tag": "tag", "default": "default", "entityType": "entity"}
         words += [f"{short}={str(field[key]).lower()}" for key, short in options.items() if field.get(key, "") != ""]
         yield "  " * depth + " ".join(words)

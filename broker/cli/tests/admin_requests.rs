@@ -61,7 +61,7 @@ async fn success_has_no_message_and_a_repeated_topic_has_one_result() {
     for validate_only in [true, false] {
         let topics = channel.call(7, &request.clone().with_validate_only(validate_only), TIMEOUT).await.unwrap().topics;
         assert_eq!(topics.iter().map(|topic| topic.error_code).collect::<Vec<_>>(), [INVALID_REQUEST, NO_ERROR]);
-        assert_eq!((&topics[1].error_message, topics[1].configs.as_ref().map(Vec::len)), (&None, Some(33)));
+        assert_eq!((&topics[1].error_message, topics[1].configs.as_ref().map(Vec::len)), (&None, Some(37)));
     }
 
     let more = |name| {

@@ -109,7 +109,7 @@ fn a_directory_at_level_1_can_be_read_upgraded_and_downgraded() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
-    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 5\n");
+    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 6\n");
     let message = refused(call(&["quorum", "add", "1"]), 1);
     assert!(
         message.contains("metadata.version is below 2") && message.contains("broker features upgrade"),
@@ -117,15 +117,15 @@ fn a_directory_at_level_1_can_be_read_upgraded_and_downgraded() {
     );
 
     let message = refused(call(&["features", "upgrade", "--to", "9"]), 1);
-    assert!(message.contains("the controller supports metadata.version 1 to 5, not 9"), "{message}");
+    assert!(message.contains("the controller supports metadata.version 1 to 6, not 9"), "{message}");
     let message = refused(call(&["features", "downgrade", "--to", "2"]), 1);
     assert!(message.contains("request an upgrade"), "{message}");
     refused(call(&["features", "upgrade", "--to", "0"]), 2);
-    assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 5\n");
-    assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 5\n");
+    assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 6\n");
+    assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 6\n");
     let described = printed(call(&["features", "describe", "--json"]));
     let described: serde_json::Value = serde_json::from_str(&described).unwrap();
-    assert_eq!((&described["finalized"], &described["brokers"][0]["newest"]), (&5.into(), &5.into()));
+    assert_eq!((&described["finalized"], &described["brokers"][0]["newest"]), (&6.into(), &6.into()));
     node.stop();
     let meta = std::fs::read_to_string(format!("{data}/meta.properties")).unwrap();
     assert!(meta.contains("\ndirectory.id="), "a directory that had no identity is given one: {meta}");
@@ -133,7 +133,7 @@ fn a_directory_at_level_1_can_be_read_upgraded_and_downgraded() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     let message = refused(call(&["features", "upgrade", "--to", "1"]), 1);
-    assert!(message.contains("metadata.version is 5: to lower it to 1, request a downgrade"), "{message}");
+    assert!(message.contains("metadata.version is 6: to lower it to 1, request a downgrade"), "{message}");
     assert_eq!(printed(call(&["features", "downgrade", "--to", "1"])), "metadata.version is 1\n");
     node.stop();
 
@@ -143,7 +143,7 @@ fn a_directory_at_level_1_can_be_read_upgraded_and_downgraded() {
     assert_eq!(names.filter(|name| name.ends_with(".checkpoint")).count(), 1);
     let (_node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
-    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 5\n");
+    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 6\n");
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
 }
 

@@ -113,13 +113,13 @@ async fn connections_beyond_the_limits_of_a_listener_wait() {
 }
 
 #[tokio::test]
-async fn the_features_of_kafka_4_2_can_be_requested_together() {
+async fn the_features_of_a_kafka_release_can_be_requested_together() {
     let (_home, _node, _, mut channel) = start(&[]).await;
     let mut levels = vec![
         ("eligible.leader.replicas.version", 1),
         ("group.version", 1),
         ("kraft.version", 1),
-        ("metadata.version", 29),
+        ("metadata.version", 33),
         ("share.version", 1),
         ("streams.version", 1),
         ("transaction.version", 2),

@@ -90,6 +90,11 @@ table! {
 
 /// Kafka's keys that are accepted with a warning and have no effect. A name that ends with a dot is a prefix.
 pub(crate) const NO_EFFECT: &[&str] = &[
+    "errors.deadletterqueue.",
+    "group.consumer.assignment.interval.ms",
+    "group.consumer.assignor.offload.enable",
+    "group.consumer.max.assignment.interval.ms",
+    "group.consumer.min.assignment.interval.ms",
     "group.consumer.regex.refresh.interval.ms",
     "group.coordinator.",
     "group.share.",

@@ -68,6 +68,8 @@ const KEYS: &[(&str, Meaning)] = &[
         "principal.builder.class",
         Only("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", NO_PLUGINS),
     ),
+    ("cordoned.log.dirs", Only("", "log directories cannot be cordoned: remove the key, and see `broker reassign`")),
+    ("group.streams.topology.description.plugin.class", Refused(NO_PLUGINS)),
     ("security.providers", Refused(NO_PLUGINS)),
     ("alter.config.policy.class.name", Refused(NO_PLUGINS)),
     ("create.topic.policy.class.name", Refused(NO_PLUGINS)),

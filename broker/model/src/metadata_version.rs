@@ -8,6 +8,7 @@
 //! 4  ACLs, SCRAM credentials, quotas and dynamic TLS settings; forwarded requests carry their principal
 //! 5  a replica that leaves the in-sync set may still be elected until the leader releases it;
 //!    `__share_group_state` may have updates, which earlier releases would skip
+//! 6  the host of an ACL may be a subnet, which earlier releases would ignore
 //! ```
 //! A cluster has one finalized level, stored in a record. Nothing newer is written or requested until an operator
 //! raises it, which needs every node to support the next one. So nodes can be upgraded one at a time, and rolled back
@@ -35,8 +36,10 @@ impl MetadataVersion {
     pub const SECURITY: MetadataVersion = MetadataVersion(4);
     /// The first with eligible leader replicas.
     pub const ELIGIBLE_REPLICAS: MetadataVersion = MetadataVersion(5);
+    /// The first at which every node enforces ACLs for subnets.
+    pub const SUBNETS: MetadataVersion = MetadataVersion(6);
     /// What this program knows.
-    pub const NEWEST: MetadataVersion = MetadataVersion(5);
+    pub const NEWEST: MetadataVersion = MetadataVersion(6);
 
     /// Records may say who votes, and requests of the quorum which disk speaks (KIP-853).
     pub fn has_voters(self) -> bool {

@@ -11,13 +11,14 @@ use crate::messages::*;
 /// Calls a macro with the table of APIs. A row is
 /// `Name(RequestType) oldest..=newest, Listeners, Processing, [Operation Resource, ...];`.
 ///
-/// Versions are those of Kafka 4.2, except where a comment says otherwise.
+/// Versions are those of Kafka 4.4, except where a comment says otherwise.
 #[macro_export]
 macro_rules! for_each_served_api {
     ($callback:ident) => {
         $crate::for_each_api! { $callback,
-            StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) 0..=0, Broker, Exclusive,
+            StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) 0..=1, Broker, Exclusive,
                 [Read Group, Describe Topic, Create Topic, Create Cluster];
+            // Version 1 adds the topology descriptions of a Java plug-in.
             StreamsGroupDescribe(StreamsGroupDescribeRequest) 0..=0, Broker, Query, [Describe Group, Describe Topic];
             AlterReplicaLogDirs(AlterReplicaLogDirsRequest) 1..=2, Broker, Exclusive, [Alter Cluster];
         }
@@ -45,7 +46,7 @@ macro_rules! for_each_api {
             DescribeGroups(DescribeGroupsRequest) 0..=6, Broker, Query, [Describe Group];
             ListGroups(ListGroupsRequest) 0..=5, Broker, Query, [Describe Group, Describe Cluster];
             SaslHandshake(SaslHandshakeRequest) 0..=1, All, Exclusive, [];
-            ApiVersions(ApiVersionsRequest) 0..=4, All, Exclusive, [];
+            ApiVersions(ApiVersionsRequest) 0..=5, All, Exclusive, [];
             CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive,
                 [Create Topic, Create Cluster, DescribeConfigs Topic];
             DeleteTopics(DeleteTopicsRequest) 1..=6, All, Exclusive, [Delete Topic, Delete Cluster, Describe Topic];
@@ -60,7 +61,7 @@ macro_rules! for_each_api {
             AddOffsetsToTxn(AddOffsetsToTxnRequest) 0..=4, Broker, Exclusive, [Write TransactionalId, Read Group];
             EndTxn(EndTxnRequest) 0..=5, Broker, Exclusive, [Write TransactionalId];
             WriteTxnMarkers(WriteTxnMarkersRequest) 1..=2, Broker, Exclusive, [ClusterAction Cluster, Alter Cluster];
-            TxnOffsetCommit(TxnOffsetCommitRequest) 0..=5, Broker, Exclusive,
+            TxnOffsetCommit(TxnOffsetCommitRequest) 0..=6, Broker, Exclusive,
                 [Write TransactionalId, Read Group, Read Topic];
             DescribeAcls(DescribeAclsRequest) 1..=3, All, Query, [Describe Cluster];
             CreateAcls(CreateAclsRequest) 1..=3, All, Exclusive, [Alter Cluster];
@@ -69,10 +70,10 @@ macro_rules! for_each_api {
                 [DescribeConfigs Topic, DescribeConfigs Group, DescribeConfigs Cluster];
             AlterConfigs(AlterConfigsRequest) 0..=2, All, Exclusive,
                 [AlterConfigs Topic, AlterConfigs Group, AlterConfigs Cluster];
-            DescribeLogDirs(DescribeLogDirsRequest) 1..=4, Broker, Query, [Describe Cluster];
+            DescribeLogDirs(DescribeLogDirsRequest) 1..=5, Broker, Query, [Describe Cluster];
             SaslAuthenticate(SaslAuthenticateRequest) 0..=2, All, Exclusive, [];
             CreatePartitions(CreatePartitionsRequest) 0..=3, All, Exclusive, [Alter Topic];
-            DeleteGroups(DeleteGroupsRequest) 0..=2, Broker, Exclusive, [Delete Group];
+            DeleteGroups(DeleteGroupsRequest) 0..=3, Broker, Exclusive, [Delete Group];
             ElectLeaders(ElectLeadersRequest) 0..=2, All, Exclusive, [Alter Cluster];
             IncrementalAlterConfigs(IncrementalAlterConfigsRequest) 0..=1, All, Exclusive,
                 [AlterConfigs Topic, AlterConfigs Group, AlterConfigs Cluster];
@@ -94,6 +95,7 @@ macro_rules! for_each_api {
             DescribeCluster(DescribeClusterRequest) 0..=2, All, Exclusive, [Describe Cluster];
             DescribeProducers(DescribeProducersRequest) 0..=0, Broker, Query, [Read Topic];
             BrokerRegistration(BrokerRegistrationRequest) 0..=4, Controller, Exclusive, [ClusterAction Cluster];
+            // Version 2 reports cordoned log directories.
             BrokerHeartbeat(BrokerHeartbeatRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
             UnregisterBroker(UnregisterBrokerRequest) 0..=0, All, Exclusive, [Alter Cluster];
             DescribeTransactions(DescribeTransactionsRequest) 0..=0, Broker, Query,

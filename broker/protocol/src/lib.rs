@@ -23,6 +23,7 @@ mod fetch_parts;
 mod fetch_plain;
 mod flexible;
 mod frame;
+pub mod kafka_4_4;
 pub mod limits;
 pub mod messages;
 mod newer_versions;

@@ -1,4 +1,4 @@
-//! The messages of streams groups (KIP-1071). Each has only version 0.
+//! The messages of streams groups (KIP-1071). These are their layouts in version 0.
 
 use std::sync::Arc;
 

@@ -114,7 +114,7 @@ fn an_array_of_two_billion_entries_is_malformed() {
 fn unknown_apis_and_versions_are_distinguished_and_keep_their_correlation_id() {
     let unknown = Bytes::from_static(&[0x7f, 0, 0, 1, 0, 0, 0, 5]);
     assert!(matches!(decode_request(unknown), Err(RequestError::UnknownApi { header }) if header.correlation_id == 5));
-    for (key, version) in [(0, 2), (0, 14), (18, 5), (1, 3), (3, -1)] {
+    for (key, version) in [(0, 2), (0, 14), (18, 6), (1, 3), (3, -1)] {
         let mut frame = BytesMut::new();
         frame.put_i16(key);
         frame.put_i16(version);
@@ -156,8 +156,8 @@ fn a_too_new_api_versions_request_gets_a_version_0_response() {
     let (header, response) = refuse_api_versions(MetadataVersion::NEWEST, &header);
     let parts = encode_response(&header, &response).unwrap();
     let bytes = parts.concat();
-    // No tagged fields in the header; error 35; then an array with a plain length and one entry: ApiVersions 0 to 4.
-    assert_eq!(bytes[4..], [0, 0, 0, 8, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);
+    // No tagged fields in the header; error 35; then an array with a plain length and one entry: ApiVersions 0 to 5.
+    assert_eq!(bytes[4..], [0, 0, 0, 8, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5]);
     assert!(matches!(response, Response::ApiVersions(_)));
 }
 

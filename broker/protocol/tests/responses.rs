@@ -72,7 +72,7 @@ fn a_client_can_decode_the_unsupported_version_response() {
     let (answered, response) = refuse_api_versions(MetadataVersion::NEWEST, &asked);
     let read = decode_response::<ApiVersionsRequest>(4, frame(&answered, &response)).unwrap();
     assert_eq!(read.error_code, 35);
-    assert!(read.api_keys.iter().any(|api| api.api_key == 18 && api.max_version == 4));
+    assert!(read.api_keys.iter().any(|api| api.api_key == 18 && api.max_version == 5));
 }
 
 #[test]

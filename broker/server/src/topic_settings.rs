@@ -12,6 +12,8 @@ use storage::{CleanupPolicy, LogConfig, Retention};
 pub(crate) struct TopicSettings {
     /// `max.message.bytes`
     pub(crate) batch_bytes_max: usize,
+    /// `max.decompressed.message.bytes`
+    pub(crate) record_bytes_max: usize,
     /// `min.insync.replicas`, however many replicas there are.
     pub(crate) in_sync_min: usize,
     /// `message.timestamp.type` is LogAppendTime.
@@ -66,6 +68,7 @@ impl TopicSettings {
             tiering,
             unsynced_records_max: if has_flush_interval { 1 } else { said("flush.messages").number() },
             batch_bytes_max: said("max.message.bytes").number(),
+            record_bytes_max: said("max.decompressed.message.bytes").number(),
             in_sync_min: said("min.insync.replicas").number(),
             stamps_append_time: said("message.timestamp.type").value() == "LogAppendTime",
             timestamp_before_max: limit("message.timestamp.before.max.ms")

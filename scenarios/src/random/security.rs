@@ -52,6 +52,8 @@ fn changes(topic: &str) -> impl Strategy<Value = Vec<SecurityChange>> + use<> {
         (select(&["alice", "bob"][..]), select(&["producer_byte_rate", "consumer_byte_rate"][..]), 500..5_000_u32);
     (0..12_u8, rule, quota, span(0, 14_000), weighted(0.6, 1..8_u64)).prop_map(
         |(kind, rule, (user, key, rate), at, lasts)| {
+            let hosts = [" from 10.1.0.0/22", " from 10.1.0.0/23", " from 10.1.2.3"];
+            let rule = rule + hosts.get(rate as usize % 10).unwrap_or(&"");
             let later = |seconds| Range::exactly(at.from + Duration::from_secs(seconds));
             let (first, second) =
                 (SecurityChange::at(Range::exactly(at.from)), lasts.map(later).map(SecurityChange::at));

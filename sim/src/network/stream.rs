@@ -150,7 +150,8 @@ impl host::Listener for SimListener {
                 Ok(None) => Poll::Pending,
                 Ok(Some(id)) => {
                     let peer = state.find(id).map(|connection| (connection.ends[0].node, connection.ends[0].port));
-                    let peer = peer.map_or_else(String::new, |(node, port)| format!("{}:{port}", state.name(node)));
+                    let peer =
+                        peer.map_or_else(String::new, |(node, port)| format!("{}:{port}", address(state.name(node))));
                     Poll::Ready(Ok(self.fabric.connection(id, 1, &peer)))
                 }
                 Err(error) => Poll::Ready(Err(error)),
@@ -381,6 +382,11 @@ impl<'a> Rest<'a> {
         });
         (taken, length)
     }
+}
+
+/// What a server sees as the address of the node with this name: the IPv4 address that ends the name, or all of it.
+fn address(name: &str) -> &str {
+    name.rsplit(' ').next().filter(|last| last.parse::<std::net::Ipv4Addr>().is_ok()).unwrap_or(name)
 }
 
 #[cfg(test)]

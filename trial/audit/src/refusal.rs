@@ -104,7 +104,9 @@ fn response(request: Request, version: i16, code: i16) -> Option<Response> {
                 let failed = TxnOffsetCommitResponsePartition::default().with_error_code(code);
                 let partitions =
                     topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index));
-                TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect()).with_name(topic.name)
+                let result = TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect());
+                // These have the topic's id.
+                result.with_name(topic.name).with_unknown_tagged_fields(topic.unknown_tagged_fields)
             });
             Response::TxnOffsetCommit(TxnOffsetCommitResponse::default().with_topics(topics.collect()))
         }

@@ -75,7 +75,7 @@ where
     let outcome = sim::run(sim::Options { keep_trace: false, ..sim::Options::new(1) }, async move |world| {
         let mut nodes = Nodes::new(world.clone());
         nodes.start_server(&plan);
-        tasks::run(&world, "conform", RUN_MAX, client).await
+        tasks::run(&world, "conform from 127.0.0.1", RUN_MAX, client).await
     });
     let failed = |reason: String| Error::Unreachable { endpoint: endpoint.clone(), reason };
     outcome

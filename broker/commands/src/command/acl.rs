@@ -111,6 +111,9 @@ fn principal(text: &str) -> Result<String, String> {
     match text {
         "" => Err("it is empty".into()),
         _ if text.starts_with("User:") => Ok(text.into()),
+        _ if ["user:", "group:"].iter().any(|kind| text.to_lowercase().starts_with(kind)) => {
+            Err("every principal has the type User: write User:NAME".into())
+        }
         _ => Ok(format!("User:{text}")),
     }
 }

@@ -20,7 +20,7 @@ pub use encode::{ProducerFields, encode_batch, record_size};
 use model::{LeaderEpoch, Offset, Timestamp};
 pub use recompress::{Recompression, rebuild, recompress};
 pub use times::{Times, times_of_plain};
-pub use walk::{RecordSummary, check_records, each_key, walk_records};
+pub use walk::{RecordSummary, check_records, each_key, walk_records, walk_sized_records};
 
 /// A name and a value beside a record; names may repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]

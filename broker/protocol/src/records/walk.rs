@@ -30,7 +30,20 @@ pub fn walk_records(
     header: &BatchHeader,
     batch: &Bytes,
     bytes_max: usize,
-    visit: impl FnMut(RecordSummary<'_>),
+    mut visit: impl FnMut(RecordSummary<'_>),
+) -> Result<(), DecodeError> {
+    walk_sized_records(header, batch, bytes_max, |record, _| visit(record))
+}
+
+/// As [`walk_records`]. `visit` also gets the decompressed size of each record, without its length prefix.
+///
+/// # Errors
+/// As for [`walk_records`].
+pub fn walk_sized_records(
+    header: &BatchHeader,
+    batch: &Bytes,
+    bytes_max: usize,
+    visit: impl FnMut(RecordSummary<'_>, usize),
 ) -> Result<(), DecodeError> {
     if header.record_count < 1 || !header.has_all_records() {
         return Err(DecodeError::Record("the record count does not match the batch's offset range"));
@@ -82,7 +95,11 @@ impl<R: BufRead> Walk<R> {
         Walk { stream, position: 0, bytes_max }
     }
 
-    fn records(mut self, header: &BatchHeader, mut visit: impl FnMut(RecordSummary<'_>)) -> Result<(), DecodeError> {
+    fn records(
+        mut self,
+        header: &BatchHeader,
+        mut visit: impl FnMut(RecordSummary<'_>, usize),
+    ) -> Result<(), DecodeError> {
         let mut key = Vec::new();
         for index in 0..header.record_count {
             let length = self.length()?.ok_or(DecodeError::Record("null record length"))?;
@@ -100,7 +117,7 @@ impl<R: BufRead> Walk<R> {
             if self.position != end {
                 return Err(DecodeError::Record("the record length does not match its contents"));
             }
-            visit(RecordSummary { index, offset_delta, timestamp, key: has_key.then_some(&key), has_value });
+            visit(RecordSummary { index, offset_delta, timestamp, key: has_key.then_some(&key), has_value }, length);
         }
         if self.available()?.is_empty() {
             Ok(())

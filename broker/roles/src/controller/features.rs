@@ -61,6 +61,12 @@ impl Controller {
                 "cannot downgrade to {level}: first delete all ACLs, SCRAM users, quotas and dynamic ssl settings"
             ));
         }
+        let is_for_subnet = |acl: &model::Acl| acl.host.contains('/');
+        if (level..current).contains(&MetadataVersion::ELIGIBLE_REPLICAS)
+            && self.image.security.acls.iter().any(is_for_subnet)
+        {
+            return refused(format!("cannot downgrade to {level}: first delete the ACLs for subnets"));
+        }
         // The release that brought this level was also the first with tiered storage.
         if level < current.min(MetadataVersion::ELIGIBLE_REPLICAS)
             && let Some(topic) = self.image.first_tiered_topic()

@@ -27,6 +27,9 @@ pub struct NamedSettings {
 pub const CONSUMER_HEARTBEAT_INTERVAL: &str = "consumer.heartbeat.interval.ms";
 pub const CONSUMER_SESSION_TIMEOUT: &str = "consumer.session.timeout.ms";
 pub const SHARE_OFFSET_RESET: &str = "share.auto.offset.reset";
+pub const SHARE_DELIVERY_LIMIT: &str = "share.delivery.count.limit";
+pub const SHARE_LOCKS_MAX: &str = "share.partition.max.record.locks";
+pub const SHARE_MAY_RENEW: &str = "share.renew.acknowledge.enable";
 pub const SHARE_HEARTBEAT_INTERVAL: &str = "share.heartbeat.interval.ms";
 pub const SHARE_ISOLATION_LEVEL: &str = "share.isolation.level";
 pub const SHARE_LOCK_DURATION: &str = "share.record.lock.duration.ms";
@@ -36,6 +39,8 @@ pub const STREAMS_INITIAL_DELAY: &str = "streams.initial.rebalance.delay.ms";
 pub const STREAMS_SESSION_TIMEOUT: &str = "streams.session.timeout.ms";
 pub const STREAMS_STANDBY_REPLICAS: &str = "streams.num.standby.replicas";
 
+const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const NO_DELAY: &str = "Accepted for compatibility, without effect: assignments are computed without delay.";
 const NO_TELEMETRY: &str = "Accepted for compatibility, without effect: clients are not asked for their metrics.";
 
 const fn setting(name: &'static str, kind: Kind, default: &'static str, means: &'static str) -> BrokerSetting {
@@ -111,6 +116,41 @@ pub static GROUP_SETTINGS: NamedSettings = NamedSettings {
             milliseconds(1, INT_MAX),
             "45000",
             "Overrides `group.streams.session.timeout.ms`, from each member's next heartbeat.",
+        ),
+        setting(
+            SHARE_DELIVERY_LIMIT,
+            count(2, 10),
+            "5",
+            "Overrides `group.share.delivery.count.limit`, from when a leader next loads a partition of the group.",
+        ),
+        setting(
+            SHARE_LOCKS_MAX,
+            count(100, 4_000),
+            "2000",
+            "Overrides `group.share.partition.max.record.locks`, likewise.",
+        ),
+        setting(SHARE_MAY_RENEW, Kind::Boolean, "true", "Whether members of a share group may renew their locks."),
+        setting("consumer.assignment.interval.ms", milliseconds(0, 15_000), "0", NO_DELAY),
+        setting("share.assignment.interval.ms", milliseconds(0, 15_000), "0", NO_DELAY),
+        setting("streams.assignment.interval.ms", milliseconds(0, 15_000), "0", NO_DELAY),
+        setting("streams.assignor.name", Kind::OneOf(&["sticky"]), "sticky", "The only assignor of streams groups."),
+        setting(
+            "streams.rack.aware.assignment.tags",
+            Kind::Text(Syntax::List),
+            "",
+            "Accepted for compatibility, without effect: the assignor ignores client tags.",
+        ),
+        setting(
+            DEAD_LETTER_TOPIC,
+            Kind::Text(Syntax::List),
+            "",
+            "Must be empty: share groups have no dead-letter topics.",
+        ),
+        setting(
+            "errors.deadletterqueue.copy.record.enable",
+            Kind::Boolean,
+            "false",
+            "Accepted for compatibility, without effect.",
         ),
     ],
 };
@@ -204,6 +244,12 @@ impl ConsumerTimers {
 
 impl ShareTimers {
     pub(super) fn check(&self, own: &BTreeMap<String, String>) -> Result<(), Refusal> {
+        if own.get(DEAD_LETTER_TOPIC).is_some_and(|topic| !topic.is_empty()) {
+            return Err(Refusal::InvalidConfig(format!(
+                "{DEAD_LETTER_TOPIC} is not supported: have the consumer write a record to that topic before \
+                 it rejects it"
+            )));
+        }
         bounded(own, SHARE_LOCK_DURATION, &self.lock_durations)?;
         self.members.check_named(own, SHARE_SESSION_TIMEOUT, SHARE_HEARTBEAT_INTERVAL)
     }

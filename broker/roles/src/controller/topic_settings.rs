@@ -92,6 +92,13 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         means: "How long compaction keeps tombstones, so that consumers learn which keys were deleted.",
     },
     TopicSetting {
+        name: "errors.deadletterqueue.group.enable",
+        broker_key: None,
+        kind: Kind::Boolean,
+        default: "false",
+        means: "Accepted for compatibility, without effect: share groups have no dead-letter topics.",
+    },
+    TopicSetting {
         name: "file.delete.delay.ms",
         broker_key: Some("log.segment.delete.delay.ms"),
         kind: milliseconds(0),
@@ -161,6 +168,13 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         means: "The longest time for which a record stays uncompacted.",
     },
     TopicSetting {
+        name: "max.decompressed.message.bytes",
+        broker_key: Some("max.decompressed.message.bytes"),
+        kind: bytes(1, INT_MAX - 8),
+        default: "2147483639",
+        means: "The largest record that is accepted in a compressed batch, after decompression.",
+    },
+    TopicSetting {
         name: "max.message.bytes",
         broker_key: Some("message.max.bytes"),
         kind: bytes(0, INT_MAX),
@@ -217,6 +231,20 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         kind: Kind::Boolean,
         default: "false",
         means: "Accepted for compatibility, without effect: files grow as they are written.",
+    },
+    TopicSetting {
+        name: "remote.copy.lag.bytes",
+        broker_key: Some("log.remote.copy.lag.bytes"),
+        kind: bytes(-1, i64::MAX),
+        default: "-1",
+        means: "Accepted for compatibility, without effect: closed segments are uploaded without delay.",
+    },
+    TopicSetting {
+        name: "remote.copy.lag.ms",
+        broker_key: Some("log.remote.copy.lag.ms"),
+        kind: milliseconds(-1),
+        default: "0",
+        means: "Accepted for compatibility, without effect: closed segments are uploaded without delay.",
     },
     TopicSetting {
         name: "remote.log.copy.disable",

@@ -28,7 +28,10 @@ use regex_lite::Regex;
 pub use self::subscriptions::Viewer;
 use self::subscriptions::{Visibility, Wanted};
 use super::assignors::{Assignor, Partitions};
-use super::{Answer, ConsumerHeartbeat, ConsumerMember, Current, Guided, Name, Progress, Record, Refusal, State, Step};
+use super::{
+    Answer, CommittedPartition, ConsumerHeartbeat, ConsumerMember, Current, Guided, Name, OffsetCommit, Progress,
+    Record, Refusal, State, Step,
+};
 use crate::controller::Image;
 
 /// The member epoch of a permanent leave.
@@ -54,6 +57,9 @@ struct Member {
     said: ConsumerMember,
     target: Partitions,
     current: Current,
+    /// The member epoch since which it has owned each of its partitions. After compaction, a new coordinator may know
+    /// only a later one.
+    owned_since: SortedMap<(TopicId, i32), i32>,
     expires_at: Time,
     /// The deadline for the pending revocation.
     revokes_by: Option<Time>,
@@ -115,6 +121,9 @@ impl Consumers {
         for partition in each(&current.assigned).chain(each(&current.revoking)) {
             self.owners.insert(partition, id.clone());
         }
+        let owned = each(&current.assigned).chain(each(&current.revoking));
+        let since = |partition| member.owned_since.get(&partition).copied().unwrap_or(current.epoch);
+        member.owned_since = owned.map(|partition| (partition, since(partition))).collect();
         member.current = current;
     }
 
@@ -206,7 +215,14 @@ impl Consumers {
             member: id.clone(),
             said: member.said.clone(),
             epoch: member.current.epoch,
-            assigned: member.current.assigned.clone(),
+            // It is responsible for a partition until it has revoked it.
+            assigned: each(&member.current.revoking).fold(
+                member.current.assigned.clone(),
+                |mut all, (topic, index)| {
+                    all.entry(topic).or_default().insert(index);
+                    all
+                },
+            ),
             target: member.target.clone(),
         };
         (self.epoch, self.target_epoch, self.members.iter().map(described).collect())
@@ -270,9 +286,12 @@ impl Consumers {
         viewer: Option<Viewer>,
     ) -> Result<Answer, Refusal> {
         let ConsumerHeartbeat { member: id, epoch, owned, .. } = &heartbeat;
+        let assignor = heartbeat.assignor.as_ref().map(|_| self.preferred_assignor().unwrap_or(step.default_assignor));
         let changes_wants = if *epoch == 0 { self.join(step, &heartbeat)? } else { self.hear(step, &heartbeat)? };
         self.set_viewer(id, viewer);
-        let has_changed = self.lead(step, id, owned.as_ref(), changes_wants)?;
+        let changes_assignor =
+            assignor.is_some_and(|before| before != self.preferred_assignor().unwrap_or(step.default_assignor));
+        let has_changed = self.lead(step, id, owned.as_ref(), changes_wants || changes_assignor)?;
         if *epoch == 0 || !step.settings.planted.has(Bug::HeartbeatUnheard) {
             self.lives_on(step, id);
         }
@@ -300,7 +319,9 @@ impl Consumers {
         let topics_hash = hash(&wanted, cluster);
         let has_grown = topics_hash != self.topics_hash && !step.settings.planted.has(Bug::GrownTopicUnnoticed);
         let is_outdated = self.target_epoch == self.epoch && self.have_matches_changed(&wanted);
-        if changes_wants || has_grown || is_outdated || self.epoch == 0 {
+        if self.epoch == 0 && !changes_wants {
+            self.begin_epoch(step, 1, topics_hash);
+        } else if changes_wants || has_grown || is_outdated {
             self.next_epoch(step, topics_hash);
         }
         if self.target_epoch < self.epoch {
@@ -440,7 +461,7 @@ impl Consumers {
         self.put(step, record);
     }
 
-    /// The assignor that most members ask for.
+    /// The assignor that most members ask for. As in Kafka, `range` wins a tie.
     pub(super) fn preferred_assignor(&self) -> Option<Assignor> {
         let mut votes: SortedMap<Assignor, usize> = SortedMap::new();
         for asked in self.members.values().filter_map(|member| member.said.assignor.as_deref()) {
@@ -448,7 +469,26 @@ impl Consumers {
                 *votes.entry(assignor).or_default() += 1;
             }
         }
-        votes.into_iter().rev().max_by_key(|(_, votes)| *votes).map(|(assignor, _)| assignor)
+        votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(assignor, _)| assignor)
+    }
+
+    /// Validates the sender of an offset commit. A member's epoch can rise at any time, so an older one is accepted for
+    /// partitions that it has owned ever since (KIP-1251).
+    pub(super) fn check_commit(&self, commit: &OffsetCommit, cluster: &Image) -> Result<(), Refusal> {
+        let OffsetCommit { member, generation: epoch, partitions, .. } = commit;
+        let has_kept_all = self.members.get(member).is_some_and(|known| {
+            let is_kept = |one: &CommittedPartition| {
+                let since =
+                    cluster.topic_ids.get(&*one.topic).and_then(|id| known.owned_since.get(&(*id, one.partition)));
+                since.is_some_and(|since| since <= epoch)
+            };
+            (0..known.current.epoch).contains(epoch) && partitions.iter().all(is_kept)
+        });
+        if has_kept_all {
+            model::reached!("a consumer group member committed with an older epoch");
+            return Ok(());
+        }
+        self.check(member, *epoch)
     }
 
     /// Validates the sender of an offset commit or fetch.
@@ -479,6 +519,9 @@ impl Consumers {
         // After a downgrade the members' epoch is the classic group's generation, so they can still commit offsets.
         if !self.is_due_for_downgrade(step.settings) {
             self.next_epoch(step, self.current_hash(step.moment.cluster));
+            if self.members.is_empty() {
+                self.put(step, Record::TargetEpoch { group: step.group.clone(), epoch: Some(self.epoch) });
+            }
         }
     }
 
@@ -504,8 +547,13 @@ impl Consumers {
     }
 
     fn next_epoch(&mut self, step: &mut Step<'_>, topics_hash: u64) {
+        // As in Kafka, a new group is in epoch 1 before its first subscription.
+        self.begin_epoch(step, self.epoch.max(1) + 1, topics_hash);
+    }
+
+    fn begin_epoch(&mut self, step: &mut Step<'_>, epoch: i32, topics_hash: u64) {
         self.since = step.moment.clock;
-        let epoch = super::GroupEpoch { epoch: self.epoch + 1, topics_hash };
+        let epoch = super::GroupEpoch { epoch, topics_hash };
         let record = Record::Epoch { group: step.group.clone(), epoch: Some(epoch) };
         if step.settings.planted.has(Bug::GroupEpochNotWritten) {
             return self.replay(&record);

@@ -161,7 +161,7 @@ impl Groups {
         match self.groups.get_mut(name) {
             _ if self.settings.planted.has(Bug::ZombieCommits) => Ok(()),
             Some(Group { streams: Some(streams), .. }) => streams.check_commit(commit),
-            Some(group) if !group.consumers.is_nothing() => group.consumers.check(member, *generation),
+            Some(group) if !group.consumers.is_nothing() => group.consumers.check_commit(commit, moment.cluster),
             Some(group) => group.classic.may_commit(moment.now, member, instance.as_ref(), *generation),
             None if 0 <= *generation => Err(Refusal::GroupIdNotFound),
             None => Ok(()),

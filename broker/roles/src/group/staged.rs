@@ -122,9 +122,7 @@ impl Groups {
             0 <= commit.generation || self.groups.get(&commit.group).is_some_and(has_epochs) && commit.generation != -1;
         let is_named = !commit.member.is_empty() || commit.instance.is_some() || has_generation;
         if is_named {
-            // Producers treat all three errors as fatal.
             match self.check_committer(moment, commit) {
-                Err(Refusal::StaleMemberEpoch | Refusal::GroupIdNotFound) => return Err(Refusal::IllegalGeneration),
                 // The member has the current generation.
                 Err(Refusal::RebalanceInProgress) => {}
                 checked => checked?,

@@ -544,19 +544,19 @@ fn a_partition_is_reassigned_only_after_it_is_revoked() {
     let mut world = World { cluster: cluster(&[(1, "orders", 2)]), ..World::new() };
     let all = Partitions::from([(TopicId(1), [0, 1].into())]);
     let first = guided(world.answer(Ask::Guide(consumer("a", 0, Some(Partitions::new())))));
-    assert_eq!((first.epoch, first.assigned.as_ref()), (1, Some(&all)));
+    assert_eq!((first.epoch, first.assigned.as_ref()), (2, Some(&all)));
     let second = guided(world.answer(Ask::Guide(consumer("b", 0, Some(Partitions::new())))));
-    assert_eq!((second.epoch, second.assigned), (2, Some(Partitions::new())), "its half is not free yet");
-    let asked = guided(world.answer(Ask::Guide(consumer("a", 1, Some(all)))));
+    assert_eq!((second.epoch, second.assigned), (3, Some(Partitions::new())), "its half is not free yet");
+    let asked = guided(world.answer(Ask::Guide(consumer("a", 2, Some(all)))));
     let half = asked.assigned.clone().unwrap();
-    assert_eq!((asked.epoch, half[&TopicId(1)].len()), (1, 1));
-    let waits = guided(world.answer(Ask::Guide(consumer("b", 2, None))));
+    assert_eq!((asked.epoch, half[&TopicId(1)].len()), (2, 1));
+    let waits = guided(world.answer(Ask::Guide(consumer("b", 3, None))));
     assert_eq!(waits.assigned, None, "nothing is new for it");
-    assert_eq!(guided(world.answer(Ask::Guide(consumer("a", 1, Some(half))))).epoch, 2);
-    let other = guided(world.answer(Ask::Guide(consumer("b", 2, None))));
+    assert_eq!(guided(world.answer(Ask::Guide(consumer("a", 2, Some(half))))).epoch, 3);
+    let other = guided(world.answer(Ask::Guide(consumer("b", 3, None))));
     assert_eq!(other.assigned.unwrap()[&TopicId(1)].len(), 1);
-    assert_eq!(world.answer(Ask::Guide(consumer("a", 7, None))), Err(Refusal::FencedMemberEpoch));
-    assert_eq!(world.answer(commit_by("a", 1, 1)), Err(Refusal::StaleMemberEpoch));
+    assert_eq!(world.answer(Ask::Guide(consumer("a", 8, None))), Err(Refusal::FencedMemberEpoch));
+    assert_eq!(world.answer(commit_by("a", 2, 1)), Err(Refusal::StaleMemberEpoch));
 }
 
 /// A member of a consumer group that does as it is told, when it hears it.

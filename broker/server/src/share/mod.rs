@@ -16,7 +16,10 @@ use model::sorted::SortedMap;
 use model::{PartitionId, TopicId};
 use parking_lot::Mutex;
 use protocol::ErrorCode;
-use roles::controller::{GROUP_SETTINGS, SHARE_ISOLATION_LEVEL, SHARE_LOCK_DURATION};
+use roles::controller::{
+    GROUP_SETTINGS, SHARE_DELIVERY_LIMIT, SHARE_ISOLATION_LEVEL, SHARE_LOCK_DURATION, SHARE_LOCKS_MAX, SHARE_MAY_RENEW,
+};
+use roles::share::Limits;
 use roles::share::ShareKey;
 
 pub(crate) use self::leader::{Lease, ShareLeader};
@@ -43,6 +46,19 @@ impl<H: Host> Shares<H> {
     pub(crate) fn lock_duration(&self, group: &str) -> Duration {
         let own = GROUP_SETTINGS.duration(&self.replicas.cluster.image(), group, SHARE_LOCK_DURATION);
         own.unwrap_or(self.replicas.config.shares.lock_duration)
+    }
+
+    fn limits(&self, group: &str) -> Limits {
+        let (image, config) = (self.replicas.cluster.image(), &self.replicas.config.shares);
+        let own = |setting| GROUP_SETTINGS.get(&image, group, setting);
+        Limits {
+            deliveries: own(SHARE_DELIVERY_LIMIT).and_then(|own| own.parse().ok()).unwrap_or(config.delivery_limit),
+            locks: own(SHARE_LOCKS_MAX).and_then(|own| own.parse().ok()).unwrap_or(config.locks_max.into()),
+        }
+    }
+
+    pub(crate) fn may_renew(&self, group: &str) -> bool {
+        GROUP_SETTINGS.get(&self.replicas.cluster.image(), group, SHARE_MAY_RENEW) != Some("false")
     }
 
     pub(crate) fn isolation(&self, group: &str) -> Isolation {

@@ -11,7 +11,7 @@ use host::{Host, buggify, timeout};
 use model::{Bug, Offset, ShareProgress, ShareStep, Time, Timestamp};
 use protocol::ErrorCode;
 use roles::controller::{GROUP_SETTINGS, SHARE_OFFSET_RESET};
-use roles::share::{Limits, OffsetReset, SharePartition, StoredState, changes};
+use roles::share::{OffsetReset, SharePartition, StoredState, changes};
 
 use super::leader::Active;
 use super::{ShareLeader, Shares};
@@ -61,8 +61,7 @@ async fn load<H: Host>(shares: &Shares<H>, leader: &Arc<ShareLeader<H>>) -> Resu
         close_if_unused(shares, leader);
         leader.check_open()?;
     };
-    let (config, planted) = (&shares.replicas.config.shares, leader.host.planted());
-    let limits = Limits { deliveries: config.delivery_limit, locks: config.locks_max.into() };
+    let (limits, planted) = (shares.limits(&leader.key.group), leader.host.planted());
     let mut role = SharePartition::new(start, &progress.batches, limits, planted);
     if role.progress() != progress && !planted.has(Bug::ShareStartNotStored) {
         role.touch();

@@ -63,8 +63,8 @@ impl<H: Host> Shares<H> {
     pub(crate) async fn acquire(&self, lease: &Lease<H>, read: &ShareRead<'_>) -> Result<Delivery, ErrorCode> {
         let leader = &lease.leader;
         let mut record_bytes = leader.reading.lock().await;
+        let records = read.records_max.min(self.limits(&leader.key.group).locks) as usize;
         for _ in 0..EMPTY_READS_MAX {
-            let records = read.records_max.min(self.replicas.config.shares.locks_max.into()) as usize;
             // Half as much again, because a read ends before the batch that crosses its limit.
             let wanted = record_bytes.map_or(FIRST_READ_BYTES, |bytes| bytes * records * 3 / 2 + READ_BYTES_MIN);
             let memory_bytes_max = read.memory_bytes_max();

@@ -56,7 +56,7 @@ impl Group {
         let known = self.members.iter().position(|member| member.sender.name() == from.name());
         let index = match known {
             None if epoch == JOINS => {
-                self.epoch += 1;
+                self.epoch = self.epoch.max(1) + 1;
                 self.members.push(Member { sender: from, epoch: 0, previous_epoch: 0 });
                 self.members.len() - 1
             }

@@ -3,7 +3,7 @@
 //! Violated if a scan of all ACLs gives the other decision for every state that the broker has had between the request
 //! and its response. The controller authorizes a forwarded request again (KIP-590), so its newer ACLs may deny one.
 
-use evidence::{Entry, Excuse, Probe, Seen};
+use evidence::{Entry, Excuse, GUEST_ADDRESS, Probe, Seen};
 use model::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
 use model::{Acl, PatternType, Permission, ResourceType};
 
@@ -88,6 +88,14 @@ fn alternative(request: &str) -> Option<AclOperation> {
     }
 }
 
+fn covers_guests(host: &str) -> bool {
+    let (network, length) = host.split_once('/').unwrap_or((host, "32"));
+    let shares_prefix = |(network, length): (std::net::Ipv4Addr, u32)| {
+        (0..length.min(32)).all(|bit| (network.to_bits() ^ GUEST_ADDRESS.to_bits()) << bit >> 31 == 0)
+    };
+    host == Acl::WILDCARD || network.parse().ok().zip(length.parse().ok()).is_some_and(shares_prefix)
+}
+
 fn allows(acls: &[&Acl], user: &str, operation: AclOperation, resource: ResourceType, name: &str) -> bool {
     let has = |permission, operations: &[AclOperation]| {
         acls.iter().any(|acl| {
@@ -98,6 +106,7 @@ fn allows(acls: &[&Acl], user: &str, operation: AclOperation, resource: Resource
             let has_user = acl.principal.strip_prefix("User:").is_some_and(|named| named == user || named == "*");
             has_name
                 && has_user
+                && covers_guests(&acl.host)
                 && (acl.resource, acl.permission) == (resource, permission)
                 && operations.contains(&acl.operation)
         })

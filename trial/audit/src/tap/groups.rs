@@ -97,9 +97,10 @@ impl Tap {
             }
             Request::TxnOffsetCommit(request) => {
                 for topic in &request.topics {
-                    let (name, partitions) = (topic.name.as_str(), topic.partitions.iter());
+                    let id = protocol::kafka_4_4::topic_id(&topic.unknown_tagged_fields);
+                    let (name, partitions) = (self.topic(&topic.name, id), topic.partitions.iter());
                     offsets.extend(
-                        partitions.map(|one| (Partition::new(name, one.partition_index), one.committed_offset)),
+                        partitions.map(|one| (Partition::new(name.clone(), one.partition_index), one.committed_offset)),
                     );
                 }
                 &request.group_id

@@ -14,7 +14,7 @@ const BOOLEANS: &[&str] = &["true", "false", "TRUE", " False ", "yes"];
 const DURATIONS: &[&str] = &["86400000", "9223372036854775807", "-1", "-2", " 3600000 ", "1h"];
 const REPLICAS: &[&str] = &["*", "0:1", "0:1,1:1", "0", "*,0:1"];
 
-/// Every topic setting of Kafka 4.2.
+/// Every topic setting of Kafka 4.4.
 const TOPIC_SETTINGS: &[Setting] = &[
     ("cleanup.policy", &["compact", "delete", "compact,delete", "delete, compact", "delete,delete", "none"]),
     ("compression.gzip.level", &["1", "9", "-1", "0", "10"]),
@@ -22,6 +22,7 @@ const TOPIC_SETTINGS: &[Setting] = &[
     ("compression.type", &["producer", "uncompressed", "gzip", "zstd", "none", "GZIP"]),
     ("compression.zstd.level", &["1", "22", "-5", "23"]),
     ("delete.retention.ms", DURATIONS),
+    ("errors.deadletterqueue.group.enable", &["true", "false", "yes"]),
     ("file.delete.delay.ms", DURATIONS),
     ("flush.messages", &["1", "1000", "0"]),
     ("flush.ms", DURATIONS),
@@ -31,6 +32,7 @@ const TOPIC_SETTINGS: &[Setting] = &[
     ("local.retention.bytes", &["-2", "-1", "1000000000", "-3"]),
     ("local.retention.ms", DURATIONS),
     ("max.compaction.lag.ms", DURATIONS),
+    ("max.decompressed.message.bytes", &["1", "1000", "0", "2147483640"]),
     ("max.message.bytes", &["0", "1000", "10485760", "-1"]),
     ("message.timestamp.after.max.ms", DURATIONS),
     ("message.timestamp.before.max.ms", DURATIONS),
@@ -39,6 +41,8 @@ const TOPIC_SETTINGS: &[Setting] = &[
     ("min.compaction.lag.ms", DURATIONS),
     ("min.insync.replicas", &["1", "2", "0"]),
     ("preallocate", BOOLEANS),
+    ("remote.copy.lag.bytes", &["0", "1000", "-1", "-2"]),
+    ("remote.copy.lag.ms", &["0", "1000", "-1", "-2"]),
     ("remote.log.copy.disable", BOOLEANS),
     ("remote.log.delete.on.disable", BOOLEANS),
     ("remote.storage.enable", BOOLEANS),
@@ -56,6 +60,7 @@ const TOPIC_SETTINGS: &[Setting] = &[
 const STORAGE_SETTINGS: &[Setting] = &[
     ("cleanup.policy", &["compact", "compact,delete"]),
     ("compression.type", &["uncompressed", "gzip", "snappy", "lz4", "zstd"]),
+    ("max.decompressed.message.bytes", &["20", "1000"]),
     ("max.message.bytes", &["1000"]),
     ("message.timestamp.type", &["LogAppendTime"]),
     ("message.timestamp.before.max.ms", &["60000", "3600000"]),
@@ -65,6 +70,11 @@ const STORAGE_SETTINGS: &[Setting] = &[
 ];
 
 const GROUP_SETTINGS: &[Setting] = &[
+    ("consumer.assignment.interval.ms", &["0", "-1", "15001"]),
+    ("share.delivery.count.limit", &["2", "10", "1", "11"]),
+    ("share.partition.max.record.locks", &["100", "4000", "99", "4001"]),
+    ("share.renew.acknowledge.enable", &["true", "false", "no"]),
+    ("streams.assignor.name", &["sticky", "other"]),
     ("consumer.session.timeout.ms", &["50000", "60000", "1000", "60001"]),
     ("consumer.heartbeat.interval.ms", &["6000", "15000", "1000", "15001"]),
     ("no.such.setting", &["1"]),

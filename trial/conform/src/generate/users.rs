@@ -69,7 +69,10 @@ fn random_acl(draft: &mut Draft) -> Value {
         1..=4 => draft.pick(&OPERATIONS[..2]),
         _ => draft.pick(&OPERATIONS),
     };
-    acl(resource, name, operation, if draft.chance(30) { DENY } else { ALLOW })
+    let mut acl = acl(resource, name, operation, if draft.chance(30) { DENY } else { ALLOW });
+    // The client has some IPv4 address, but none of those that are reserved for documentation.
+    acl["host"] = draft.weighted(&[(12, "*"), (3, "0.0.0.0/0"), (1, "192.0.2.0/24"), (1, "2001:db8::/32")]).into();
+    acl
 }
 
 fn change(draft: &mut Draft) -> Step {

@@ -106,7 +106,7 @@ impl Action<'_> {
             (self.operation, acl.operation),
             (Describe, Read | Write | Delete | Alter) | (DescribeConfigs, AlterConfigs)
         );
-        (acl.host == Acl::WILDCARD || acl.host == self.host)
+        super::hosts::matches(acl, self.host)
             && ([All, self.operation].contains(&acl.operation) || is_implied && acl.permission == Permission::Allow)
     }
 

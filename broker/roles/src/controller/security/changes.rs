@@ -41,7 +41,7 @@ impl Controller {
             )));
         }
         let results: Vec<Changes> = match request {
-            AlterSecurity::CreateAcls(acls) => limited(acls.iter().map(|acl| create_acl(security, acl)))?,
+            AlterSecurity::CreateAcls(acls) => limited(acls.iter().map(|acl| create_acl(security, acl, level)))?,
             AlterSecurity::DeleteAcls(filters) => limited(filters.iter().map(|one| Ok(delete_acls(security, one))))?,
             AlterSecurity::Credentials(records) => limited(records.iter().map(|one| alter_credential(security, one)))?,
             AlterSecurity::Quotas { changes, .. } => {
@@ -92,7 +92,7 @@ fn check_room(count: usize, what: &str) -> Result<(), Refusal> {
     if count < SECURITY_ENTRIES_MAX { Ok(()) } else { Err(full()) }
 }
 
-fn create_acl(security: &Security, acl: &Acl) -> Changes {
+fn create_acl(security: &Security, acl: &Acl, level: MetadataVersion) -> Changes {
     if acl.name.is_empty() {
         return Err(invalid("the resource name is empty"));
     }
@@ -102,11 +102,50 @@ fn create_acl(security: &Security, acl: &Acl) -> Changes {
     if !acl.principal.contains(':') {
         return Err(invalid(format!("the principal has no type: write User:{}", acl.principal)));
     }
+    check_host(&acl.host, level)?;
+    if acl.permission == model::Permission::Deny
+        && let Some(why) = why_unenforceable(acl)
+    {
+        return Err(invalid(format!("this DENY rule would deny nothing: {why}")));
+    }
     if security.acls.contains(acl) {
         return Ok(Vec::new());
     }
     check_room(security.acls.len(), "ACLs")?;
     Ok(vec![SecurityRecord::AddAcl(acl.clone())])
+}
+
+fn check_host(host: &str, level: MetadataVersion) -> Result<(), Refusal> {
+    if host.is_empty() {
+        Err(invalid("the host is empty: write * for all hosts"))
+    } else if !host.contains('/') {
+        Ok(())
+    } else if level < MetadataVersion::SUBNETS {
+        Err(Refusal::UnsupportedVersion(format!(
+            "ACLs for subnets need metadata.version {}, and the cluster is at {level}: run `broker features upgrade`",
+            MetadataVersion::SUBNETS
+        )))
+    } else {
+        let why = || invalid(format!("{host:?} is not a subnet: write one like 10.0.0.0/8 or 2001:db8::/32"));
+        super::hosts::subnet(host).map(drop).ok_or_else(why)
+    }
+}
+
+/// Kafka stores such rules, but no request can match them.
+fn why_unenforceable(acl: &Acl) -> Option<&'static str> {
+    let is_address =
+        acl.host.contains('/') || acl.host.parse::<std::net::IpAddr>().is_ok_and(|one| !one.is_unspecified());
+    let is_topic_name = acl.name.chars().all(|c| c.is_ascii_alphanumeric() || ['.', '_', '-'].contains(&c));
+    let is_wildcard = acl.name == Acl::WILDCARD && acl.pattern == model::PatternType::Literal;
+    if acl.host != Acl::WILDCARD && !is_address {
+        Some("the host must be a client's IP address, a subnet or *")
+    } else if !acl.principal.starts_with("User:") {
+        Some("every principal has the type User")
+    } else if acl.resource == ResourceType::Topic && !is_topic_name && !is_wildcard {
+        Some("no topic can have such a name. For a prefix, use the pattern type PREFIXED without *")
+    } else {
+        None
+    }
 }
 
 fn delete_acls(security: &Security, filter: &AclFilter) -> Vec<SecurityRecord> {

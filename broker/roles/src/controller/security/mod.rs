@@ -2,6 +2,7 @@
 
 mod acls;
 mod changes;
+mod hosts;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -266,7 +266,7 @@ impl StreamsHeartbeat {
             rebalance_timeout: self.rebalance_timeout.unwrap_or(before.rebalance_timeout),
             topology_epoch: self.topology.as_ref().map_or(before.topology_epoch, |topology| topology.epoch),
             process: self.process.clone().unwrap_or(before.process),
-            endpoint: self.endpoint.clone().or(before.endpoint),
+            endpoint: self.endpoint.clone().or(before.endpoint.filter(|_| self.epoch != 0)),
             tags,
         }
     }

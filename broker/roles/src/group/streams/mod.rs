@@ -262,6 +262,7 @@ impl StreamsGroup {
         }
         self.append(step, StreamsRecord::Epoch(Some(StreamsEpoch { epoch: next, ..self.epoch() })));
         if self.is_empty() {
+            self.append(step, StreamsRecord::TargetEpoch(Some(next)));
             (self.sessions, self.configured, self.shut_down_by) = Default::default();
         }
     }
@@ -316,7 +317,7 @@ impl StreamsGroup {
         StreamsDescription {
             state: self.state(),
             epoch: self.epoch().epoch,
-            target_epoch: self.target_epoch(),
+            target_epoch: self.target_epoch().max(1),
             topology,
             members: members.iter().map(member).collect(),
         }

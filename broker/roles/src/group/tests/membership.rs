@@ -77,12 +77,12 @@ fn a_deletion_is_acknowledged_only_after_its_tombstones_are_committed() {
 #[test]
 fn the_group_epoch_rises_once_for_each_change_of_the_subscriptions() {
     let mut world = world();
-    assert_eq!(send(&mut world, joins("a")).epoch, 1);
-    assert_eq!(send(&mut world, ConsumerHeartbeat { topics: Some([].into()), ..joins("idle") }).epoch, 1);
-    assert_eq!(send(&mut world, ConsumerHeartbeat { topics: Some([name("payments")].into()), ..joins("b") }).epoch, 2);
+    assert_eq!(send(&mut world, joins("a")).epoch, 2);
+    assert_eq!(send(&mut world, ConsumerHeartbeat { topics: Some([].into()), ..joins("idle") }).epoch, 2);
+    assert_eq!(send(&mut world, ConsumerHeartbeat { topics: Some([name("payments")].into()), ..joins("b") }).epoch, 3);
     world.answer(leave(&[&name("b"), &name("idle")])).unwrap();
-    let next = send(&mut world, consumer("a", 1, None));
-    assert_eq!((next.epoch, next.assigned, group_epoch(&world)), (3, None, 3));
+    let next = send(&mut world, consumer("a", 2, None));
+    assert_eq!((next.epoch, next.assigned, group_epoch(&world)), (4, None, 4));
 }
 
 #[test]
@@ -102,11 +102,11 @@ fn a_static_member_that_leaves_releases_what_it_was_revoking() {
     let mut world = world();
     let all = send(&mut world, with_instance(joins("a"))).assigned;
     send(&mut world, joins("b"));
-    send(&mut world, consumer("a", 1, all));
+    send(&mut world, consumer("a", 2, all));
     send(&mut world, with_instance(consumer("a", -2, None)));
-    assert_eq!(partitions(&send(&mut world, consumer("b", 2, None)).assigned.unwrap()).len(), 1);
+    assert_eq!(partitions(&send(&mut world, consumer("b", 3, None)).assigned.unwrap()).len(), 1);
     world.pass(REBALANCE + Duration::from_secs(1));
-    assert_eq!(group_epoch(&world), 2, "it keeps its place for its session timeout");
+    assert_eq!(group_epoch(&world), 3, "it keeps its place for its session timeout");
 }
 
 #[test]
@@ -156,19 +156,19 @@ fn a_groups_own_session_timeout_applies_also_at_the_next_coordinator() {
     world.pass(Duration::from_secs(49));
     world.groups = world.next_coordinator();
     world.pass(Duration::from_secs(49));
-    assert_eq!(group_epoch(&world), 1);
-    world.pass(Duration::from_secs(1));
     assert_eq!(group_epoch(&world), 2);
+    world.pass(Duration::from_secs(1));
+    assert_eq!(group_epoch(&world), 3);
 }
 
 #[test]
 fn the_assignment_is_repeated_only_for_a_member_that_may_have_missed_it() {
     let mut world = world();
     let all = send(&mut world, joins("a")).assigned;
-    let partial = |owned| ConsumerHeartbeat { rebalance_timeout: None, ..consumer("a", 1, owned) };
+    let partial = |owned| ConsumerHeartbeat { rebalance_timeout: None, ..consumer("a", 2, owned) };
     assert_eq!(send(&mut world, partial(all.clone())).assigned, None);
     assert_eq!(send(&mut world, partial(Some(Partitions::new()))).assigned, all);
-    assert_eq!(send(&mut world, consumer("a", 1, all.clone())).assigned, all);
+    assert_eq!(send(&mut world, consumer("a", 2, all.clone())).assigned, all);
 }
 
 #[test]
@@ -177,6 +177,28 @@ fn ranges_follow_instance_ids_before_member_ids() {
     let with_range = |member| ConsumerHeartbeat { assignor: Some(name("range")), ..joins(member) };
     send(&mut world, with_range("a"));
     send(&mut world, with_instance(with_range("z")));
-    let kept = send(&mut world, consumer("a", 1, None)).assigned.unwrap();
+    let kept = send(&mut world, consumer("a", 2, None)).assigned.unwrap();
     assert_eq!(kept.into_values().flatten().collect::<Vec<_>>(), [1]);
+}
+
+#[test]
+fn an_older_epoch_commits_only_for_partitions_that_the_member_has_owned_since() {
+    let mut world = world();
+    let all = send(&mut world, joins("a")).assigned;
+    send(&mut world, joins("b"));
+    let half = send(&mut world, consumer("a", 2, all.clone())).assigned.unwrap();
+    let kept = *half[&TopicId(1)].first().unwrap();
+    assert_eq!(send(&mut world, consumer("a", 2, Some(half.clone()))).epoch, 3);
+    let commit = |world: &mut World, epoch, partition| {
+        let Ask::Commit(mut commit) = commit_by("a", epoch, 1) else { panic!("not a commit") };
+        commit.partitions = vec![CommittedPartition { partition, ..commit.partitions[0].clone() }];
+        world.answer(Ask::Commit(commit)).err()
+    };
+    let stale = Some(Refusal::StaleMemberEpoch);
+    assert_eq!([commit(&mut world, 2, kept), commit(&mut world, 2, 1 - kept)], [None, stale.clone()]);
+    assert_eq!([commit(&mut world, 1, kept), commit(&mut world, 4, kept)], [stale.clone(), stale.clone()]);
+
+    send(&mut world, consumer("b", -1, None));
+    assert_eq!(send(&mut world, consumer("a", 3, Some(half))).assigned, all);
+    assert_eq!([commit(&mut world, 2, kept), commit(&mut world, 2, 1 - kept)], [None, stale]);
 }

@@ -8,10 +8,8 @@ use config::{Config, VOID, canonical_name, derived_keys};
 use model::Secret;
 use model::sorted::SortedMap;
 use roles::controller::{
-    BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL,
-    CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image, Kind, SHARE_HEARTBEAT_INTERVAL, SHARE_LOCK_DURATION,
-    SHARE_SESSION_TIMEOUT, STREAMS_HEARTBEAT_INTERVAL, STREAMS_INITIAL_DELAY, STREAMS_SESSION_TIMEOUT,
-    STREAMS_STANDBY_REPLICAS, Source, Syntax, TOPIC_SETTINGS, Topic, TopicSetting, dynamic_kind, is_tls_setting,
+    BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, Image, Kind, Source, Syntax,
+    TOPIC_SETTINGS, Topic, TopicSetting, dynamic_kind, is_tls_setting,
 };
 
 /// Sources of values (KIP-226).
@@ -124,7 +122,7 @@ impl Describer<'_> {
                 let is_throttle = BROKER_SETTINGS.iter().any(|throttle| throttle.name == setting.name);
                 let synonyms = self.with_dynamic(setting.name, None, (!is_throttle).then(|| setting.default.into()));
                 let entry = Entry::new(setting.name, type_of(setting.kind), setting.means, synonyms);
-                entry.value.is_some().then_some(Entry { is_read_only: is_throttle, ..entry })
+                entry.value.is_some().then_some(entry)
             });
         let derived = derived_keys(self.config).zip(derived_keys(&VOID)).map(|((name, value), (_, default))| {
             let kind = match value.as_deref() {
@@ -194,23 +192,14 @@ impl Describer<'_> {
     }
 
     pub(super) fn group(&self, group: &str) -> Vec<Entry> {
-        let streams = &self.config.added().streams;
         let entry = |setting: &BrokerSetting| {
-            let default = match setting.name {
-                CONSUMER_SESSION_TIMEOUT => self.config.groups.consumer_session_timeout.as_millis().to_string(),
-                CONSUMER_HEARTBEAT_INTERVAL => self.config.groups.consumer_heartbeat_interval.as_millis().to_string(),
-                SHARE_SESSION_TIMEOUT => self.config.shares.session_timeout.as_millis().to_string(),
-                SHARE_HEARTBEAT_INTERVAL => self.config.shares.heartbeat_interval.as_millis().to_string(),
-                SHARE_LOCK_DURATION => self.config.shares.lock_duration.as_millis().to_string(),
-                STREAMS_SESSION_TIMEOUT => streams.session_timeout.as_millis().to_string(),
-                STREAMS_HEARTBEAT_INTERVAL => streams.heartbeat_interval.as_millis().to_string(),
-                STREAMS_INITIAL_DELAY => streams.initial_rebalance_delay.as_millis().to_string(),
-                STREAMS_STANDBY_REPLICAS => streams.standby_replicas.to_string(),
-                _ => setting.default.into(),
-            };
             let own = GROUP_SETTINGS.get(self.image, group, setting.name);
-            let (value, source) = own.map_or((&*default, sources::DEFAULT), |own| (own, sources::GROUP));
-            Entry::new(setting.name, type_of(setting.kind), setting.means, vec![synonym(setting.name, value, source)])
+            let own = own.map(|own| synonym(setting.name, own, sources::GROUP));
+            let inherited = match Key::named(&format!("group.{}", setting.name)) {
+                Some(key) => self.key(&key).synonyms,
+                None => vec![synonym(setting.name, setting.default, sources::DEFAULT)],
+            };
+            Entry::new(setting.name, type_of(setting.kind), setting.means, own.into_iter().chain(inherited).collect())
         };
         GROUP_SETTINGS.settings.iter().map(entry).collect()
     }

@@ -4,6 +4,7 @@ use model::sorted::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 use protocol::Operation::{Alter, Describe, IdempotentWrite};
 use protocol::Resource::{Group, Topic, TransactionalId};
+use protocol::kafka_4_4::{TXN_TOPIC_IDS_SINCE, topic_id, with_topic_id};
 use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
@@ -89,18 +90,26 @@ impl Guarded for TxnOffsetCommitRequest {
             access.denial(TransactionalId, &self.transactional_id).or_else(|| access.denial(Group, &self.group_id));
         let denied = remove(
             &mut self.topics,
-            |topic| of_all.or_else(|| access.denial(Topic, &topic.name)),
+            |topic| {
+                let id = (TXN_TOPIC_IDS_SINCE <= access.version()).then(|| topic_id(&topic.unknown_tagged_fields));
+                of_all.or_else(|| access.topic_denial(&topic.name, id))
+            },
             |topic, code| {
                 let failed = TxnOffsetCommitResponsePartition::default().with_error_code(code);
                 let partitions =
                     topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index));
-                TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect()).with_name(topic.name)
+                let result = TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect());
+                result
+                    .with_name(topic.name)
+                    .with_unknown_tagged_fields(with_topic_id(topic_id(&topic.unknown_tagged_fields)))
             },
         );
         match of_all {
             Some(_) => Guard::Denied(Self::Response::default().with_topics(denied)),
             None => {
-                let denied = merged(denied, |topic| topic.name.clone(), |topic| &mut topic.partitions);
+                let key =
+                    |topic: &TxnOffsetCommitResponseTopic| (topic.name.clone(), topic_id(&topic.unknown_tagged_fields));
+                let denied = merged(denied, key, |topic| &mut topic.partitions);
                 Guard::adding(denied, |response| &mut response.topics)
             }
         }

@@ -50,6 +50,16 @@ impl Handler for ApiVersionsRequest {
         {
             return ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         }
+        match protocol::kafka_4_4::expected_node(&request) {
+            (None, None) => {}
+            (Some(id), Some(node)) if id == cluster.id.0.as_bytes() && node == cluster.config.node_id.0 => {}
+            (Some(_), Some(_)) => {
+                return ApiVersionsResponse::default().with_error_code(ErrorCode::RebootstrapRequired.code());
+            }
+            (Some(_), None) | (None, Some(_)) => {
+                return ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+            }
+        }
         let reported = |level| kafka_levels::level_for_client(&request.client_software_name, on_the_wire(level));
         let known = MetadataVersions::up_to(newest);
         let others = features_at(newest).filter(|_| LEVEL_ZERO_VERSION <= version);

@@ -10,11 +10,12 @@
 //!   3    22, 4.0-IV0
 //!   4    23, 4.0-IV1
 //!   5    29, 4.2-IV1    eligible leader replicas
+//!   6    33, 4.4-IV2    ACLs for subnets
 //! ```
 //! The two ranges do not overlap, so an UpdateFeatures request may use either.
 
 /// Kafka's number for each of our levels. Later ones count on from the last.
-const LEVELS: [i16; 5] = [19, 21, 22, 23, 29];
+const LEVELS: [i16; 6] = [19, 21, 22, 23, 29, 33];
 const LAST: i16 = LEVELS[LEVELS.len() - 1];
 const LAST_OFFSET: i16 = LAST - LEVELS.len() as i16;
 
@@ -36,6 +37,7 @@ pub(crate) fn normalize(level: i16, is_upgrade: bool) -> i16 {
     match level {
         _ if level < LEVELS[0] => level,
         LAST.. => level - LAST_OFFSET,
+        30.. if is_upgrade => 6,
         24.. if is_upgrade => 5,
         _ => LEVELS.iter().filter(|known| **known <= level).count() as i16,
     }

@@ -105,6 +105,11 @@ impl<'a, H: Host> SessionRequest<'a, H> {
                 };
                 has_any = true;
                 let leader = services.shares.loaded(&key)?;
+                let renews = acknowledgements.iter().any(|one| one.kind == AcknowledgeType::Renew);
+                if renews && !services.shares.may_renew(&key.group) {
+                    let message = Some(string("the group has share.renew.acknowledge.enable=false"));
+                    return Err(Failure { code: ErrorCode::InvalidRecordState, message });
+                }
                 let unconfirmed = leader.acknowledge(&self.member.id, &acknowledgements, self.lock_duration);
                 let failure = |(code, why): (_, Option<String>)| Failure { code, message: why.as_deref().map(string) };
                 applied.push((id, leader, unconfirmed.map_err(failure)?));

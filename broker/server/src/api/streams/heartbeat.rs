@@ -15,6 +15,10 @@ use crate::api::groups::join_group::duration;
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::{CoordinatorError, is_internal};
 
+/// Kafka's defaults. Members use them only for warm-up tasks, which they never get here.
+const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
+const ACCEPTABLE_RECOVERY_LAG: i32 = 10_000;
+
 impl Handler for StreamsGroupHeartbeatRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> StreamsGroupHeartbeatResponse {
         if !context.services.config.added().has_streams_protocol {
@@ -33,7 +37,8 @@ impl Handler for StreamsGroupHeartbeatRequest {
         match send(services, StreamsRequest::Heartbeat(Box::new(heartbeat(context, request)))).await {
             Ok(StreamsResponse::Assignment(mut assignment)) => {
                 internal_topics::create(context, &mut assignment, interval).await;
-                assigned(member_id, *assignment, interval)
+                let acceptable_recovery_lag = if context.version == 0 { 0 } else { ACCEPTABLE_RECOVERY_LAG };
+                StreamsGroupHeartbeatResponse { acceptable_recovery_lag, ..assigned(member_id, *assignment, interval) }
             }
             Ok(StreamsResponse::Left) => {
                 StreamsGroupHeartbeatResponse { member_id, member_epoch, ..Default::default() }
@@ -71,6 +76,7 @@ fn assigned(member_id: Arc<str>, assignment: StreamsAssignment, interval: Durati
         member_id,
         member_epoch: assignment.epoch,
         heartbeat_interval_ms: i32::try_from(interval.as_millis()).unwrap_or(i32::MAX),
+        task_offset_interval_ms: TASK_OFFSET_INTERVAL_MS,
         status: Some(assignment.statuses),
         active_tasks,
         standby_tasks,
@@ -109,8 +115,6 @@ fn check(request: &StreamsGroupHeartbeatRequest) -> Result<(), (ErrorCode, Strin
     let (is_blank, joins) = (|text: &str| text.trim().is_empty(), *epoch == 0);
     let require = |is_kept: bool, rule: &str| is_kept.then_some(()).ok_or((ErrorCode::InvalidRequest, rule.to_owned()));
     require(request.instance_id.is_none(), "streams groups have no static members: remove group.instance.id")?;
-    require(request.task_offsets.is_none() && request.task_end_offsets.is_none(), "task offsets are not supported")?;
-    require(tasks[2].is_none_or(|warm_up| warm_up.0.is_empty()), "warm-up tasks are not supported")?;
     require(
         subtopologies().all(|one| one.source_patterns.is_empty()),
         "streams groups cannot subscribe by pattern: name the topics, or use group.protocol=classic",

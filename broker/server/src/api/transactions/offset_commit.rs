@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use host::Host;
 use protocol::ErrorCode;
+use protocol::kafka_4_4::{self, TXN_TOPIC_IDS_SINCE};
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use roles::group::{Answer, Ask, CommittedPartition, Groups, OffsetCommit, Refusal};
@@ -24,7 +25,10 @@ impl Handler for TxnOffsetCommitRequest {
         let image = services.cluster.image();
         let (mut requested, mut partitions) = (OffsetPartitions::default(), Vec::new());
         for topic in &request.topics {
-            let key = TopicKey::Name(topic.name.clone());
+            let key = match version {
+                ..TXN_TOPIC_IDS_SINCE => TopicKey::Name(topic.name.clone()),
+                _ => TopicKey::Id(kafka_4_4::topic_id(&topic.unknown_tagged_fields)),
+            };
             let existing =
                 requested.add((&services.cluster, &image), key, &topic.partitions, |one| one.partition_index);
             partitions.extend(existing.into_iter().map(|(topic, one)| {
@@ -39,7 +43,8 @@ impl Handler for TxnOffsetCommitRequest {
         let topics = requested.finish(results.map_err(|code| code_for_version(version, code)));
         let topics = topics.into_iter().map(|(key, codes)| {
             let partitions = codes.into_iter().map(partition).collect();
-            TxnOffsetCommitResponseTopic::default().with_name(key.name()).with_partitions(partitions)
+            let topic = TxnOffsetCommitResponseTopic::default().with_name(key.name()).with_partitions(partitions);
+            topic.with_unknown_tagged_fields(kafka_4_4::with_topic_id(key.id()))
         });
         TxnOffsetCommitResponse::default().with_topics(topics.collect())
     }
@@ -91,13 +96,16 @@ async fn stage<H: Host>(
     }
 }
 
-/// Replaces a retriable error that this version's clients may not expect.
+/// Replaces an error that this version's clients may not expect.
 fn code_for_version(version: i16, code: i16) -> i16 {
     match ErrorCode::try_from_code(code) {
         Some(ErrorCode::NotEnoughReplicas | ErrorCode::CoordinatorLoadInProgress) if version < LOADING_SINCE => {
             ErrorCode::CoordinatorNotAvailable.code()
         }
         Some(ErrorCode::NotEnoughReplicas) => ErrorCode::CoordinatorLoadInProgress.code(),
+        Some(ErrorCode::StaleMemberEpoch | ErrorCode::GroupIdNotFound) if version < TXN_TOPIC_IDS_SINCE => {
+            ErrorCode::IllegalGeneration.code()
+        }
         _ => code,
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Admin, ClientError, UserInfo};
-use evidence::{Probe, Seen, What};
+use evidence::{GUEST_ADDRESS, Probe, Seen, What};
 use host::Host;
 use model::sorted::SortedMap;
 use model::{AclFilter, ScramCredential, SecurityChange, Time};
@@ -85,13 +85,15 @@ fn start_all(world: &World, scenario: &Scenario, context: &WorkloadContext, end:
             // One for each broker, so that it is there when that broker starts.
             for broker in &guest.brokers {
                 let (name, guest) = (
-                    format!("guest {user} of {}", broker.host),
+                    format!("guest {user} of {} from {GUEST_ADDRESS}", broker.host),
                     Guest { brokers: vec![broker.clone()], ..guest.clone() },
                 );
                 nodes.push(tasks::start(world, &name, move |host| guest.clone().run(host, end)));
             }
         } else {
-            nodes.push(tasks::start(world, &format!("guest {user}"), move |host| guest.clone().run(host, end)));
+            nodes.push(tasks::start(world, &format!("guest {user} from {GUEST_ADDRESS}"), move |host| {
+                guest.clone().run(host, end)
+            }));
         }
     }
     nodes

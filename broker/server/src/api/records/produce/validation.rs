@@ -5,7 +5,9 @@ use bytes::Bytes;
 use model::{BATCH_HEADER_LENGTH, BatchError, BatchHeader, KeySent, Timestamp, batch_checksum};
 use protocol::ErrorCode;
 use protocol::limits::DECOMPRESSED_BYTES_MAX;
-use protocol::records::{Compression, DecodeError, DecompressError, Level, Recompression, rebuild, walk_records};
+use protocol::records::{
+    Compression, DecodeError, DecompressError, Level, Recompression, RecordSummary, rebuild, walk_sized_records,
+};
 
 use super::Refused;
 use super::record_checks::RecordChecks;
@@ -40,7 +42,16 @@ pub(super) fn validate(mut batch: Bytes, settings: &TopicSettings, now: Timestam
     // What the topic accepts uncompressed, it also accepts compressed.
     let bytes_max = DECOMPRESSED_BYTES_MAX.max(settings.batch_bytes_max);
     let mut checks = RecordChecks::new(&sent, settings, now);
-    walk_records(&sent, &batch, bytes_max, |record| checks.visit(record)).map_err(undecodable)?;
+    let mut largest = 0;
+    let visit = |record: RecordSummary<'_>, bytes: usize| {
+        largest = largest.max(bytes);
+        checks.visit(record);
+    };
+    walk_sized_records(&sent, &batch, bytes_max, visit).map_err(undecodable)?;
+    if codec != Compression::None && settings.record_bytes_max < largest {
+        let max = settings.record_bytes_max;
+        return Err(invalid(&format!("a record has {largest} bytes, but max.decompressed.message.bytes is {max}")));
+    }
     let records = checks.finish()?;
     check_producer(&sent)?;
 
