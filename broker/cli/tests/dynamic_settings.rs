@@ -119,7 +119,7 @@ async fn members_get_the_heartbeat_interval_of_their_group() {
     let key = "consumer.heartbeat.interval.ms";
     assert_eq!(set(&mut channel, BILLING, key, "100").await, ErrorCode::InvalidConfig.code());
     assert_eq!(set(&mut channel, BILLING, key, "7000").await, NO_ERROR);
-    assert_eq!(sources(&mut channel, BILLING, key).await, format!("7000 8:{key}=7000"));
+    assert_eq!(sources(&mut channel, BILLING, key).await, format!("7000 8:{key}=7000 5:group.{key}=5000"));
     let list = ListConfigResourcesRequest::default().with_resource_types(vec![BILLING.0]);
     assert_eq!(channel.call(1, &list, TIMEOUT).await.unwrap().config_resources[0].resource_name, string(BILLING.1));
 

@@ -103,7 +103,11 @@ fn a_node_stops_when_its_directory_or_a_segment_is_removed_or_replaced() {
             nodes.call_with("produce orders --acks all", "two\n");
         },
         |nodes| fs::remove_dir_all(nodes.path("data-1/__cluster_metadata-0")).unwrap(),
-        |nodes| fs::remove_dir_all(nodes.path("data-1/journal")).unwrap(),
+        |nodes| {
+            let write = || nodes.call_with("produce orders --acks all", "more\n").status.success();
+            until("the journal is in use", || write() && nodes.path("data-1/journal/0.frames").exists() && write());
+            fs::remove_dir_all(nodes.path("data-1/journal")).unwrap();
+        },
     ];
     let running = mistakes.map(|mistake| {
         let nodes = Nodes::new();

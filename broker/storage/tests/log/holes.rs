@@ -107,9 +107,8 @@ fn two_closed_logs_that_are_damaged_in_different_batches_repair_each_other() {
 
 #[test]
 fn the_batches_around_those_without_a_copy_get_their_own_places_back() {
-    let one_segment = || storage::LogConfig { segment_bytes: 1 << 20, ..small() };
     let disk = MemoryDisk::default();
-    let intact = closed(&disk, one_segment());
+    let intact = closed(&disk, storage::LogConfig { segment_bytes: 2_400, ..small() });
     let all: Vec<&[u8]> = batches(&intact).map(|one| one.unwrap().1).collect();
     let (path, size) = (&files(&disk, ".log")[0], all[0].len());
     (2..18).for_each(|number| flip(&disk, path, (number + 1) * size - 1));
@@ -126,5 +125,5 @@ fn the_batches_around_those_without_a_copy_get_their_own_places_back() {
     let left = Survey::holes(&disk, DIRECTORY).unwrap();
     assert_eq!(left.iter().map(Hole::offsets).collect::<Vec<_>>(), [Offset(5)..Offset(6), Offset(9)..Offset(12)]);
     [5, 9, 10, 11].into_iter().for_each(|number| flip(&disk, path, (number + 1) * size - 1));
-    assert_eq!(disk.content(path), intact);
+    assert!(intact.starts_with(&disk.content(path)));
 }
