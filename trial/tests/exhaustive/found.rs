@@ -154,3 +154,13 @@ fn a_leader_in_a_failed_log_directory_does_not_count_as_taking_writes() {
 fn a_coordinator_without_disk_space_may_be_loading_again() {
     assert_passes(include_str!("found/coordinator-reloads-on-a-full-disk.toml"));
 }
+
+#[test]
+fn a_repair_leaves_no_file_of_an_unfinished_compaction() {
+    assert_passes(include_str!("found/repair-interrupts-a-compaction.toml"));
+}
+
+#[test]
+fn a_stored_high_watermark_inside_a_batch_is_rounded_down() {
+    assert_passes(include_str!("found/checkpoint-inside-a-compacted-batch.toml"));
+}
