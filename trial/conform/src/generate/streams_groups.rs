@@ -83,7 +83,8 @@ fn send(draft: &mut Draft, member: usize, fields: Value) {
         "member_epoch": format!("@member{member}.epoch"),
         "endpoint_information_epoch": format!("@member{member}.endpoints"),
     });
-    draft.request_as(Some(format!("member{member}")), "StreamsGroupHeartbeat", 0, with(request, fields));
+    let version = draft.version("StreamsGroupHeartbeat");
+    draft.request_as(Some(format!("member{member}")), "StreamsGroupHeartbeat", version, with(request, fields));
 }
 
 fn owned(active: Value, standby: Value) -> Value {
