@@ -53,7 +53,8 @@ struct Log {
     first_batches: SortedMap<(ProducerId, i16), (Offset, Time)>,
     /// The last reset of each replica, unless the partition was tiered: the leader then sends its producer state.
     resets: SortedMap<NodeId, Offset>,
-    /// From one write of a first batch to the next, by a replica whose reset had skipped it.
+    /// From one write of a first batch to the next, by a replica whose reset had skipped it. Also the moments at which
+    /// a replica forgot a producer by a wrong clock.
     skipped_producers: Vec<Range<Time>>,
     /// The replaced leaders that have missed a deletion: the offsets that they kept, and when they stepped down.
     deposed: Vec<(NodeId, Range<i64>, Time)>,
@@ -105,7 +106,14 @@ impl Fates {
 
     fn witnessed(&mut self, event: &Event, entry: &Entry, node: NodeId, world: &World) {
         match *event {
-            Event::ProducerForgotten { partition, .. } => _ = self.log(partition).expired.insert(entry.time),
+            Event::ProducerForgotten { partition, .. } => {
+                let expiration = world.orders.configured_duration("producer.id.expiration.ms").unwrap_or_default();
+                let idle_since = Time::ZERO + entry.time.since(Time::ZERO + expiration);
+                let log = self.log(partition);
+                if log.expired.insert(entry.time) && world.faults.has_had_wrong_clock(node, idle_since) {
+                    log.skipped_producers.push(entry.time..entry.time);
+                }
+            }
             Event::LogBegunAnew { partition, to } if world.remote(partition).is_none() => {
                 _ = self.log(partition).resets.insert(node, to)
             }

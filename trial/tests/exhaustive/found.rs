@@ -164,3 +164,8 @@ fn a_repair_leaves_no_file_of_an_unfinished_compaction() {
 fn a_stored_high_watermark_inside_a_batch_is_rounded_down() {
     assert_passes(include_str!("found/checkpoint-inside-a-compacted-batch.toml"));
 }
+
+#[test]
+fn a_wrong_clock_may_expire_a_producer_during_a_retry() {
+    assert_passes(include_str!("found/wrong-clock-expires-a-producer.toml"));
+}
