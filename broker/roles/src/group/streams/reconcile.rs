@@ -1,4 +1,6 @@
 //! Moves one member towards its target: it first revokes tasks, and then gets those that others have released.
+//!
+//! A task that only changes between active and standby stays with its member, so that the client keeps its state store.
 
 use model::Planted;
 use model::streams::{Task, Tasks};
@@ -25,15 +27,17 @@ impl StreamsGroup {
             Progress::Stable | Progress::Unreleased => current.epoch,
         };
         let target = self.logged.targets.get(id).unwrap_or(&nothing);
-        let unwanted = current.assigned.without(target);
+        let as_standby = |standby| Tasks { standby, ..Tasks::default() };
+        let unwanted = current.assigned.without(target).without(&as_standby(target.active.clone()));
         let kept = current.assigned.without(&unwanted);
+        let wanted = target.without(&kept);
         let (epoch, progress, assigned, revoking) = if may_own(&unwanted) {
-            (epoch_while_revoking, Progress::Unrevoked, kept, unwanted)
+            let demoted = as_standby(wanted.standby.filter(|task| unwanted.active.contains(task)));
+            (epoch_while_revoking, Progress::Unrevoked, kept.with(&self.released(id, &demoted, planted)), unwanted)
         } else {
-            let wanted = target.without(&kept);
             let released = self.released(id, &wanted, planted);
             let progress = if released == wanted { Progress::Stable } else { Progress::Unreleased };
-            (target_epoch, progress, kept.with(&released), nothing)
+            (target_epoch, progress, kept.without(&as_standby(released.active.clone())).with(&released), nothing)
         };
         let with_epoch = |(subtopology, partition): Task<'_>| {
             let is_kept = current.assigned.active.contains((subtopology, partition));

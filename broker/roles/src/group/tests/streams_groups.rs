@@ -162,15 +162,24 @@ fn a_task_moves_only_after_its_revocation_even_across_a_failover() {
     let mut app = Streams::new();
     assert_eq!(app.join("a", "one").tasks, Some(tasks(&[0, 1], &[])));
     assert_eq!(app.join("b", "two").tasks, Some(tasks(&[], &[0])));
-    assert_eq!(app.report("a", 2, tasks(&[0, 1], &[])), (2, Some(tasks(&[0], &[]))));
+    assert_eq!(app.report("a", 2, tasks(&[0, 1], &[])), (2, Some(tasks(&[0], &[1]))));
     app.fail_over();
     assert_eq!(app.report("b", 3, tasks(&[], &[0])), (3, None));
     assert_eq!(app.state(), Some(StreamsState::Reconciling));
-    assert_eq!(app.report("a", 2, tasks(&[0], &[])), (3, Some(tasks(&[0], &[1]))));
+    assert_eq!(app.report("a", 2, tasks(&[0], &[1])), (3, None));
     assert_eq!(app.report("b", 3, tasks(&[], &[0])), (3, Some(tasks(&[1], &[0]))));
     assert_eq!(app.state(), Some(StreamsState::Stable));
     // That response is lost.
     assert_eq!(app.report("b", 3, tasks(&[], &[0])), (3, Some(tasks(&[1], &[0]))));
+}
+
+#[test]
+fn a_standby_task_becomes_active_without_a_revocation() {
+    let mut app = Streams::new();
+    app.join("a", "one");
+    assert_eq!(app.join("b", "two").tasks, Some(tasks(&[], &[0])));
+    app.send(reporting("a", -1, tasks(&[], &[]))).unwrap();
+    assert_eq!(app.report("b", 3, tasks(&[], &[0])), (4, Some(tasks(&[0, 1], &[]))));
 }
 
 #[test]
