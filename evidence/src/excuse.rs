@@ -179,8 +179,9 @@ excuses! {
         /// A quota on fetched bytes or request time holds the consumers back.
         Quota = "quota", covers: "the delay of reads while the quota is set";
         /// A producer retried a record for longer than `producer.id.expiration.ms`, and a replica forgot a producer
-        /// meanwhile; a replica whose clock is wrong may forget it sooner. Or it retried its first batch after that was deleted, at a replica that had reset its log
-        /// since. Or a leader expired a producer, and then got a marker for it.
+        /// meanwhile; a replica whose clock is wrong may forget it sooner. Or it retried its first batch after that was
+        /// deleted, at a replica that had reset its log since. Or a leader expired a producer, and then got a marker
+        /// for it.
         ExpiredProducer = "expired-producer",
             covers: "one more copy of that record for each retry; after the marker, that the leader expects sequence 0";
         /// `trial serve` keeps no traffic after it has resumed from its disks, without a trace, or past its limits.

@@ -19,6 +19,7 @@ use crate::cluster::discovery;
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair, stored};
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 use crate::disks::log_repair::ClosedLog;
+use crate::disks::moved_logs::FORMER_LOG;
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{journal_replay, partition_directories, set_aside};
 
@@ -240,7 +241,8 @@ pub async fn dismiss<H: Host>(config: &Config, host: &H, paths: &[String]) -> Re
 /// has, and sets the others aside again.
 ///
 /// # Errors
-/// If the node is running, there is no such entry, or a partition has a new directory by now.
+/// If the node is running, there is no such entry, a partition has a new directory by now, or another entry has
+/// the log that a move has made of this one.
 pub async fn restore_set_aside<H: Host>(
     config: &Config,
     host: &H,
@@ -249,10 +251,20 @@ pub async fn restore_set_aside<H: Host>(
 ) -> Result<Vec<String>, OfflineError> {
     let disk = host.disk();
     let _locked = data_directory::lock(config, host)?;
-    let found = set_aside(config, host).await?.into_iter().find(|entry| entry.path == path.trim_end_matches('/'));
+    let entries = set_aside(config, host).await?;
+    let found = entries.iter().find(|entry| entry.path == path.trim_end_matches('/'));
     let entry = found.ok_or_else(|| OfflineError::Refused(format!("{path} is not in `broker set-aside list`")))?;
     if entry.logs.is_empty() {
         return Err(OfflineError::Refused(format!("{path} has no logs: `broker set-aside dismiss` ends its report")));
+    }
+    let has_successor =
+        |other: &&SetAside| other.reason != FORMER_LOG && other.logs.iter().any(|log| log.0 == entry.logs[0].0);
+    if let Some(newer) = entries.iter().find(has_successor).filter(|_| entry.reason == FORMER_LOG) {
+        return Err(OfflineError::Refused(format!(
+            "{path} has {} as it was before a move between log directories, and {} may have a later state of it: \
+             restore or delete that entry first",
+            entry.logs[0].0, newer.path
+        )));
     }
     let directory = entry.data_directory();
     let (mut steps, mut displaced) = (Vec::new(), Vec::new());
@@ -299,7 +311,7 @@ pub async fn restore_set_aside<H: Host>(
     if replaces_metadata {
         set_aside::move_in(disk, directory, &[LOG_NAME], reason).await.map_err(failed)?;
     }
-    set_aside::move_back(disk, &entry).await.map_err(failed)?;
+    set_aside::move_back(disk, entry).await.map_err(failed)?;
     Ok(steps)
 }
 

@@ -52,10 +52,13 @@ impl OfflineCommand {
             OfflineCommand::RecoverQuorum => offline::recover_quorum(config, host, Mode::Apply).await.map(drop),
             OfflineCommand::ResetMetadata => offline::reset_metadata(config, host, Mode::Apply).await.map(drop),
             OfflineCommand::RestoreSetAside => {
+                // An operator goes on with the next entry if one is refused.
+                let mut result = Ok(());
                 for entry in offline::set_aside(config, host).await? {
-                    offline::restore_set_aside(config, host, &entry.path, Mode::Apply).await?;
+                    result =
+                        result.and(offline::restore_set_aside(config, host, &entry.path, Mode::Apply).await.map(drop));
                 }
-                Ok(())
+                result
             }
         }
     }

@@ -15,6 +15,9 @@ use model::{DirectoryId, PartitionId, TopicId};
 use super::partition_directories;
 
 pub(super) const MARKER: &str = "partition.future";
+/// The reason with which a former log is set aside.
+pub(crate) const FORMER_LOG: &str =
+    "this log was moved to another log directory, and a later start did not find the replica there";
 const FUTURE_SUFFIX: &str = "-future";
 const MOVED_SUFFIX: &str = "-moved";
 /// With the two ids, a name stays below the 255 bytes that file systems allow.

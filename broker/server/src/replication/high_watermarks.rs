@@ -51,12 +51,18 @@ impl HighWatermarks {
     pub(super) fn checkpointed<D: Disk>(&self, directory: usize, id: PartitionId, log: &Log<D>) -> Option<Offset> {
         let known = self.known.lock();
         let (offset, epoch) = known.get(&directory).and_then(|known| known.get(&id).zip(known.get(&epoch_key(id))))?;
-        let mut offset = log.end().min(*offset);
-        // A later compaction may have merged the batches on both sides of it.
-        if (log.start()..log.end()).contains(&offset) {
-            offset = model::BatchHeader::parse(&log.read(offset, log.end(), 1).ok()?).ok()?.base_offset.min(offset);
+        let mut committed = log.end().min(*offset);
+        let last = i64::from(log.epochs().epoch_at(committed.plus(-1))?.0);
+        // A power loss may have taken the record of that epoch, and left only those of earlier ones.
+        if last != epoch.0 && !(committed < *offset && last < epoch.0) {
+            return None;
         }
-        log.epochs().epoch_at(offset.plus(-1)).filter(|last| i64::from(last.0) == epoch.0).map(|_| offset)
+        // A later compaction, which takes only committed records, may have merged the batches on both sides of it.
+        if (log.start()..log.end()).contains(&committed) {
+            let batch = model::BatchHeader::parse(&log.read(committed, log.end(), 1).ok()?).ok()?;
+            committed = if batch.base_offset < committed { batch.end_offset() } else { committed };
+        }
+        Some(committed)
     }
 
     /// The replica has moved to another log directory.

@@ -82,7 +82,7 @@ impl<'a, H: Host> Sources<'a, H> {
 
     async fn copy(&mut self, broker: BrokerId, wanted: Wanted) -> Option<Bytes> {
         if broker == self.replicas.config.node_id {
-            return Some(self.replicas.copy_from_files(self.id, wanted, Files::SetAside).await);
+            return Some(self.replicas.copy_from_files(self.id, wanted, Files::SetAside, RESPONSE_BYTES_MAX).await);
         }
         self.ask(broker, wanted).await?.records
     }
@@ -137,9 +137,11 @@ enum Files {
 }
 
 impl<H: Host> ReplicaManager<H> {
-    pub(crate) async fn serve_copy(&self, id: PartitionId, wanted: Wanted) -> FetchResponse {
+    /// The first batch is sent even if it exceeds `bytes_max`.
+    pub(crate) async fn serve_copy(&self, id: PartitionId, wanted: Wanted, bytes_max: usize) -> FetchResponse {
+        let bytes_max = bytes_max.min(RESPONSE_BYTES_MAX);
         let open = self.partition(id).filter(|partition| self.is_responsive(partition));
-        let read = open.as_ref().map(|partition| partition.read_copy(wanted, RESPONSE_BYTES_MAX));
+        let read = open.as_ref().map(|partition| partition.read_copy(wanted, bytes_max));
         if let Some(Err(error)) = &read {
             self.handle_storage_error_of(id, error);
         }
@@ -147,7 +149,7 @@ impl<H: Host> ReplicaManager<H> {
         let records = match read.and_then(Result::ok).filter(|batches| wanted.is_first_of(batches)) {
             Some(batches) => batches,
             None if wanted.below <= wanted.from => Bytes::new(),
-            None => self.copy_from_files(id, wanted, files).await,
+            None => self.copy_from_files(id, wanted, files, bytes_max).await,
         };
         let data = PartitionData::default().with_partition_index(id.index).with_records(Some(records));
         let data = data.with_high_watermark(open.map_or(-1, |partition| partition.log_status().high_watermark.0));
@@ -162,7 +164,7 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// The copy in these files that begins with the first wanted batch, or else soonest after it. May be empty.
-    async fn copy_from_files(&self, id: PartitionId, wanted: Wanted, files: Files) -> Bytes {
+    async fn copy_from_files(&self, id: PartitionId, wanted: Wanted, files: Files, bytes_max: usize) -> Bytes {
         let Some(topic) = self.cluster.image().topics.get(&id.topic).cloned() else { return Bytes::new() };
         let mut best = Bytes::new();
         for directory in self.directories.online().into_iter().filter(|&directory| !self.is_stalled(directory)) {
@@ -173,7 +175,7 @@ impl<H: Host> ReplicaManager<H> {
                 let parents = (files == Files::All).then_some(parent).into_iter().chain(entries.into_iter().rev());
                 let copies = parents.map(|parent| format!("{parent}/{name}")).filter_map(|log| {
                     partition_directories::owner(&disk, &log).ok()?.filter(|owner| *owner == id.topic)?;
-                    storage::repair::read_copy(&disk, &log, wanted, RESPONSE_BYTES_MAX).ok()
+                    storage::repair::read_copy(&disk, &log, wanted, bytes_max).ok()
                 });
                 let is_useful = |copy: &Bytes| wanted.is_first_of(copy) || Some(wanted.from) < first_offset(copy);
                 copies.chain([best]).filter(is_useful).min_by_key(|copy| first_offset(copy)).unwrap_or_default()

@@ -26,6 +26,9 @@ use crate::topic_settings::TopicSettings;
 /// Each attempt may read the whole log.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Between two attempts to close a log whose start offset is changing. Metadata waits meanwhile.
+const CLOSING_PAUSE: Duration = Duration::from_millis(100);
+
 impl<H: Host> ReplicaManager<H> {
     /// True if this damaged replica is one that [`ReplicaManager::repair_last_copies`] works on.
     pub(super) fn needs_repair(&self, image: &Image, id: PartitionId) -> bool {
@@ -83,6 +86,8 @@ impl<H: Host> ReplicaManager<H> {
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
         if let Some(partition) = self.partition(id) {
             if !self.close_damaged(&partition).await {
+                // The next search ends at once, so without a pause the two would keep each other busy.
+                self.host.sleep(CLOSING_PAUSE).await;
                 return Ok(());
             }
             // It may have moved since the damage was found.

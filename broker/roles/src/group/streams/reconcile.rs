@@ -33,7 +33,8 @@ impl StreamsGroup {
         let wanted = target.without(&kept);
         let (epoch, progress, assigned, revoking) = if may_own(&unwanted) {
             let demoted = as_standby(wanted.standby.filter(|task| unwanted.active.contains(task)));
-            (epoch_while_revoking, Progress::Unrevoked, kept.with(&self.released(id, &demoted, planted)), unwanted)
+            let released = self.released(id, &demoted, planted);
+            (epoch_while_revoking, Progress::Unrevoked, kept.with(&released), unwanted)
         } else {
             let released = self.released(id, &wanted, planted);
             let progress = if released == wanted { Progress::Stable } else { Progress::Unreleased };

@@ -6,10 +6,9 @@ use host::{Disk, Host, on_disk};
 use model::{DirectoryId, PartitionId};
 use roles::controller::{self, Image};
 
+use crate::disks::moved_logs::FORMER_LOG;
 use crate::disks::set_aside;
 use crate::replication::ReplicaManager;
-
-const REASON: &str = "this log was moved to another log directory, and a later start did not find the replica there";
 
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct FormerLog {
@@ -97,13 +96,13 @@ impl<H: Host> ReplicaManager<H> {
         let log_directory = self.directories.path(directory);
         let (disk, parent) = (self.host.disk().clone(), log_directory.to_owned());
         let moving = async move {
-            let entry = set_aside::move_in(&disk, &parent, &[&name], REASON).await?;
+            let entry = set_aside::move_in(&disk, &parent, &[&name], FORMER_LOG).await?;
             let partition = name.rsplitn(3, '.').last().unwrap_or(&name);
             disk.rename(&format!("{entry}/{name}"), &format!("{entry}/{partition}"))?;
             disk.sync_directory(&entry).await.map(|()| entry)
         };
         match on_disk(&self.host, log_directory, moving).await {
-            Ok(entry) => tracing::warn!(directory = entry, "set a log aside: {REASON}; see `broker set-aside`"),
+            Ok(entry) => tracing::warn!(directory = entry, "set a log aside: {FORMER_LOG}; see `broker set-aside`"),
             Err(error) => tracing::error!(log_directory, %error, "cannot set the former log of a moved replica aside"),
         }
     }

@@ -85,7 +85,8 @@ impl EagerHandler for FetchRequest {
             if let Some(code) = context.access.cluster_denial() {
                 return Handled::now(FetchResponse::default().with_error_code(code));
             }
-            return Handled::later(async move { context.services.replicas.serve_copy(id, wanted).await });
+            let bytes_max = context.session.account.charge(0).fetch_bytes_max();
+            return Handled::later(async move { context.services.replicas.serve_copy(id, wanted, bytes_max).await });
         }
         let now = services.host.now();
         let fetcher = fetcher(version, &request);
