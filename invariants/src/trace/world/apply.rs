@@ -532,11 +532,16 @@ impl World {
 
     /// Whether this replica has, up to `end`, only batches that were committed until an allowed loss took them. If it
     /// is elected, it keeps its high watermark, and so commits them again without reporting that.
-    fn brings_back(&self, partition: PartitionId, node: NodeId, end: Offset) -> bool {
+    pub(crate) fn brings_back(&self, partition: PartitionId, node: NodeId, end: Offset) -> bool {
         let (from, Some(replica)) = (self.high_watermark(partition), self.replica(partition, node)) else {
             return false;
         };
-        let was_committed = |batch: &Batch| self.losses(partition).any(|loss| loss.batches.contains(&batch.crc));
+        let was_committed = |batch: &Batch| {
+            // A replica compacts only what it knows to be committed, and the checksum changes.
+            let is_among = |offsets: &std::ops::Range<Offset>| offsets.start < batch.end && batch.base < offsets.end;
+            self.losses(partition)
+                .any(|loss| loss.batches.contains(&batch.crc) || batch.is_compacted() && is_among(&loss.offsets))
+        };
         let has_deleted_them = from < replica.start
             && self.losses(partition).any(|loss| loss.offsets.start <= from && replica.start <= loss.offsets.end);
         from < end
