@@ -27,6 +27,8 @@ pub(crate) struct Fates {
     faults: SortedMap<u32, (Range<Time>, Option<Vec<NodeName>>)>,
     /// When servers were down, also without a fault.
     outages: Vec<(NodeId, Range<Time>)>,
+    /// When clients were paused.
+    pauses: SortedMap<NodeId, Vec<Range<Time>>>,
     /// Since when each topic has a setting by which it may refuse a well-formed record.
     refusing: SortedMap<String, Time>,
 }
@@ -82,7 +84,10 @@ impl Fates {
             {
                 self.outages.push((node, now..FOREVER));
             }
+            What::NodePaused => self.pauses.entry(node).or_default().push(now..FOREVER),
             What::NodeStarted | What::NodeResumed => {
+                let pauses = self.pauses.get_mut(&node).into_iter().flatten();
+                pauses.for_each(|period| period.end = period.end.min(now));
                 let own = self.outages.iter_mut().filter(|(of, _)| *of == node);
                 own.for_each(|(_, period)| period.end = period.end.min(now));
             }
@@ -301,6 +306,9 @@ impl Fates {
                 }
             }
             notes.push(Note::Disturbed { client: client.into(), periods });
+        }
+        for (node, periods) in &self.pauses {
+            notes.push(Note::Paused { client: world.name(*node).to_string(), periods: periods.clone() });
         }
         notes
     }

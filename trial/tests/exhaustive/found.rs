@@ -161,11 +161,46 @@ fn a_repair_leaves_no_file_of_an_unfinished_compaction() {
 }
 
 #[test]
-fn a_stored_high_watermark_inside_a_batch_is_rounded_down() {
+fn a_stored_high_watermark_inside_a_batch_moves_to_its_end() {
     assert_passes(include_str!("found/checkpoint-inside-a-compacted-batch.toml"));
 }
 
 #[test]
 fn a_wrong_clock_may_expire_a_producer_during_a_retry() {
     assert_passes(include_str!("found/wrong-clock-expires-a-producer.toml"));
+}
+
+#[test]
+fn a_stored_high_watermark_survives_the_compaction_of_the_whole_log() {
+    assert_passes(include_str!("found/checkpoint-inside-the-only-batch.toml"));
+}
+
+#[test]
+fn a_stored_high_watermark_beyond_the_log_covers_all_of_it() {
+    assert_passes(include_str!("found/checkpoint-beyond-the-log.toml"));
+}
+
+#[test]
+fn a_repair_that_must_wait_for_a_new_log_start_pauses() {
+    assert_passes(include_str!("found/repair-waits-for-a-new-log-start.toml"));
+}
+
+#[test]
+fn the_former_log_of_a_move_is_not_restored_before_its_successor() {
+    assert_passes(include_str!("found/restore-beside-a-former-log.toml"));
+}
+
+#[test]
+fn copies_for_a_repair_keep_to_the_memory_budget() {
+    assert_passes(include_str!("found/copies-on-a-small-budget.toml"));
+}
+
+#[test]
+fn compacted_records_count_as_committed_again_after_a_handover() {
+    assert_passes(include_str!("found/handover-to-a-compacted-log.toml"));
+}
+
+#[test]
+fn a_follower_may_serve_lost_records_until_it_truncates() {
+    assert_passes(include_str!("found/follower-serves-before-it-truncates.toml"));
 }

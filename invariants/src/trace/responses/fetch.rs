@@ -10,6 +10,11 @@ use crate::trace::shadow::Batch;
 impl Exchange<'_> {
     pub(super) fn judge_fetch(&self, fetched: &Fetched) -> Result<(), String> {
         let EdgeKind::Fetch(offset) = self.request.kind else { return Ok(()) };
+        // As in Kafka, a follower serves what it knew to be committed until it has compared its log with the leader's.
+        let is_follower = self.replica.leading.is_none();
+        if is_follower && self.world.brings_back(self.request.partition, self.node, fetched.high_watermark) {
+            return Ok(());
+        }
         if offset < self.before.start || self.replica.end < offset {
             let (start, end) = (self.before.start, self.replica.end);
             return Err(format!("the error must be OffsetOutOfRange: the log has the offsets {start}..{end}"));
