@@ -49,6 +49,10 @@ pub(crate) const KEYS: &[Key] = keys! {
         /// for `broker.session.timeout.ms` and `controller.quorum.fetch.timeout.ms`, as Kafka does.
         "fast.failure.detection.enable" => has_fast_failure_detection: bool, boolean();
 
+        /// Whether a restarted replica that an unclean election has made the leader hands the partition to a replica
+        /// with a longer log, if it has committed nothing yet. If not, that replica truncates its log, as in Kafka.
+        "unclean.leader.handover.enable" => has_unclean_handover: bool, boolean();
+
         /// When one call to a disk, such as a sync, has taken this long, the replicas that wait for that disk leave
         /// their in-sync sets. Other brokers lead their partitions within five more seconds.
         "log.dir.stall.timeout.ms" => stall_timeout: Duration, milliseconds(1000, INT_MAX);

@@ -14,6 +14,7 @@ use crate::group::streams::StreamsSettings;
 pub struct AddedSettings {
     pub may_delete_topics: bool,
     pub has_fast_failure_detection: bool,
+    pub has_unclean_handover: bool,
     pub fetch_bytes_max: usize,
     /// Zero scales it with the machine.
     pub state_budget_bytes: usize,
@@ -52,6 +53,7 @@ impl Default for AddedSettings {
         AddedSettings {
             may_delete_topics: true,
             has_fast_failure_detection: true,
+            has_unclean_handover: true,
             fetch_bytes_max: 55 << 20,
             state_budget_bytes: 0,
             described_partitions_max: 2000,

@@ -31,6 +31,11 @@ impl Replica {
         self.may_lack_records = !self.planted.has(Bug::NoHandoverToLongerLog);
     }
 
+    /// `unclean.leader.handover.enable`.
+    pub fn set_unclean_handover(&mut self, is_enabled: bool) {
+        self.has_unclean_handover = is_enabled;
+    }
+
     /// True from [`Replica::distrust_log`] until the log is trusted again.
     pub fn is_log_distrusted(&self) -> bool {
         self.may_lack_records

@@ -252,8 +252,10 @@ pub struct Replica {
     checkpointed: Offset,
     /// Nothing has shown since the start that the log has every committed record (`handover.rs`).
     may_lack_records: bool,
-    /// The partition has no leader and this replica is out of sync, so only an unclean election makes it the leader.
+    /// This replica is out of sync, and an election would be an order to continue from its log.
     is_unclean_candidate: bool,
+    /// An unclean election is such an order only for a partition that was offline.
+    has_unclean_handover: bool,
     /// The eligible replicas of the next assignment.
     eligible: Vec<BrokerId>,
     role: Role,
@@ -288,6 +290,7 @@ impl Replica {
             checkpointed: Offset::ZERO,
             may_lack_records: false,
             is_unclean_candidate: false,
+            has_unclean_handover: true,
             eligible: Vec::new(),
             role: Role::Waiting,
         }
@@ -378,7 +381,9 @@ impl Replica {
         self.leader_epoch = assignment.leader_epoch;
         // An unclean election is an order to continue from this log, whatever other replicas have.
         self.may_lack_records &= !(self.is_unclean_candidate && assignment.leader == Some(self.local));
-        self.is_unclean_candidate = assignment.leader.is_none() && !assignment.in_sync.contains(&self.local);
+        let is_final =
+            assignment.leader.is_none() || !self.has_unclean_handover && !self.eligible.contains(&self.local);
+        self.is_unclean_candidate = is_final && !assignment.in_sync.contains(&self.local);
         if self.ask_for_higher_epoch(log, out) {
             return self.step_down(Role::Waiting, out);
         }

@@ -365,6 +365,7 @@ impl<H: Host> ReplicaManager<H> {
         let mut replica = Replica::new(id, self.config.node_id, self.config.replica_lag_time_max, planted, log.start());
         if origin == Origin::Disk {
             replica.distrust_log();
+            replica.set_unclean_handover(self.config.added().has_unclean_handover);
             let checkpointed = self.high_watermarks.checkpointed(directory_number, id, &log).filter(|_| {
                 !model::planted!(planted, "high-watermark-restarts-at-zero",
                     missing: "A restarted leader starts from the high watermark in its checkpoint.",
