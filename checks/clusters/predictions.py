@@ -46,6 +46,7 @@ def fault(what: str, seconds: int, at: int = 15) -> str:
 
 
 POWER_LOSS = fault("power_loss = 'broker 1'", 40)
+WIPED = fault("wiped_disk = { of = 'broker 1', atlas = 'off' }", 5)
 
 INCIDENTS = [
     Incident("a broker crashes", [fault("crash = 'broker 1'", 25)], with_java=True),
@@ -62,6 +63,9 @@ INCIDENTS = [
         ["topics.0.assignment=[[1, 2]]", "topics.0.config={ 'unclean.leader.election.enable' = true }"],
     ),
     Incident("all nodes lose power for 5 s", [fault("power_loss = 'all nodes'", 5)]),
+    Incident("a broker loses its disk", [WIPED]),
+    Incident("the only replica loses its disk", [WIPED], ["topics.0.assignment=[[1], [2]]", "topics.0.config={}"]),
+    Incident("a disk is full for 20 s", [fault("full_disk = 'broker 1'", 20)]),
     Incident("`zone-loses-power`", scenario="zone-loses-power"),
     Incident("`stretched-cluster-splits`", scenario="stretched-cluster-splits"),
     Incident("`consumers-are-deployed`", scenario="consumers-are-deployed"),

@@ -48,6 +48,27 @@ fn a_power_loss_keeps_exactly_what_was_synced() {
 }
 
 #[test]
+fn a_full_disk_takes_only_as_much_as_was_freed() {
+    let (folder, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    std::fs::write(folder.path().join("reserve"), [1; 65_536]).unwrap();
+    let disk = Arc::new(Mutex::new(Disk::new(folder.path().into())));
+    let succeeds = |script: &str| {
+        let mut command = Command::new("sh");
+        command.args(["-c", &format!("exec 2>/dev/null; {script}")]).current_dir(&folder).env("OUT", elsewhere.path());
+        let server = Server::start(command, disk.clone(), BTreeMap::new()).unwrap();
+        eventually(|| server.status()).success()
+    };
+    disk.lock().unwrap().set_full(true).unwrap();
+    assert!(!succeeds("echo record >>log"));
+    assert!(succeeds("echo overwritten 1<>reserve && echo line >$OUT/file"));
+    assert!(succeeds("rm reserve && echo record >>log"));
+    assert!(!succeeds("dd if=/dev/zero of=large bs=4096 count=100"));
+    disk.lock().unwrap().set_full(false).unwrap();
+    assert!(succeeds("dd if=/dev/zero of=large bs=4096 count=100"));
+    assert_eq!(std::fs::read_to_string(folder.path().join("log")).unwrap(), "record\n");
+}
+
+#[test]
 fn a_process_whose_syncs_cannot_be_seen_cannot_lose_power() {
     let folder = tempfile::tempdir().unwrap();
     let disk = Arc::new(Mutex::new(Disk::new(folder.path().into())));

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Harm, What};
 use futures_util::future::{BoxFuture, FutureExt, select_all};
 use host::{Host, Listener as _};
 use model::{Endpoint, Timestamp};
@@ -263,10 +263,15 @@ impl Relay for Cluster {
         self.nodes.values().filter_map(|node| node.machine.missed_power_loss.get().cloned()).collect()
     }
 
+    fn set_disk_full(&self, node: &str, is_full: bool) {
+        self.nodes.get(node).iter().for_each(|node| node.machine.order(Order::SetFull(is_full)));
+    }
+
     fn observe(&self, entry: &Entry) {
         let order = match entry.what {
             What::NodeCrashed | What::NodeStopped { .. } => Order::Kill,
             What::PowerLost => Order::LosePower,
+            What::DiskHurt { harm: Harm::Wiped, .. } => Order::Wipe,
             What::NodePaused => Order::Pause,
             What::NodeResumed => Order::Resume,
             _ => return,

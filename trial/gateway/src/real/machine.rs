@@ -28,6 +28,9 @@ pub(super) enum Order {
     Resume,
     Kill,
     LosePower,
+    /// The next start prepares the empty disk again.
+    Wipe,
+    SetFull(bool),
     Quit,
 }
 
@@ -42,6 +45,7 @@ pub(super) struct Machine {
 struct Worker {
     name: String,
     log: PathBuf,
+    data: PathBuf,
     disk: Arc<std::sync::Mutex<Disk>>,
     ports: BTreeMap<u16, u16>,
     is_prepared: bool,
@@ -55,9 +59,9 @@ impl Machine {
     pub(super) fn new(name: &str, folder: PathBuf, ports: BTreeMap<u16, u16>, failure: Failure) -> io::Result<Machine> {
         std::fs::create_dir_all(disk_in(&folder))?;
         let (disk, (orders, received)) = (Arc::new(Disk::new(folder.clone()).into()), channel());
-        let (name, log) = (name.to_owned(), log_in(&folder));
+        let (name, log, data) = (name.to_owned(), log_in(&folder), disk_in(&folder));
         let worker =
-            Worker { name, log, disk, ports, is_prepared: false, process: None, failure, missed: Arc::default() };
+            Worker { name, log, data, disk, ports, is_prepared: false, process: None, failure, missed: Arc::default() };
         let missed_power_loss = worker.missed.clone();
         let thread = Builder::new().name("machine".into()).spawn(move || worker.run(&received))?;
         Ok(Machine { folder, missed_power_loss, orders, thread: Some(thread).into() })
@@ -113,6 +117,13 @@ impl Worker {
             Order::Pause => server.for_each(Server::pause),
             Order::Resume => server.for_each(Server::resume),
             Order::Kill | Order::Quit => self.process = None,
+            Order::SetFull(is_full) => self.disk().set_full(is_full)?,
+            Order::Wipe => {
+                (self.process, self.is_prepared) = (None, false);
+                std::fs::remove_dir_all(&self.data)?;
+                std::fs::create_dir(&self.data)?;
+                writeln!(self.open_log()?, "--- trial: the disk was replaced by an empty one")?;
+            }
             Order::LosePower => {
                 self.process = None;
                 let discarded = self.disk().lose_power().map_err(|error| context("cannot lose power", &error))?;

@@ -556,6 +556,7 @@ impl Nodes {
     /// Not a byte more can be written to the disk of a node.
     pub(crate) fn fill_disk(&self, member: usize) {
         self.node(member).disk().fill();
+        self.real.iter().for_each(|real| real.relay.set_disk_full(self.node(member).name(), true));
     }
 
     /// Whether it has reserved space for a full disk. Without it, it could not even append metadata.
@@ -567,6 +568,7 @@ impl Nodes {
     pub(crate) fn free_disk(&self, member: usize) {
         self.node(member).disk().set_capacity(DISK_CAPACITY);
         self.node(member).disk().lift_limits();
+        self.real.iter().for_each(|real| real.relay.set_disk_full(self.node(member).name(), false));
     }
 
     pub(crate) fn reset_clock(&self, member: usize) {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use miette::miette;
 use model::sorted::SortedSet;
 use scenarios::{
-    Change, ChangeKind, Condition, Expect, FaultAction, FaultKind, FaultSpec, Goal, Moment, NodeFault, Old,
-    OperatorFault, Reach, Reconfigure, Roll, Scenario, Span, Spec,
+    Atlas, Change, ChangeKind, Condition, DiskFault, Expect, FaultAction, FaultKind, FaultSpec, Goal, Moment,
+    NodeFault, Old, OperatorFault, Reach, Reconfigure, Roll, Scenario, Span, Spec, Wiped,
 };
 
 use super::Profile;
@@ -65,7 +65,12 @@ pub(crate) fn impossible_fault(fault: &FaultSpec) -> Option<String> {
         {
             return Some("an earlier release".into());
         }
-        FaultAction::Base(FaultKind::Node(_) | FaultKind::Network(_))
+        // Only the trace says which disks may be lost without losing records.
+        FaultAction::Base(FaultKind::Disk(DiskFault::Wiped(Wiped { atlas: Atlas::On, .. }))) => {
+            return Some("the fault wiped_disk without atlas = \"off\"".into());
+        }
+        FaultAction::Base(FaultKind::Disk(DiskFault::Full(_) | DiskFault::Wiped(Wiped { log_dir: None, .. })))
+        | FaultAction::Base(FaultKind::Node(_) | FaultKind::Network(_))
         | FaultAction::LateRequests(_)
         | FaultAction::Scale(_)
         | FaultAction::Send(_) => {}
@@ -118,10 +123,15 @@ fn is_observable(goal: &Goal) -> bool {
 
 /// A random scenario without what is impossible, and without the bounds, which depend on the rest.
 pub fn possible_part(mut scenario: Spec) -> Spec {
-    let is_configuration =
-        |fault: &FaultSpec| matches!(fault.kind.base(), Some(FaultKind::Node(NodeFault::Reconfigure(_))));
+    // The generator relies on the trace to excuse what a lost disk takes with it.
+    let needs_simulator = |fault: &FaultSpec| {
+        matches!(
+            fault.kind.base(),
+            Some(FaultKind::Node(NodeFault::Reconfigure(_)) | FaultKind::Disk(DiskFault::Wiped(_)))
+        )
+    };
     let faults = scenario.all_faults().into_iter();
-    scenario.set_faults(faults.filter(|fault| impossible_fault(fault).is_none() && !is_configuration(fault)));
+    scenario.set_faults(faults.filter(|fault| impossible_fault(fault).is_none() && !needs_simulator(fault)));
     scenario.make_triggers_optional();
     scenario.log_dir_moves.clear();
     let Scenario { cluster, old, security, changes, expect, .. } = &mut scenario.base;
@@ -178,12 +188,12 @@ mod tests {
 
     #[test]
     fn every_unsupported_feature_is_reported() {
-        let faults = "faults = [{ at = '1s', full_disk = 'broker 1' }, { at = '2s', crash = 'broker 1' }, \
+        let faults = "faults = [{ at = '1s', no_inodes = 'broker 1' }, { at = '2s', crash = 'broker 1' }, \
                       { after = 'log truncated', pause = 'broker 2' }]\nchanges = [{ at = '1s', remove_voter = 1 }]";
         assert_eq!(
             check(&scenario(faults), "a.toml").unwrap_err().to_string(),
             "a.toml cannot run on a real cluster, because it needs a fault after \"log truncated\", \
-             the change remove_voter, the fault full_disk"
+             the change remove_voter, the fault no_inodes"
         );
         check(&scenario("faults = [{ after = 'leader changed', power_loss = 'broker 1' }]"), "a.toml").unwrap();
     }

@@ -40,6 +40,9 @@ pub trait Relay: Send + Sync {
     /// Takes the next trace event, to crash, pause or resume a process with its node.
     fn observe(&self, entry: &Entry);
 
+    /// Fills the disk of a node, or gives it space again.
+    fn set_disk_full(&self, _node: &str, _is_full: bool) {}
+
     /// A sentence for each node whose data a power loss has missed.
     fn missed_power_losses(&self) -> Vec<String> {
         Vec::new()

@@ -99,7 +99,13 @@ pub(super) fn enter(thread: Pid, disk: &mut Disk, ports: &BTreeMap<u16, u16>) ->
     }
     match unless_gone(enter_file_call(thread, &registers, disk)) {
         // With a bad descriptor or a bad address, the call fails too.
-        Ok(at_exit) => return at_exit?,
+        Ok(at_exit) => {
+            let at_exit = at_exit??;
+            if !at_exit.lacks_space(disk) {
+                return Some(at_exit);
+            }
+            let _it_was_killed = registers.with_number(-1).with_result(-i64::from(libc::ENOSPC)).store(thread);
+        }
         Err(error) if error.raw_os_error() == Some(libc::EFAULT) => {}
         Err(error) => report(thread, disk, &error),
     }
@@ -173,6 +179,15 @@ fn enter_write(disk: &mut Disk, to: Descriptor, at: Option<u64>, options: c_int)
 }
 
 impl AtExit {
+    fn lacks_space(&self, disk: &Disk) -> bool {
+        let (file, start) = match *self {
+            AtExit::Change(file, Change::Write { start, .. }) => (file, start),
+            AtExit::Change(file, Change::Allocate { mode: 0 | libc::FALLOC_FL_KEEP_SIZE, start, .. }) => (file, start),
+            _ => return false,
+        };
+        disk.is_full_at(file, start).unwrap_or(true)
+    }
+
     pub(super) fn finish(self, thread: Pid, disk: &mut Disk) {
         let Ok(result) = Registers::of(thread).map(|registers| registers.result()) else { return self.abandon(disk) };
         let result = u64::try_from(result).map_err(|_| Errno::from_raw(-result as c_int));

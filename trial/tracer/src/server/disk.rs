@@ -37,6 +37,8 @@ pub struct Disk {
     /// Why a write or a sync may have gone unnoticed.
     unobserved: Option<String>,
     missed: Option<String>,
+    /// The bytes that the files used when the disk became full.
+    capacity: Option<u64>,
 }
 
 /// The device and the inode number.
@@ -59,8 +61,29 @@ pub(super) struct Sync(Vec<(FileId, Step)>);
 impl Disk {
     /// The files that exist when a server first starts count as synced.
     pub fn new(directory: PathBuf) -> Disk {
-        let (files, excluded) = Default::default();
-        Disk { directory, files, excluded, sweep_at: SWEEP_INTERVAL, step: 0, unobserved: None, missed: None }
+        let (files, excluded, unobserved, missed, capacity) = Default::default();
+        Disk { directory, files, excluded, sweep_at: SWEEP_INTERVAL, step: 0, unobserved, missed, capacity }
+    }
+
+    /// While it is full, no file below the directory can grow, except into space that the server has freed.
+    ///
+    /// # Errors
+    /// If the directory cannot be read.
+    pub fn set_full(&mut self, is_full: bool) -> io::Result<()> {
+        self.capacity = if is_full { Some(self.used_bytes()?.values().sum()) } else { None };
+        Ok(())
+    }
+
+    /// Whether there is no space for a write that begins at `start`.
+    pub(super) fn is_full_at(&self, file: FileId, start: u64) -> io::Result<bool> {
+        let Some(capacity) = self.capacity else { return Ok(false) };
+        let used = self.used_bytes()?;
+        Ok(used.contains_key(&file) && self.length(file)? <= start && capacity <= used.values().sum())
+    }
+
+    fn used_bytes(&self) -> io::Result<BTreeMap<FileId, u64>> {
+        let files = entries_below(&self.directory)?.into_iter().map(|(_, file)| (id(&file), file.blocks()));
+        Ok(files.filter(|(id, _)| !self.excluded.contains_key(id)).map(|(id, n)| (id, n * SECTOR_BYTES)).collect())
     }
 
     /// Keeps power losses from a file that belongs to the caller, such as the server's output.
