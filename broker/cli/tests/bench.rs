@@ -202,3 +202,24 @@ fn a_read_of_an_empty_topic_warns() {
     printed(command(&address, "bench produce t --records 1"));
     assert!(!warns());
 }
+
+#[test]
+fn several_producers_write_keys_that_each_group_reads_and_the_report_says_which_cluster_syncs() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let (_node, address) = single(&format!("{path}/a"));
+    let other = format!("127.0.0.1:{}", ports());
+    let unsynced = ["serve", "--listen", &other, "--data", &format!("{path}/b"), "--override", "flush.policy=os"];
+    let unsynced = Running::start(&unsynced);
+    unsynced.says("ready");
+    for address in [&address, &other] {
+        printed(command(address, "topic create t --partitions 4"));
+    }
+    let load = "--records 200 --rate 1000 --producers 3 --keys 1 --end-to-end --groups 2 --consumers 2";
+    let said = printed(command(&address, &format!("bench produce t {load} --rounds 1 --other {other}")));
+    assert!(said.contains("end-to-end latency, p99\n") && !said.contains("p99.9"), "{said}");
+    let warning = said.lines().find(|line| line.contains("the same guarantees")).unwrap();
+    assert!(warning.contains(&format!("{address}: each write is synced")), "{said}");
+    assert!(warning.contains(&format!("{other}: acknowledgements do not wait for a sync")), "{said}");
+    assert!(!printed(command(&address, "group list")).contains("broker-bench"));
+}

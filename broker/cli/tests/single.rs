@@ -102,7 +102,8 @@ fn a_bench_report_compares_two_clusters_and_an_earlier_run() {
     assert_eq!(saved["systems"][1]["figures"][0]["rounds"].as_array().unwrap().len(), 3);
 
     printed(run(&["bench", "report", &earlier, &earlier, "--report", &third]));
-    assert!(std::fs::read_to_string(format!("{third}/bench.md")).unwrap().contains("no difference beyond noise"));
+    let same = std::fs::read_to_string(format!("{third}/bench.md")).unwrap();
+    assert!(same.contains("the same (90% interval: ") && !same.contains("): better"), "{same}");
     let wrong = folder("wrong.json");
     std::fs::write(&wrong, "{}").unwrap();
     assert!(refused(run(&["bench", "report", &wrong, "--report", &third]), 2).contains("not a file of measurements"));

@@ -308,6 +308,26 @@ impl<H: Host> Admin<H> {
         Ok(answer.configs.iter().map(info).collect())
     }
 
+    /// One key of a broker's own configuration. None if the broker is unknown, or does not report the key.
+    ///
+    /// # Errors
+    /// If the broker does not respond.
+    #[doc(hidden)]
+    pub async fn broker_setting(&self, broker: BrokerId, name: &str) -> Result<Option<String>, ClientError> {
+        let Some(endpoint) = self.cluster.endpoint(broker) else { return Ok(None) };
+        let asked = DescribeConfigsResource::default()
+            .with_resource_type(wire_resource(&Resource::Cluster).0)
+            .with_resource_name(string(&broker.to_string()))
+            .with_configuration_keys(Some(vec![string(name)]));
+        let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
+        let mut node = self.cluster.connect(&endpoint).await?;
+        let response = node.ask(|_version| request, self.cluster.config().request_timeout).await?;
+        let mut configs = response.results.iter().flat_map(|result| &result.configs);
+        Ok(configs
+            .find(|config| config.name.as_str() == name)
+            .and_then(|config| Some(config.value.as_ref()?.to_string())))
+    }
+
     /// Every topic of the cluster.
     ///
     /// # Errors

@@ -23,6 +23,9 @@ mod network;
 mod open_files;
 mod sync;
 mod usage;
+
+#[doc(hidden)]
+pub use usage::memory_bytes_max;
 mod witness;
 mod write_ahead;
 

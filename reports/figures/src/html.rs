@@ -3,14 +3,16 @@
 
 use std::fmt::Write;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, Render, html};
+use page::{Heading, Tone};
 
 use crate::markdown::range;
 use crate::measurements::Measurements;
 use crate::noise::median;
 use crate::numbers::number;
-use crate::panels::{Case, Comparison, Panel, Panels, Verdict, methods, warnings};
-use crate::{Curve, plots};
+use crate::panels::{Case, Comparison, Panel, Panels, Verdict, methods};
+use crate::warnings::{shared_durability, warnings};
+use crate::{Curve, Over, plots};
 
 const STYLE: &str = include_str!("style.css");
 
@@ -27,22 +29,42 @@ pub fn html(measurements: &Measurements) -> String {
 
 pub(crate) fn with_curves(measurements: &Measurements, curves: &[Curve]) -> String {
     let panels = Panels::of(measurements);
+    let lead = panels.lead().map(|(_, panel, _)| panel);
+    let is_lead = |panel: &Panel| lead.is_some_and(|lead| std::ptr::eq(lead, panel));
+    let (by_load, details): (Vec<&Curve>, _) = curves.iter().partition(|curve| curve.over == Over::OfferedLoad);
     let body = html! {
-        header {
-            h1 { (measurements.title) }
-            @for sentence in panels.summary() { p.summary { (sentence) } }
-            @for warning in warnings(measurements) { p.warning { (warning) } }
-        }
-        @for section in &panels.sections {
+        (heading(measurements, &panels))
+        (plots::sections(&by_load, &panels.names))
+        @if let Some(lead) = lead { div.lead { (figure(lead, &panels.names)) } }
+        @for section in panels.sections.iter().filter(|section| !section.panels.iter().all(is_lead)) {
             section {
                 @if !section.name.is_empty() { h2 { (section.name) } }
-                div.panels { @for panel in &section.panels { (figure(panel, &panels.names)) } }
+                div.panels {
+                    @for panel in section.panels.iter().filter(|one| !is_lead(one)) { (figure(panel, &panels.names)) }
+                }
             }
         }
-        (plots::sections(curves, &panels.names))
+        (plots::sections(&details, &panels.names))
         section.method { h2 { "How this was measured" } (method(measurements, &panels)) }
     };
     page::standalone(&measurements.title, STYLE, html! { main { (body) } })
+}
+
+fn heading(measurements: &Measurements, panels: &Panels) -> Markup {
+    let (headline, verdict) = panels.headline().unwrap_or_else(|| (measurements.title.clone(), None));
+    let status = verdict.map(|verdict| match verdict {
+        Verdict::Better => (Tone::Good, "Better"),
+        Verdict::Worse => (Tone::Bad, "Worse"),
+        Verdict::Alike => (Tone::Good, "Alike"),
+        Verdict::Differs => (Tone::Warning, "Different"),
+        Verdict::Undecided | Verdict::TooFewRounds => (Tone::Warning, "Cannot tell"),
+    });
+    let details = html! {
+        @for sentence in panels.summary().into_iter().chain(shared_durability(measurements)) { p { (sentence) } }
+        @for warning in warnings(measurements) { p.warning { (warning) } }
+    };
+    let command = measurements.systems.first().map_or("", |system| &system.command);
+    Heading { subject: &measurements.title, conclusion: &headline, status, details, command }.render()
 }
 
 /// All cases of a figure under one scale.
@@ -89,7 +111,7 @@ fn class(verdict: Verdict) -> &'static str {
         Verdict::Better => "better",
         Verdict::Worse => "worse",
         Verdict::Differs => "differs",
-        Verdict::Noise | Verdict::TooFewRounds => "noise",
+        Verdict::Alike | Verdict::Undecided | Verdict::TooFewRounds => "noise",
     }
 }
 

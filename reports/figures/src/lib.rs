@@ -22,13 +22,14 @@ mod panels;
 mod plots;
 mod report;
 mod text;
+mod warnings;
 
 pub use criterion::criterion;
 pub use html::html;
-pub use machine::{date, machine};
+pub use machine::{busy, date, machine};
 pub use markdown::markdown;
 pub use measurements::{
-    ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, Figure, FiguresError, Measurements, ROUNDS_MAX, System,
+    ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, DURABILITY, Figure, FiguresError, Measurements, ROUNDS_MAX, System,
 };
 pub use noise::{Difference, difference, median};
 pub use report::{Curve, Over, Report};

@@ -38,6 +38,16 @@ pub fn date(seconds: u64) -> String {
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}")
 }
 
+/// Begins a line of a method that a report shows as a warning.
+pub(crate) const BUSY: &str = "The machine was busy";
+
+/// Such a line, if other processes have used half a core in the last minute.
+#[doc(hidden)]
+pub fn busy() -> Option<String> {
+    let load: f64 = std::fs::read_to_string("/proc/loadavg").ok()?.split(' ').next()?.parse().ok()?;
+    (0.5 < load).then(|| format!("{BUSY} before the first round, with a load average of {load}."))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

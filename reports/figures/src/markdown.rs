@@ -5,14 +5,16 @@ use std::fmt::Write;
 use crate::measurements::Measurements;
 use crate::noise::median;
 use crate::numbers::number;
-use crate::panels::{Panels, methods, warnings};
+use crate::panels::{Panels, methods};
+use crate::warnings::{shared_durability, warnings};
 
 /// The whole report.
 pub fn markdown(measurements: &Measurements) -> String {
     let panels = Panels::of(measurements);
     let mut text = format!("# {}\n\n", escape(&measurements.title));
-    for sentence in panels.summary().iter().chain(&warnings(measurements)) {
-        let _ = writeln!(text, "{}\n", escape(sentence));
+    let lead = panels.headline().map(|(headline, _)| headline).into_iter().chain(panels.summary());
+    for sentence in lead.chain(shared_durability(measurements)).chain(warnings(measurements)) {
+        let _ = writeln!(text, "{}\n", escape(&sentence));
     }
     for section in &panels.sections {
         if !section.name.is_empty() {

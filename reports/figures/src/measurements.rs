@@ -16,6 +16,10 @@ pub const ACHIEVED_LOAD: &str = "achieved share of the offered load";
 /// With less, the latencies are those of a growing queue.
 pub const ACHIEVED_PERCENT_MIN: f64 = 90.0;
 
+/// Begins the line of a system's method that says when its cluster counts a record as safe.
+#[doc(hidden)]
+pub const DURABILITY: &str = "Durability: ";
+
 /// What one report shows. The first system is compared with each of the others.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Measurements {

@@ -46,6 +46,33 @@ pub fn difference(one: &[f64], other: &[f64]) -> Difference {
     }
 }
 
+/// The range of ratios of `one` to `other` that the test would not reject (Hodges and Lehmann), and its confidence.
+/// None with too few rounds, or if a value is not positive.
+pub(crate) fn ratio_interval(one: &[f64], other: &[f64]) -> Option<(f64, f64, f64)> {
+    let allowed = chance_allowed(one.len(), other.len())?;
+    let mut ratios: Vec<f64> = one.iter().flat_map(|own| other.iter().map(move |theirs| own / theirs)).collect();
+    ratios.sort_by(f64::total_cmp);
+    // ways[taken][u]: the orders of `taken` rounds among those of `other` in which u pairs are the other way round.
+    let mut ways = vec![vec![0.0_f64; ratios.len() + 1]; one.len() + 1];
+    ways[0][0] = 1.0;
+    for passed in 0..=other.len() {
+        for taken in 1..=one.len() {
+            for u in passed..=ratios.len() {
+                ways[taken][u] += ways[taken - 1][u - passed];
+            }
+        }
+    }
+    let (ways, mut tail) = (&ways[one.len()], 0.0);
+    let all: f64 = ways.iter().sum();
+    let rejected = ways.iter().take_while(|count| {
+        tail += **count;
+        2.0 * tail / all <= allowed + 1e-9
+    });
+    let outside = rejected.count().checked_sub(1)?;
+    let is_positive = one.iter().chain(other).all(|value| 0.0 < *value);
+    is_positive.then(|| (ratios[outside], ratios[ratios.len() - 1 - outside], 1.0 - allowed))
+}
+
 /// The allowed false positive rate for these round counts. None if even fully separated rounds would prove nothing.
 pub(crate) fn chance_allowed(one: usize, other: usize) -> Option<f64> {
     // Of all ways to deal the ranks, two are as far apart as can be.
@@ -119,6 +146,14 @@ mod tests {
         assert_eq!(difference(&[1.0, 1.1, 1.2, 1.3, 2.05], &[2.0, 2.1, 2.2, 2.3, 2.4]), Difference::Less);
         assert_eq!(difference(&[1.0, 1.1, 1.2, 1.3, 90.0], &[1.05, 1.15, 1.25, 1.35, 1.4]), Difference::Noise);
         assert_eq!(difference(&[5.0; 5], &[5.0; 5]), Difference::Noise);
+    }
+
+    #[test]
+    fn the_interval_of_five_rounds_leaves_out_two_ratios_at_each_end() {
+        let one = [10.0, 20.0, 40.0, 80.0, 160.0];
+        assert_eq!(ratio_interval(&one, &[1.0, 2.0, 5.0, 10.0, 100.0]), Some((0.4, 80.0, 0.95)));
+        assert_eq!(ratio_interval(&one[..3], &[1.0, 2.0, 5.0]), Some((2.0, 40.0, 0.9)));
+        assert_eq!(ratio_interval(&one[..2], &[1.0, 2.0]), None);
     }
 
     #[test]

@@ -47,6 +47,11 @@ pub(crate) fn ratio(one: f64, other: f64) -> Option<String> {
     })
 }
 
+/// An end of the interval of a ratio.
+pub(crate) fn times(ratio: f64) -> String {
+    if (0.1..10.0).contains(&ratio) { format!("{ratio:.2}") } else { number(ratio) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

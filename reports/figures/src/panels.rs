@@ -1,11 +1,13 @@
 //! What both pages show: figures of all systems side by side, and what the differences say.
 
-use crate::measurements::{ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, Figure, Measurements, System};
-use crate::noise::{Difference, chance_allowed, difference, median};
-use crate::numbers::ratio;
+use crate::measurements::{Better, Figure, Measurements, System};
+use crate::noise::{Difference, chance_allowed, difference, median, ratio_interval};
+use crate::numbers::{number, ratio, times};
 
 /// A smaller difference gets no verdict. Two clusters that both hold a fixed rate may show one in every round.
 const SHARE_MIN: f64 = 0.005;
+/// Two systems are called alike only if the whole interval of their ratio is this close to 1.
+const ALIKE_WITHIN: f64 = 0.05;
 
 /// Figures under one heading.
 pub(crate) struct Section<'a> {
@@ -44,7 +46,8 @@ pub(crate) enum Verdict {
     Worse,
     /// Different, where neither is better.
     Differs,
-    Noise,
+    Alike,
+    Undecided,
     TooFewRounds,
 }
 
@@ -86,6 +89,32 @@ impl<'a> Panels<'a> {
         Panels { names: names(measurements), sections }
     }
 
+    /// The figure that answers the reader's question: the last p99, which is that of the highest load, or else the
+    /// first figure.
+    pub(crate) fn lead(&self) -> Option<(&Section<'a>, &Panel<'a>, &Case<'a>)> {
+        let panels = self.sections.iter().flat_map(|section| section.panels.iter().map(move |panel| (section, panel)));
+        let all = panels.flat_map(|(section, panel)| panel.cases.iter().map(move |case| (section, panel, case)));
+        let mut all = all.filter(|(.., case)| case.rounds.iter().take(2).all(Option::is_some));
+        let first = all.clone().find(|(_, panel, _)| panel.better.is_some());
+        all.clone().rfind(|(.., case)| case.name == "p99").or(first).or(all.next())
+    }
+
+    /// The leading figure of the first system, and its ratio to that of the second.
+    pub(crate) fn headline(&self) -> Option<(String, Option<Verdict>)> {
+        let (section, panel, case) = self.lead()?;
+        let parts = [section.name, panel.name, case.name].into_iter().filter(|part| !part.is_empty());
+        let (title, unit) = (parts.collect::<Vec<_>>().join(", "), panel.unit);
+        let value = |place: usize| Some(format!("{} {unit}", number(median(case.rounds[place]?))));
+        let Some(Some(comparison)) = case.comparisons.first() else {
+            return Some((format!("{title}: {}.", value(0)?), None));
+        };
+        let (one, other, text) = (&self.names[0], &self.names[1], &comparison.text);
+        Some((
+            format!("{title}: {one} has {}, and {other} {}. That is {text}.", value(0)?, value(1)?),
+            Some(comparison.verdict),
+        ))
+    }
+
     /// What the differences are, in a sentence for each system that the first is compared with.
     pub(crate) fn summary(&self) -> Vec<String> {
         let [one, others @ ..] = self.names.as_slice() else { return Vec::new() };
@@ -95,7 +124,8 @@ impl<'a> Panels<'a> {
                 (Verdict::Better, "better"),
                 (Verdict::Worse, "worse"),
                 (Verdict::Differs, "different"),
-                (Verdict::Noise, "no difference beyond noise"),
+                (Verdict::Alike, "within 5%"),
+                (Verdict::Undecided, "the rounds cannot tell"),
                 (Verdict::TooFewRounds, "too few rounds to tell"),
             ]
             .into_iter()
@@ -125,7 +155,7 @@ impl<'a> Panels<'a> {
         Some(format!(
             "Values are medians, with the minimum and maximum over the rounds. A difference is reported if p ≤ 0.05 \
              in an exact two-sided Mann-Whitney rank-sum test, or if p ≤ 0.1 where there are too few rounds to reach \
-             0.05, and if it is at least 0.5%. \
+             0.05, and if it is at least 0.5%. The interval has the ratios that this test would not reject. \
              If the systems were equal, about {by_chance:.1} of the {count} comparisons could show a difference \
              by chance."
         ))
@@ -155,32 +185,52 @@ impl<'a> Panel<'a> {
 impl Comparison {
     fn of(one: &[f64], other: &[f64], better: Option<Better>) -> Comparison {
         let difference = difference(one, other);
+        let interval = ratio_interval(one, other);
+        let is_alike = match interval {
+            Some((low, high, _)) => 1.0 - ALIKE_WITHIN <= low && high <= 1.0 + ALIKE_WITHIN,
+            None => one.iter().chain(other).all(|value| *value == one[0]),
+        };
+        let undecided = if is_alike { Verdict::Alike } else { Verdict::Undecided };
         let verdict = match (difference, better) {
-            (Difference::Noise, _) => Verdict::Noise,
+            (Difference::Noise, _) => undecided,
             (Difference::TooFewRounds, _) => Verdict::TooFewRounds,
-            _ if (median(one) - median(other)).abs() < SHARE_MIN * median(other).abs() => Verdict::Noise,
+            _ if (median(one) - median(other)).abs() < SHARE_MIN * median(other).abs() => undecided,
             (Difference::Less | Difference::More, None) => Verdict::Differs,
             (Difference::Less, Some(Better::Less)) | (Difference::More, Some(Better::More)) => Verdict::Better,
             (Difference::Less, Some(Better::More)) | (Difference::More, Some(Better::Less)) => Verdict::Worse,
         };
         let size = ratio(median(one), median(other)).unwrap_or_else(|| {
-            let words = if median(one) < median(other) { "less" } else { "more" };
-            words.into()
+            ["less", "the same", "more"][(median(one).total_cmp(&median(other)) as isize + 1) as usize].into()
         });
+        let size = match interval {
+            Some((low, high, confidence)) => {
+                format!("{size} ({:.0}% interval: {} to {} times)", confidence * 100.0, times(low), times(high))
+            }
+            None => size,
+        };
         let text = match verdict {
             Verdict::Better => format!("{size}: better"),
             Verdict::Worse => format!("{size}: worse"),
             Verdict::Differs => size,
-            Verdict::Noise => "no difference beyond noise".into(),
+            Verdict::Alike => format!("{size}: alike within 5%"),
+            Verdict::Undecided => format!("{size}: these rounds cannot tell"),
             Verdict::TooFewRounds => format!("{size}; too few rounds to tell it from noise"),
         };
         Comparison { verdict, text, chance: chance_allowed(one.len(), other.len()).unwrap_or(0.0) }
     }
 }
 
-/// The names of the systems; those that several have with their dates.
-fn names(measurements: &Measurements) -> Vec<String> {
+/// The names of the systems; those that several have with their dates. Two runs of one system are before and after.
+pub(crate) fn names(measurements: &Measurements) -> Vec<String> {
     let systems = &measurements.systems;
+    if let [one, other] = &systems[..]
+        && one.name == other.name
+        && one.date != other.date
+    {
+        return (if one.date < other.date { ["before", "after"] } else { ["after", "before"] })
+            .map(String::from)
+            .into();
+    }
     let mut names: Vec<String> = Vec::new();
     for system in systems {
         let is_shared = 1 < systems.iter().filter(|other| other.name == system.name).count();
@@ -189,78 +239,6 @@ fn names(measurements: &Measurements) -> Vec<String> {
         names.extend(std::iter::once(name.clone()).chain(numbered).find(|name| !names.contains(name)));
     }
     names
-}
-
-pub(crate) fn workload_warnings(measurements: &Measurements) -> Vec<String> {
-    let ([one, others @ ..], names) = (measurements.systems.as_slice(), names(measurements)) else { return Vec::new() };
-    let only = |name: &str, own: &System, other: &System| {
-        let own: Vec<&str> =
-            own.method.iter().filter(|line| !other.method.contains(line)).map(String::as_str).collect();
-        if own.is_empty() { String::new() } else { format!(" Only {name}: {}", own.join(" ")) }
-    };
-    let different = others.iter().zip(&names[1..]).filter(|(other, _)| other.method != one.method);
-    let warning = |(other, name): (&System, &String)| {
-        let (first, second) = (only(&names[0], one, other), only(name, other, one));
-        format!("The workloads differ, so the figures may not be comparable.{first}{second}")
-    };
-    different.map(warning).collect()
-}
-
-fn backlog_warnings(measurements: &Measurements) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for (system, name) in measurements.systems.iter().zip(names(measurements)) {
-        for figure in system.figures.iter().filter(|figure| figure.name == ACHIEVED_LOAD) {
-            let behind = figure.rounds.iter().filter(|percent| **percent < ACHIEVED_PERCENT_MIN).count();
-            if 0 < behind {
-                let load = if figure.section.is_empty() { "the offered load" } else { &figure.section };
-                warnings.push(format!(
-                    "{name} did not keep up with {load} in {behind} of {} rounds, so those latencies may include a \
-                     growing backlog.",
-                    figure.rounds.len()
-                ));
-            }
-        }
-    }
-    warnings
-}
-
-fn unit_warnings(measurements: &Measurements) -> Vec<String> {
-    let ([one, others @ ..], names) = (measurements.systems.as_slice(), names(measurements)) else { return Vec::new() };
-    let mut warnings = Vec::new();
-    for (other, name) in others.iter().zip(&names[1..]) {
-        for figure in &one.figures {
-            let key = (&figure.section, &figure.name, &figure.case);
-            let same = other.figures.iter().filter(|each| (&each.section, &each.name, &each.case) == key);
-            let units: Vec<&str> = same.map(|each| each.unit.as_str()).collect();
-            if !units.is_empty() && !units.contains(&figure.unit.as_str()) {
-                let (title, units) = (figure.title(), units.join(" and "));
-                warnings.push(format!(
-                    "\"{title}\" is not compared: {} has it in {}, and {name} in {units}.",
-                    names[0], figure.unit
-                ));
-            }
-        }
-    }
-    warnings
-}
-
-/// What may make the figures misleading: a backlog, or runs with different workloads, units, machines or times.
-pub(crate) fn warnings(measurements: &Measurements) -> Vec<String> {
-    let [one, others @ ..] = measurements.systems.as_slice() else { return Vec::new() };
-    let mut warnings = [backlog_warnings, workload_warnings, unit_warnings].map(|find| find(measurements)).concat();
-    // `broker bench` adds whose machine it is.
-    let machine = |system: &crate::System| system.machine.replace(" (the client's)", "");
-    if others.iter().any(|other| machine(other) != machine(one)) {
-        warnings.push("The systems were measured on different machines.".into());
-    }
-    if others.iter().any(|other| other.date != one.date) {
-        warnings.push(
-            "The systems were measured at different times, so other load on the machine can look like a difference. \
-             Alternate the rounds to rule that out."
-                .into(),
-        );
-    }
-    warnings
 }
 
 /// How systems were measured, told once for those that were measured alike.
@@ -306,6 +284,6 @@ mod tests {
     #[test]
     fn a_negligible_difference_gets_no_verdict_even_if_every_round_has_it() {
         let verdict = |other| Comparison::of(&[100.0; 5], &[other; 5], Some(Better::More)).verdict;
-        assert_eq!([100.2, 101.0].map(verdict), [Verdict::Noise, Verdict::Worse]);
+        assert_eq!([100.2, 101.0].map(verdict), [Verdict::Alike, Verdict::Worse]);
     }
 }

@@ -13,9 +13,9 @@ const DOTS_MAX: usize = 60;
 /// The percentile axis ends at 99.99999 at the latest.
 const NINES_MAX: f64 = 7.0;
 
-pub(crate) fn sections(curves: &[Curve], names: &[String]) -> Markup {
+pub(crate) fn sections(curves: &[&Curve], names: &[String]) -> Markup {
     let mut sections: Vec<(&str, Vec<Vec<&Curve>>)> = Vec::new();
-    for curve in curves.iter().filter(|curve| !curve.points.is_empty()) {
+    for curve in curves.iter().copied().filter(|curve| !curve.points.is_empty()) {
         let (_, plots) = found_or(&mut sections, |(name, _)| *name == curve.section, || (&curve.section, Vec::new()));
         let is_same =
             |plot: &Vec<&Curve>| (&plot[0].name, &plot[0].unit, plot[0].over) == (&curve.name, &curve.unit, curve.over);

@@ -114,7 +114,7 @@ impl Report {
 
     /// One sentence for each system whose workload is not that of the first.
     pub fn workload_warnings(&self) -> Vec<String> {
-        crate::panels::workload_warnings(&self.measurements)
+        crate::warnings::workload_warnings(&self.measurements)
     }
 }
 

@@ -4,7 +4,8 @@ use std::fmt::Write;
 
 use crate::markdown::value;
 use crate::measurements::Measurements;
-use crate::panels::{Panels, warnings};
+use crate::panels::Panels;
+use crate::warnings::{shared_durability, warnings};
 
 /// Figures and differences, without machine and method.
 pub fn text(measurements: &Measurements) -> String {
@@ -30,7 +31,7 @@ pub fn text(measurements: &Measurements) -> String {
             }
         }
     }
-    for sentence in panels.summary().iter().chain(&warnings(measurements)) {
+    for sentence in panels.summary().iter().chain(&shared_durability(measurements)).chain(&warnings(measurements)) {
         let _ = writeln!(text, "{sentence}");
     }
     text

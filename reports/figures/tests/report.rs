@@ -23,9 +23,23 @@ fn two(ours: &[f64], theirs: &[f64]) -> Measurements {
 #[test]
 fn a_page_says_which_differences_are_noise() {
     for (ours, theirs, said) in [
-        ([50.0, 51.0, 52.0, 53.0, 54.0], [10.0, 10.2, 10.4, 10.6, 10.8], "5.0 times as much: better"),
-        ([10.0, 10.2, 10.4, 10.6, 10.8], [50.0, 51.0, 52.0, 53.0, 54.0], "0.20 times as much: worse"),
-        ([10.0, 12.0, 14.0, 16.0, 18.0], [11.0, 13.0, 15.0, 17.0, 19.0], "no difference beyond noise"),
+        (
+            [50.0, 51.0, 52.0, 53.0, 54.0],
+            [10.0, 10.2, 10.4, 10.6, 10.8],
+            "5.0 times as much (95% interval: 4.72 to 5.29 times): better",
+        ),
+        (
+            [10.0, 10.2, 10.4, 10.6, 10.8],
+            [50.0, 51.0, 52.0, 53.0, 54.0],
+            "0.20 times as much (95% interval: 0.19 to 0.21 times): worse",
+        ),
+        ([10.0, 12.0, 14.0, 16.0, 18.0], [11.0, 13.0, 15.0, 17.0, 19.0], "these rounds cannot tell"),
+        (
+            [2.0, 2.01, 2.02, 2.03, 25.0],
+            [20.0, 20.1, 20.2, 20.3, 20.4],
+            "0.10 times as much (95% interval: 0.0985 to 1.24 times): these",
+        ),
+        ([10.0, 10.1, 10.2, 10.1, 10.0], [10.1, 10.0, 10.1, 10.2, 10.0], "alike within 5%"),
     ] {
         let measurements = two(&ours, &theirs);
         assert!(html(&measurements).contains(said), "{said}");
@@ -130,6 +144,16 @@ fn only_another_machine_gets_a_warning() {
         measurements.systems[1].machine = machine.into();
         assert_eq!(markdown(&measurements).contains("measured on different machines"), is_other, "{machine}");
     }
+}
+
+#[test]
+fn the_durability_of_each_cluster_is_stated_and_a_difference_gets_a_warning() {
+    let mut measurements = two(&[1.0], &[2.0]);
+    measurements.systems.iter_mut().for_each(|system| system.method.push("Durability: synced.".into()));
+    assert!(figures::text(&measurements).ends_with("Durability: synced.\n"));
+    measurements.systems[1].method[1] = "Durability: not synced.".into();
+    let text = figures::text(&measurements);
+    assert!(text.ends_with("the same guarantees. Trial: synced. Apache Kafka: not synced.\n"), "{text}");
 }
 
 #[test]

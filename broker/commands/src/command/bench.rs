@@ -4,6 +4,7 @@ mod batches;
 mod consume;
 mod counted;
 mod delivery;
+mod durability;
 mod end_to_end;
 mod latencies;
 mod produce;

@@ -28,7 +28,8 @@ pub(super) fn now() -> Option<Usage> {
 const MEMORY_BYTES_ASSUMED: u64 = 8 << 30;
 
 /// The least of the machine's memory, the limits of the process's control groups, and its resource limits.
-pub(super) fn memory_bytes_max() -> Option<usize> {
+#[doc(hidden)]
+pub fn memory_bytes_max() -> Option<usize> {
     let limits = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
     usize::try_from(limits.fold(memory_by_files(read), u64::min)).ok()
 }

@@ -44,6 +44,8 @@ pub(super) struct Report {
     name: String,
     criterion: Vec<Figure>,
     earlier: Option<Measurements>,
+    /// A warning, if the machine was busy before the first round.
+    busy: Option<String>,
 }
 
 impl Arguments {
@@ -53,19 +55,20 @@ impl Arguments {
         let criterion = self.criterion.as_deref().map(figures::criterion).transpose().into_diagnostic()?;
         let earlier = self.against.as_deref().map(Measurements::read).transpose().into_diagnostic()?;
         let name = self.name.clone().unwrap_or_else(|| format!("trial {}", env!("CARGO_PKG_VERSION")));
-        Ok(Some(Report { folder, name, criterion: criterion.unwrap_or_default(), earlier }))
+        Ok(Some(Report { folder, name, criterion: criterion.unwrap_or_default(), earlier, busy: figures::busy() }))
     }
 }
 
 impl Report {
     /// Writes the report, and returns what the comparison says: nothing without an earlier run.
     pub(super) fn write(self, rounds: &[Figures]) -> miette::Result<String> {
-        let Report { folder, name, criterion, earlier } = self;
+        let Report { folder, name, criterion, earlier, busy } = self;
         let mut method = vec![
             "All parts of a round are measured one after the other in one process. Costs are in CPU time; the unit is \
              a bare echo, a round trip of 64 bytes between two nodes on madsim."
                 .to_owned(),
         ];
+        method.extend(busy);
         if !criterion.is_empty() {
             method.push("Microbenchmarks are criterion's estimates, one per run of `cargo bench`.".into());
         }
@@ -96,6 +99,10 @@ fn simulation(rounds: &[Figures]) -> Vec<Figure> {
     };
     let (less, more) = (Some(Better::Less), Some(Better::More));
     let mut all = vec![
+        // The first one leads the report.
+        figure("simulated over real time of random scenarios, one core", "times", more, &|round| {
+            round.one.simulated_per_real()
+        }),
         figure("bare echo, the unit", "µs", None, &|round| round.bare.as_secs_f64() * 1e6),
         figure("echo on the simulated network", "bare echoes", less, &|round| round.in_echoes(round.ours)),
         figure("produce request to three brokers, acks=all, no fault", "bare echoes", less, &|round| {
@@ -103,9 +110,6 @@ fn simulation(rounds: &[Figures]) -> Vec<Figure> {
         }),
         figure("client request of the standard fuzz profile", "bare echoes", less, &|round| {
             round.in_echoes(round.one.each())
-        }),
-        figure("simulated over real time of that profile, one core", "times", more, &|round| {
-            round.one.simulated_per_real()
         }),
         figure("speed-up from a second core", "times", more, &|round| round.two_cores_over_one()),
         figure("cost of keeping a trace", "%", less, &|round| round.trace_cost() * 100.0),

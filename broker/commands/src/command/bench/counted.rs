@@ -89,7 +89,7 @@ impl Counted {
 
     /// The round in a line, for those who wait for the last.
     pub(super) fn line(&self) -> String {
-        let p99 = (!self.acknowledged.is_empty()).then(|| format!(", p99 {:.2} ms", self.acknowledged.millis(99.0)));
+        let p99 = self.acknowledged.supports(99.0).then(|| format!(", p99 {:.2} ms", self.acknowledged.millis(99.0)));
         format!(
             "{:.0} records/s, {:.1} MB/s{}",
             self.records_per_second(),
@@ -118,10 +118,15 @@ impl Counted {
             ("end_to_end_latency_ms", "end-to-end", &self.end_to_end),
         ] {
             if !latencies.is_empty() {
-                let all = PERCENTILES.map(|(name, percentile)| (name, latencies.millis(percentile)));
-                figures[key] = all.into_iter().collect();
-                text +=
-                    &format!("{title} latency: {}\n", all.map(|(name, ms)| format!("{name} {ms:.2} ms")).join(", "));
+                let all = PERCENTILES
+                    .map(|(name, percentile)| (name, latencies.millis(percentile), latencies.supports(percentile)));
+                // Released programs read every key.
+                figures[key] = all.into_iter().map(|(name, ms, _)| (name, ms)).collect();
+                let shown = all.into_iter().filter(|(.., is_supported)| *is_supported);
+                text += &format!(
+                    "{title} latency: {}\n",
+                    Vec::from_iter(shown.map(|(name, ms, _)| format!("{name} {ms:.2} ms"))).join(", ")
+                );
             }
         }
         print(&if as_json { format!("{figures}\n") } else { text })

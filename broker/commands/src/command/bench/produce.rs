@@ -17,7 +17,7 @@ use tokio::task::coop::unconstrained;
 use super::batches::Batches;
 use super::counted::Counted;
 use super::delivery::LogEnds;
-use super::end_to_end::{self, MARK_BYTES};
+use super::end_to_end::{self, MARK_BYTES, Readers};
 use super::rounds::{Load, Rounds};
 use crate::command::cluster_access::ClusterAccess;
 use crate::command::consume::POLL;
@@ -82,6 +82,25 @@ struct Writing {
     /// Also consume the records, and measure the time until each has arrived.
     #[arg(long, requires = "rate")]
     end_to_end: bool,
+    /// Consume them in this many consumer groups, each of which gets every record. Default: one consumer, in no group.
+    #[arg(long, value_name = "NUMBER", requires = "end_to_end", value_parser = clap::value_parser!(u32).range(1..=100))]
+    groups: Option<u32>,
+    /// The members of each of those groups.
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        requires = "groups",
+        default_value_t = 1,
+        value_parser = clap::value_parser!(u32).range(1..=100)
+    )]
+    consumers: u32,
+    /// The producers that share the records in turn. Each has its own connections and batches.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    producers: u32,
+    /// Give the records this many keys in turn. The key selects the partition.
+    #[arg(long, value_name = "NUMBER", conflicts_with = "partition")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    keys: Option<u32>,
     /// When a record counts as written: once all in-sync replicas have it (all), once the leader has it (1), or as soon
     /// as it is sent (0).
     #[arg(long, value_enum, default_value_t = AcksWord::All)]
@@ -124,6 +143,11 @@ impl Produce {
                 "--end-to-end numbers the records: use --size {MARK_BYTES} or more"
             )));
         }
+        if self.writing.keys.is_some() && self.writing.seconds.is_some() && self.writing.rate.is_empty() {
+            return Err(Failure::bad_input(
+                "--seconds at full speed sends batches without keys: add --rate, or use --records",
+            ));
+        }
         self.writing.rate.sort_unstable();
         self.writing.rate.dedup();
         self.rounds.run(self.writing, self.json, self.cluster)
@@ -147,18 +171,29 @@ impl Load for Writing {
             Some(seconds) => format!("for {seconds} s after a warm-up of {seconds} s"),
             None => format!("{records} records after a warm-up of {warmup} records"),
         };
+        let who = if self.producers == 1 {
+            "One producer writes".into()
+        } else {
+            format!("{} producers write", self.producers)
+        };
         let mut method = vec![format!(
-            "One producer writes records of {size} random bytes, {rate}, {amount}; acks={acks}, \
+            "{who} records of {size} random bytes, {rate}, {amount}; acks={acks}, \
              batch.size={batch_bytes}, linger.ms={linger_ms}."
         )];
         method.extend(self.partition.map(|partition| format!("It writes only to partition {partition}.")));
+        method.extend(self.keys.map(|keys| format!("The records have {keys} keys.")));
         if !self.rate.is_empty() {
             let end =
                 if self.is_unacknowledged() { "it is sent: there is no response" } else { "its own response arrives" };
             method.push(format!("Latency runs from a record's scheduled send time until {end}."));
         }
         if self.end_to_end {
-            method.push("One consumer reads the records meanwhile.".into());
+            method.push(match self.groups {
+                None => "One consumer reads the records meanwhile.".into(),
+                Some(groups) => {
+                    format!("Consumer groups read the records meanwhile: {groups}, of {} each.", self.consumers)
+                }
+            });
         }
         method
     }
@@ -199,14 +234,15 @@ impl Load for Writing {
             ..ProducerConfig::new(config.clone())
         };
         // Its batches grow while they cannot be sent. Otherwise the round trip time would limit the rate.
-        let producer = Producer::like_java(host.clone(), settings, u32::MAX);
+        let producer = |_| Producer::like_java(host.clone(), settings.clone(), u32::MAX);
+        let producers = Vec::from_iter((0..self.producers).map(producer));
         let partitions = self.partition.map_or(0..count as i32, |only| only..only + 1);
         let log_ends = if self.is_unacknowledged() {
             LogEnds::now(host, config, &self.topic, partitions.clone()).await
         } else {
             None
         };
-        let mut counted = self.write(rate, host, config, &producer, partitions).await?;
+        let mut counted = self.write(rate, host, config, &producers, partitions).await?;
         if self.is_unacknowledged() {
             counted.sent = std::mem::take(&mut counted.acknowledged);
         }
@@ -234,31 +270,40 @@ impl Writing {
         rate: Option<u32>,
         host: &RealHost,
         config: &ClientConfig,
-        producer: &Producer<RealHost>,
+        producers: &[Producer<RealHost>],
         partitions: Range<i32>,
     ) -> Result<Counted, Failure> {
         let topic: Arc<str> = self.topic.as_str().into();
         let value = random_bytes(host, self.size as usize);
+        let send_value = |number: u64, value: Bytes| {
+            // Otherwise a producer would only ever have the keys with its own remainder.
+            let (round, own) = (number / producers.len() as u64, number as usize % producers.len());
+            let key = self.keys.map(|keys| ((round + own as u64) % u64::from(keys)).to_string().into());
+            producers[own].send(&topic, self.partition, Message { key, ..Message::new(value) })
+        };
         let (warmup, records) = match (self.seconds, rate) {
             (Some(seconds), None) => {
-                let batches = Batches::new(topic, partitions, value, self.batch_bytes as usize);
-                return unconstrained(self.measure_for(seconds, host, producer, batches)).await;
+                let batches = Batches::new(topic.clone(), partitions, value, self.batch_bytes as usize);
+                return unconstrained(self.measure_for(seconds, host, producers, batches)).await;
             }
             (Some(seconds), Some(rate)) => [u64::from(seconds) * u64::from(rate); 2].into(),
             (None, _) => (self.warmup, self.records),
         };
         let partitions: Vec<_> = partitions.map(|index| TopicPartition::new(&self.topic, index)).collect();
-        let consumer = if self.end_to_end { Some(end_to_end::connect(host, config, &partitions).await?) } else { None };
+        let groups = self.groups.map(|groups| (groups, self.consumers));
+        let readers =
+            if self.end_to_end { Some(Readers::connect(host, config, &partitions, groups).await?) } else { None };
         let (round, schedule) = (host.entropy(), Schedule { began: host.now(), rate, warmup, records });
         let send = |number| {
             let value = if self.end_to_end { end_to_end::marked(&value, round, number) } else { value.clone() };
-            producer.send(&topic, self.partition, Message::new(value))
+            send_value(number, value)
         };
         // Otherwise tokio would hide responses that have arrived, once a task has taken 128 of them.
         let writing = unconstrained(self.measure(schedule, host, send));
-        let Some(consumer) = consumer else { return writing.await };
-        let (mut counted, end_to_end) =
-            futures_util::future::try_join(writing, end_to_end::read(host, consumer, round, schedule)).await?;
+        let Some(mut readers) = readers else { return writing.await };
+        let measured = futures_util::future::try_join(writing, readers.read(host, round, schedule)).await;
+        readers.close(host, config).await;
+        let (mut counted, end_to_end) = measured?;
         counted.end_to_end = end_to_end;
         Ok(counted)
     }
@@ -334,20 +379,24 @@ impl Writing {
         &self,
         seconds: u32,
         host: &RealHost,
-        producer: &Producer<RealHost>,
+        producers: &[Producer<RealHost>],
         mut batches: Batches,
     ) -> Result<Counted, Failure> {
         let span = Duration::from_secs(u64::from(seconds));
-        let waiting_max =
-            (batches.partition_count() * PARTITION_BATCHES_WAITING).min(WAITING_BYTES_MAX / batches.size());
+        let waiting_max = (batches.partition_count() * producers.len() * PARTITION_BATCHES_WAITING)
+            .min(WAITING_BYTES_MAX / batches.size());
         let records = batches.record_count() as u64;
         let (mut waiting, mut counted) = (FuturesUnordered::new(), Counted::default());
-        let mut now = host.now();
+        let (mut now, mut sent, partitions) = (host.now(), 0, batches.partition_count());
         let (mut counted_since, mut until) = (None, now + span);
         loop {
             if counted_since.is_none() || now < until {
                 let next = batches.next(host).take(waiting_max - waiting.len());
-                waiting.extend(next.map(|(partition, batch)| producer.send_batch(partition, batch)));
+                waiting.extend(next.map(|(partition, batch)| {
+                    // Each producer writes to every partition.
+                    sent += 1;
+                    producers[sent / partitions % producers.len()].send_batch(partition, batch)
+                }));
             }
             let Some(first) = waiting.next().await else { return Ok(counted) };
             now = host.now();

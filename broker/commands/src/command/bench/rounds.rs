@@ -183,7 +183,9 @@ impl Cluster {
         host: &RealHost,
         config: ClientConfig,
     ) -> Result<Cluster, Failure> {
-        let topic = find_served_topic(&Admin::new(host.clone(), config.clone()), load.topic()).await?;
+        let admin = Admin::new(host.clone(), config.clone());
+        let topic = find_served_topic(&admin, load.topic()).await?;
+        let durability = super::durability::describe(&admin, &topic, load.topic()).await;
         let addresses: Vec<String> = config.bootstrap.iter().map(ToString::to_string).collect();
         let replicas = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
         let count = |count: usize, name: &str| format!("{count} {name}{}", if count == 1 { "" } else { "s" });
@@ -195,11 +197,14 @@ impl Cluster {
             command: command(),
             method: [
                 load.method(),
-                vec![format!(
-                    "The topic has {}, with {} each.",
-                    count(topic.partitions.len(), "partition"),
-                    count(replicas, "replica")
-                )],
+                vec![
+                    format!(
+                        "The topic has {}, with {} each.",
+                        count(topic.partitions.len(), "partition"),
+                        count(replicas, "replica")
+                    ),
+                    durability,
+                ],
             ]
             .concat(),
             figures: Vec::new(),

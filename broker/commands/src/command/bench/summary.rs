@@ -30,14 +30,20 @@ impl Step {
         LATENCIES.into_iter().filter(|(_, select)| self.rate.is_some() && !select(&self.rounds[0]).is_empty())
     }
 
+    fn supports(&self, select: Select, percentile: f64) -> bool {
+        self.rounds.iter().all(|round| select(round).supports(percentile))
+    }
+
     fn figures(&self) -> Vec<Figure> {
         let mut figures =
             vec![Figure::new("throughput", "MB/s", Some(Better::More), self.values(Counted::megabytes_per_second))];
         for (name, select) in self.latencies() {
-            figures.extend(PERCENTILES.map(|(case, percentile)| Figure {
-                case: case.into(),
-                ..Figure::new(name, "ms", Some(Better::Less), self.values(|round| select(round).millis(percentile)))
-            }));
+            figures.extend(PERCENTILES.into_iter().filter(|(_, one)| self.supports(select, *one)).map(
+                |(case, percentile)| Figure {
+                    case: case.into(),
+                    ..Figure::new(name, "ms", Some(Better::Less), self.values(|round| select(round).millis(percentile)))
+                },
+            ));
         }
         let achieved: Option<Vec<f64>> = self.rounds.iter().map(|round| round.achieved_percent(self.rate?)).collect();
         figures.extend(achieved.map(|rounds| Figure::new(ACHIEVED_LOAD, "%", Some(Better::More), rounds)));
@@ -84,14 +90,19 @@ pub(super) fn summarize(system: usize, steps: &[Step]) -> (Vec<Figure>, Vec<Curv
 }
 
 fn against_load(steps: &[Step]) -> Vec<Curve> {
-    let curve = |name: &str, unit, value: &dyn Fn(&Counted) -> f64| {
-        let points = steps.iter().filter_map(|step| Some((f64::from(step.rate?), median(&step.values(value)))));
+    let curve = |name: &str, unit, is_shown: &dyn Fn(&Step) -> bool, value: &dyn Fn(&Counted) -> f64| {
+        let points = steps
+            .iter()
+            .filter(|step| is_shown(step))
+            .filter_map(|step| Some((f64::from(step.rate?), median(&step.values(value)))));
         Curve::new(name, unit, Over::OfferedLoad, points.collect())
     };
-    let mut curves = vec![curve("achieved load", "records/s", &Counted::records_per_second)];
+    let mut curves = vec![curve("achieved load", "records/s", &|_| true, &Counted::records_per_second)];
     for (name, select) in steps[0].latencies() {
         for (case, percentile) in PLOTTED {
-            curves.push(curve(&format!("{name}, {case}"), "ms", &|round| select(round).millis(percentile)));
+            curves.push(curve(&format!("{name}, {case}"), "ms", &|step| step.supports(select, percentile), &|round| {
+                select(round).millis(percentile)
+            }));
         }
     }
     curves
