@@ -19,6 +19,7 @@ import machine
 import report
 import rows
 import rules
+import summary
 import tables
 from client import Client, Failed
 from generators import JavaClients
@@ -65,7 +66,7 @@ def parse() -> argparse.Namespace:
     add("--quick", action="store_true", help="a smoke test: one round of one-second windows, without warm-up")
     add("--trial", action="store_true", help="for tuning: only Trial, one node, one round, without warm-up")
     add("--tls", action="store_true", help="one node, with TLS between it and `broker bench`; has its own results and tables")
-    add("--nodes", type=positive, nargs="+", metavar="N", help="cluster sizes (default: 1 3)")
+    add("--nodes", type=positive, nargs="+", metavar="N", help="cluster sizes (default: 1)")
     add("--only", type=row_or_group, nargs="+", default=[], metavar="ROW", help="measure only these rows or groups")
     add("--systems", nargs="+", choices=rows.SYSTEMS, help="measure only these systems")
     add("--partitions", type=positive, nargs="+", default=[], metavar="N", help="partition counts of the plain produce rows (default: 1 100 1000)")
@@ -85,7 +86,7 @@ def parse() -> argparse.Namespace:
     options = parser.parse_args()
 
     is_short = options.quick or options.trial
-    options.nodes = list(dict.fromkeys(options.nodes or ([1] if options.trial or options.tls else [1, 3])))
+    options.nodes = list(dict.fromkeys(options.nodes or [1]))
     systems = options.systems or ([rows.TRIAL, rows.TRIAL_OS] if options.trial else rows.SYSTEMS)
     options.systems = [system for system in rows.SYSTEMS if system in systems]
     options.rounds = options.rounds or (1 if is_short else rules.ROUNDS_MIN)
@@ -228,6 +229,8 @@ def main() -> None:
             PAGE.write_text(tables.replace_in(PAGE.read_text(), text, tables.BEGIN_TLS if options.tls else tables.BEGIN))
         except ValueError as error:
             fail(f"cannot update bench/{PAGE.name}: {error}")
+        if not options.tls:
+            PAGE.with_name(summary.CHART).write_text(summary.chart(results))
 
 
 if __name__ == "__main__":

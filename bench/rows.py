@@ -22,11 +22,15 @@ class Pair:
     trial: str
     kafka: str
 
+    @property
+    def short_title(self) -> str:
+        return self.title.partition(":")[0]
+
 
 SYNCED = Pair("Both synced", TRIAL, KAFKA_SYNCED)
 UNSYNCED = Pair("Neither synced", TRIAL_OS, KAFKA)
-DEFAULTS = Pair("Trial's default (synced) against Kafka's default (not synced)", TRIAL, KAFKA)
-PAIRS = (SYNCED, UNSYNCED, DEFAULTS)
+DEFAULTS = Pair("Defaults: Trial syncs, and Kafka does not", TRIAL, KAFKA)
+PAIRS = (DEFAULTS, SYNCED, UNSYNCED)
 
 
 class Kind(enum.Enum):

@@ -1,5 +1,7 @@
 """The rules that judge measurements: level, busy, generator-bound and noise."""
 
+import bisect
+import math
 import statistics
 from collections import Counter
 from collections.abc import Sequence
@@ -35,6 +37,21 @@ def is_generator_bound(generator_cores: float, broker_cores: float) -> bool:
 
 def is_noise(one: Sequence[float], other: Sequence[float]) -> bool:
     return chance(one, other) > CHANCE_MAX
+
+
+def ratio_interval(one: Sequence[float], other: Sequence[float]) -> tuple[float, float] | None:
+    """The ratios of `one` to `other` that the test of `chance` does not reject (Hodges and Lehmann). None with too few rounds."""
+    if min(len(one), len(other)) < ROUNDS_MIN or min([*one, *other]) <= 0:
+        return None
+    ratios = sorted(own / theirs for own in one for theirs in other)
+
+    def is_rejected(index: int) -> bool:
+        between = math.sqrt(ratios[index - 1] * ratios[index])
+        return not is_noise(one, [between * each for each in other])
+
+    # The test can change its answer only at one of the ratios, and it rejects equally many at both ends.
+    outside = bisect.bisect_left(range(1, len(ratios) // 2), True, key=lambda index: not is_rejected(index))
+    return ratios[outside], ratios[-1 - outside]
 
 
 def chance(one: Sequence[float], other: Sequence[float]) -> float:

@@ -3,23 +3,26 @@
 from collections.abc import Sequence
 
 import rules
+import summary
 from results import JAVA_CLIENTS, MACHINE, Results
 from rows import DEFAULTS, HALF_PEAK, MEMORY, PAIRS, SYNCING, SYSTEMS, TRIAL, UNSYNCED, Pair, Row, counted
-from targets import TARGETS, Figure, Target, ratio
+from targets import TARGETS, Figure, Target
 
 BEGIN, END = "<!-- figures: bench/run --write -->\n", "<!-- end of the figures -->\n"
 BEGIN_TLS = "<!-- figures: bench/run --tls --write -->\n"
-NOISE, GENERATOR_BOUND, NOT_LEVEL = "≈", "†", "‡"
+NOISE, GENERATOR_BOUND, NOT_LEVEL = "?", "†", "‡"
 LEGEND = (
-    f"Ratios are Trial's median divided by Kafka's; **bold** marks a loss for Trial. {NOISE} Within noise (tested with four or more rounds). "
+    "A figure is the median of the rounds, with the lowest and the highest in parentheses. A ratio says how many times better Trial is, "
+    "so above 1 is a higher rate or a lower latency, and has its 95% confidence interval in parentheses. "
+    f"**Bold**: Trial's median is worse. {NOISE} The interval includes 1, so these rounds cannot tell which is better. "
     f"{GENERATOR_BOUND} The load generator was the limit. {NOT_LEVEL} The system's rate was not level at the end of its warm-up, "
     "so the row has no ratio. Disk and loopback are [the machine's limits](#the-machines-limits)."
 )
-STARVED = "The brokers and the load generator share one machine. Three JVMs on a few cores starve each other, so these ratios favour Trial."
+STARVED = "The brokers and the load generator share one machine. Several JVMs on a few cores starve each other, so these rows have no ratios."
 
 
 def render(results: Results) -> str:
-    blocks = [LEGEND]
+    blocks = [block for block in (summary.text(results), LEGEND) if block]
     for nodes in results.sizes():
         tables = [f"**{pair.title}**\n\n{text}" for pair in PAIRS if (text := comparison(results, nodes, pair))]
         if tables:
@@ -65,8 +68,7 @@ def comparison(results: Results, nodes: int, pair: Pair) -> str:
         label = f"{row.label} ({rate:,.0f} records/s)" if rate else row.label
         limits = [results.median(nodes, MACHINE, row, name) for name in ("synced" if pair.trial in SYNCING else "unsynced", "loopback")]
         cpu = [results.median(nodes, system, row, "cpu") for system in (pair.trial, pair.kafka) if pair == UNSYNCED]
-        figure = None if NOT_LEVEL in trial + kafka else ratio(pair, row, "value", results, nodes)
-        rows.append([label, row.unit, trial, kafka, ratio_cell(figure, row), *map(number, limits + cpu)])
+        rows.append([label, row.unit, trial, kafka, ratio_cell(summary.advantage(results, nodes, pair, row)), *map(number, limits + cpu)])
     cpu_columns = ["Trial CPU, s/GB", "Kafka CPU, s/GB"] if pair == UNSYNCED else []
     return table(["", "unit"], ["Trial", "Kafka", "ratio", "disk", "loopback", *cpu_columns], rows)
 
@@ -77,16 +79,20 @@ def cell(results: Results, nodes: int, system: str, row: Row) -> str:
     generator, brokers = (results.median(nodes, system, row, name) or 0.0 for name in ("generator_cores", "broker_cores"))
     marks = GENERATOR_BOUND if rules.is_generator_bound(generator, brokers) else ""
     marks += "" if results.was_level(nodes, system, row) else NOT_LEVEL
-    return f"{number(value)} {marks}".strip()
+    rounds = results.rounds(nodes, system, row)
+    spread = f" {span(min(rounds), max(rounds))}" if len(rounds) > 1 else ""
+    return f"{number(value)}{spread} {marks}".strip()
 
 
-def ratio_cell(figure: Figure | None, row: Row) -> str:
-    if figure is None:
+def span(low: float, high: float) -> str:
+    return f"({number(low)}\N{EN DASH}{number(high)})"
+
+
+def ratio_cell(found: summary.Advantage | None) -> str:
+    if found is None:
         return ""
-    if figure.is_noise:
-        return f"{NOISE} {number(figure.value)}"
-    is_loss = figure.value < 1 if row.is_more_better else figure.value > 1
-    return f"**{number(figure.value)}**" if is_loss else number(figure.value)
+    value = f"**{number(found.value)}**" if found.value < 1 else number(found.value)
+    return " ".join([value, *([span(*found.interval)] if found.interval else []), *([NOISE] if found.standing == "unclear" else [])])
 
 
 def targets(results: Results) -> str:

@@ -1,9 +1,12 @@
 """Merging results, refusing to publish them, and writing their tables."""
 
+from xml.etree import ElementTree
+
 import pytest
+import summary
 import tables
 from results import MACHINE, Results, Run, Sample, WarmUp
-from rows import KAFKA, KAFKA_SYNCED, PEAK, TRIAL, TRIAL_OS
+from rows import DEFAULTS, KAFKA, KAFKA_SYNCED, PEAK, TRIAL, TRIAL_OS, named
 
 RATES = {TRIAL: 100, TRIAL_OS: 400, KAFKA_SYNCED: 10, KAFKA: 200}
 
@@ -23,9 +26,27 @@ def measure(results, nodes=1, rates=RATES, rounds=4, warm_up=120, **figures):
 
 def test_tables_show_wins_losses_and_limits():
     text = tables.render(measure(Results()))
-    assert "| 1 partition | MB/s | 100 | 10 | 10 | 125 | 3,000 |" in text
-    assert "| 1 partition | MB/s | 400 | 200 | 2 | 2,000 | 3,000 | 2.5 | 5 |" in text
-    assert "| 1 partition | MB/s | 100 | 200 | **0.5** | 125 | 3,000 |" in text
+    rows = [line for line in text.replace("\N{EN DASH}", "-").splitlines() if line.startswith("| 1 partition")]
+    assert rows == [
+        "| 1 partition | MB/s | 100 (98-102) | 200 (198-202) | **0.5** (0.485-0.515) | 125 | 3,000 |",
+        "| 1 partition | MB/s | 100 (98-102) | 10 (8-12) | 10 (8.17-12.8) | 125 | 3,000 |",
+        "| 1 partition | MB/s | 400 (398-402) | 200 (198-202) | 2 (1.97-2.03) | 2,000 | 3,000 | 2.5 | 5 |",
+    ]
+
+
+def test_the_summary_and_the_chart_begin_with_the_defaults():
+    results = measure(Results(), rates=RATES | {TRIAL_OS: 199})
+    assert tables.render(results).startswith("- **Defaults: Trial syncs, and Kafka does not.** Trial is ahead in 0 of 1 rows and behind in 1;")
+    points = ElementTree.fromstring(summary.chart(results)).findall("{*}g")
+    assert [each.get("class") for each in points] == ["behind", "ahead", "unclear"]
+
+
+def test_a_lower_latency_has_a_ratio_above_one():
+    results = measure(Results())
+    for sample in results.samples:
+        sample.row = "latency-1000"
+    found = summary.advantage(results, 1, DEFAULTS, named("latency-1000"))
+    assert (found.value, found.standing) == (2, "ahead")
 
 
 def test_targets_are_met_or_missed():
@@ -37,15 +58,16 @@ def test_targets_are_met_or_missed():
 
 def test_noise_a_limiting_generator_and_a_cold_system_are_marked():
     results = measure(Results(), rates=RATES | {KAFKA_SYNCED: 100}, generator_cores=0.9)
-    assert "| 100 † | 100 † | ≈ 1 |" in tables.render(results)
+    assert "102) † | 1 (0.961\N{EN DASH}1.04) ? |" in tables.render(results)
     next(each for each in results.warm_ups if each.system == KAFKA_SYNCED).is_level = False
-    assert "| 100 † | 100 †‡ |  |" in tables.render(results)
+    assert "102) †‡ |  |" in tables.render(results)
 
 
 def test_only_three_nodes_carry_the_warning_about_starved_jvms():
     results = measure(Results())
     assert tables.STARVED not in tables.render(results)
     assert tables.STARVED in tables.render(measure(results, nodes=3))
+    assert summary.advantage(results, 3, DEFAULTS, PEAK) is None
 
 
 def test_only_the_text_between_the_markers_is_replaced():

@@ -2,6 +2,7 @@
 
 import pytest
 import rows
+import rules
 from rules import chance, is_busy, is_generator_bound, is_level, is_noise
 
 
@@ -33,6 +34,12 @@ def test_chances_are_those_of_the_report():
     assert chance([1, 2, 3, 4, 5], [6, 7, 8, 9, 10]) == pytest.approx(2 / 252)
     assert chance([1, 2, 3, 4, 7], [5, 6, 8, 9, 10]) == pytest.approx(8 / 252)
     assert chance([1, 1, 1], [1, 1, 1]) == 1
+
+
+def test_intervals_are_those_of_the_report():
+    assert rules.ratio_interval([10, 20, 40, 80, 160], [1, 2, 5, 10, 100]) == (0.4, 80)
+    assert rules.ratio_interval([10, 20, 40, 80], [1, 2, 5, 10]) == (1, 80)
+    assert rules.ratio_interval([10, 20, 40], [1, 2, 5]) is None
 
 
 def test_four_rounds_differ_only_if_they_do_not_overlap():
