@@ -47,7 +47,11 @@ fn a_bad_file_is_refused_with_its_line_and_without_its_values() {
         ("node.id=1\nmin.insync.replicas=hunter2", "file1:2: this value of min.insync.replicas is not supported"),
         ("\ngroup.id=billing\\\npassword=hunter2", "file1:2: group.id is not a plain name"),
         ("acks=all\n\ndelivery.timeout.ms=1", "file1:3: delivery.timeout.ms is less than"),
-        ("spring:\n  kafka:", "file1:1: this looks like YAML"),
+        ("spring:\n  kafka:", "file1:1: the file has no key"),
+        ("spring:\n  password: hunter2\n kafka: [hunter2", "file1:3: this is not valid YAML"),
+        (&format!("a:\n b: {}", "[".repeat(100_000)), "file1:2: this is not valid YAML, or it exceeds a limit"),
+        ("kind: KafkaTopic\nspec:\n  topicName: a\n  partitions: hunter2", "file1:3: a count here is not valid"),
+        ("  partition 0, leader 1, replicas: 1,2\nMetadata for all topics", "file1:1: no line before this one names"),
         ("", "file1:1: the file has no key"),
     ] {
         let message = import(&[text.as_bytes()], 0).unwrap_err();
@@ -97,5 +101,43 @@ fn a_legal_file_is_translated_or_gets_a_note() {
     ] {
         let scenario = import(&[text.as_bytes()], 6).unwrap();
         assert!(scenario.contains(expected), "{scenario}");
+    }
+}
+
+#[test]
+fn aliases_that_multiply_are_refused() {
+    let level = |number: usize| format!("l{number}: &l{number} [{}]\n", format!("*l{},", number - 1).repeat(10));
+    let text = format!("l0:\n  &l0 [x]\n{}", (1..12).map(level).collect::<String>());
+    assert!(import(&[text.as_bytes()], 0).unwrap_err().contains("exceeds a limit"));
+}
+
+/// Each file of `tests/import` has `hunter2` wherever it has a secret or an address.
+#[test]
+fn the_files_of_deployments_and_the_output_of_tools_are_read_without_their_secrets() {
+    macro_rules! files {
+        ($($name:literal),+) => { vec![$(include_str!(concat!("import/", $name))),+] };
+    }
+    let in_sync = "\"min.insync.replicas\" = 2";
+    let cases: [(Vec<&str>, &[&str]); 9] = [
+        (
+            files!("strimzi.yaml"),
+            &["brokers = 4\ncontrollers = 3", in_sync, "name = \"Orders\"", "[[1, 2], [2, 3], [3, 4]]"],
+        ),
+        (files!("compose.yml"), &["brokers = 3", "racks = [\"a\", \"b\", \"c\"]", in_sync, "{ acks = 1 }"]),
+        (files!("values.yaml"), &["brokers = 5\nvoters = 3", in_sync, "name = \"events\"", "\"retention.ms\" = 60000"]),
+        (files!("application.yml"), &["acks = 0", "\"linger.ms\" = 20", "group = \"billing\"", "the profile at"]),
+        (files!("quarkus.properties"), &["{ acks = 1 }", "group = \"prices\"", "uses transactions"]),
+        (files!("kcat.txt"), &["brokers = 3", "assignment = [[1, 2], [2, 1]]"]),
+        (files!("kcat.txt", "kafka-configs.txt"), &[in_sync, "{ \"unclean.leader.election.enable\" = true }"]),
+        (files!("kcat.txt", "kafka-consumer-groups.txt"), &["topics = [\"orders\"]\ngroup = \"billing\"\ncount = 2"]),
+        (files!("rpk.txt"), &["racks = [\"x\", \"y\", \"z\"", "[[1, 2, 3], [3, 1, 2]]", "\"compact\"", "count = 4"]),
+    ];
+    for (files, expected) in cases {
+        for ending in ["\n", "\r\n"] {
+            let files = Vec::from_iter(files.iter().map(|text| text.replace('\n', ending)));
+            let scenario = import(&Vec::from_iter(files.iter().map(String::as_bytes)), 0).unwrap();
+            assert!(expected.iter().all(|part| scenario.contains(part)), "{expected:?}: {scenario}");
+            assert!(!scenario.contains("hunter2"), "{scenario}");
+        }
     }
 }

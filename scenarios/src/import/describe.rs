@@ -15,7 +15,7 @@ use crate::nested::ConfigTable;
 use crate::settings::{check_topic_setting, topic_settings};
 
 /// Those that decide what a failure costs.
-const SETTINGS: [&str; 8] = [
+pub(super) const SETTINGS: [&str; 8] = [
     "min.insync.replicas",
     "unclean.leader.election.enable",
     "cleanup.policy",
@@ -38,6 +38,12 @@ pub(super) struct Described<'a> {
     /// The replicas of each partition.
     pub(super) partitions: SortedMap<u32, Vec<u32>>,
     pub(super) under_replicated: usize,
+}
+
+impl<'a> Described<'a> {
+    pub(super) fn new(line: Line<'a>, count: u32, partitions: SortedMap<u32, Vec<u32>>) -> Described<'a> {
+        Described { line, count, settings: ConfigTable::new(), partitions, under_replicated: 0 }
+    }
 }
 
 pub(super) fn is_in(text: &str) -> bool {
@@ -63,7 +69,7 @@ pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Resu
         follows_header = text.contains("PartitionCount:");
         if let Some(count) = number("PartitionCount:").filter(|count| 0 < *count) {
             let settings = settings(line, text, &mut checked)?;
-            let new = Described { line, count, settings, partitions: SortedMap::new(), under_replicated: 0 };
+            let new = Described { settings, ..Described::new(line, count, SortedMap::new()) };
             if let Some(Described { line: Line(file, first), .. }) = topics.insert(name.into(), new) {
                 return Err(line.error(format!("topic {name} is also at {file}:{first}"), "describe each topic once"));
             }

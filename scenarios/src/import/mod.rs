@@ -2,18 +2,24 @@
 //!
 //! ```text
 //! properties   server.properties and client properties ─┐
-//! describe     the output of kafka-topics --describe   ─┴▶ topology, configuration ─▶ reduce ─▶ write
+//! describe     the output of kafka-topics --describe    │
+//! tools        the output of other tools                ├▶ partial, topology, configuration ─▶ reduce ─▶ write
+//! deployment   Strimzi, Compose, Helm, Spring Boot     ─┘
 //! ```
 //! Only numbers, fixed words and the names of topics, groups and racks are copied. No message repeats a value or a
 //! line, because any of them may be a secret.
 
 mod configuration;
+mod deployment;
 mod describe;
+mod partial;
 mod properties;
 mod reduce;
 mod spring;
+mod tools;
 mod topology;
 mod write;
+mod yaml;
 
 use std::collections::BTreeMap;
 
@@ -68,6 +74,10 @@ struct Input<'a> {
     servers: Vec<ServerFile<'a>>,
     clients: Vec<ClientFile<'a>>,
     topics: Topics<'a>,
+    partial: partial::Partial<'a>,
+    nodes: partial::Nodes,
+    /// The dynamic settings of brokers, which override their files.
+    dynamic: Vec<ServerFile<'a>>,
     /// For the comments at the top.
     notes: Vec<String>,
 }
@@ -86,14 +96,24 @@ pub fn import(files: &[(String, Vec<u8>)], racks: &BTreeMap<u32, String>) -> Res
         let text = config::decode(bytes).map_err(unreadable)?;
         if describe::is_in(&text) {
             describe::read(name, &text, &mut input)?;
+        } else if tools::is_in(&text) {
+            tools::read(name, &text, &mut input)?;
+        } else if properties::is_structured(&text) {
+            if yaml::BYTES_MAX < text.len() {
+                return Err(unreadable("it is larger than 16 MiB, which is the limit for YAML"));
+            }
+            deployment::read(name, &text, &mut input)?;
         } else if config::FILE_BYTES_MAX < text.len() {
             return Err(unreadable("it describes no topic, and is too large for properties"));
         } else {
             properties::read(name, &text, &mut input)?;
         }
     }
+    properties::apply_dynamic(&mut input);
+    partial::add_placed(&mut input);
     describe::check_complete(&input.topics)?;
     let topology = Topology::new(&mut input, racks)?;
+    partial::add_unplaced(&mut input, &topology);
     let config = configuration::shared(&mut input);
     configuration::check_internal_topics(&mut input, &topology, &config);
     let reduced = reduce::reduce(&mut input, topology)?;

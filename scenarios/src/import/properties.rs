@@ -9,8 +9,8 @@ use crate::cluster::{ConfigValue, configure};
 use crate::nested::ConfigTable;
 use crate::properties::{Client, Form};
 
-pub(super) const EXPECTED: &str =
-    "give server.properties, the properties of a producer or consumer, or the output of kafka-topics --describe";
+pub(super) const EXPECTED: &str = "give server.properties, a client's properties or the output of kafka-topics \
+    --describe; docs/own-cluster.md lists the other files";
 
 /// The keys of a server that decide what a failure costs. Sizes and limits do not, at a scenario's low rates.
 const SERVER_KEYS: &str = "auto.leader.rebalance.enable broker.heartbeat.interval.ms broker.session.timeout.ms \
@@ -40,9 +40,12 @@ const ALIASES: [(&str, &str); 7] = [
     ("fetch.wait.max.ms", "fetch.max.wait.ms"),
 ];
 
+/// A channel of Quarkus that writes to Kafka. Its name follows.
+const OUTGOING: &str = "mp.messaging.outgoing.";
+
 const NAMED_MAX: usize = 25;
 
-type Entries<'a> = SortedMap<String, (Line<'a>, String)>;
+pub(super) type Entries<'a> = SortedMap<String, (Line<'a>, String)>;
 
 pub(super) struct ServerFile<'a> {
     pub(super) name: &'a str,
@@ -55,6 +58,8 @@ pub(super) struct ServerFile<'a> {
     pub(super) quorum_size: usize,
     pub(super) has_zookeeper: bool,
     pub(super) config: ConfigTable,
+    /// A running broker has reported all of its settings.
+    is_whole: bool,
 }
 
 pub(super) struct ClientFile<'a> {
@@ -64,39 +69,119 @@ pub(super) struct ClientFile<'a> {
     pub(super) lines: SortedMap<&'static str, Line<'a>>,
 }
 
+/// Whether the text is YAML or JSON, and no list of properties.
+pub(super) fn is_structured(text: &str) -> bool {
+    config::properties(text).into_iter().any(|(position, name, value)| {
+        name.starts_with(['{', '[']) || value.is_empty() && text[position..].starts_with(&format!("{name}:"))
+    })
+}
+
 pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Result<(), ImportError> {
-    let mut entries = entries(file, text)?;
-    let is_of =
-        |client: Client, name: &str| client_name(client, name).is_some_and(|name| client.property(&name).is_some());
-    let is_of_server =
-        |name: &String| (is_in(SERVER_KEYS, name) || is_in(IDENTITY, name)) && !is_of(Client::Producer, name);
-    if entries.keys().any(is_of_server) {
-        let server = server(file, &mut entries, &mut input.notes)?;
-        input.servers.push(server);
-    } else {
-        let has_own = |client, other, marker| {
-            entries
-                .keys()
-                .any(|name| is_of(client, name) && !is_of(other, name) || name.replace('-', ".").ends_with(marker))
-        };
-        let kinds = [
-            (Client::Producer, has_own(Client::Producer, Client::Consumer, ".serializer")),
-            (Client::Consumer, has_own(Client::Consumer, Client::Producer, ".deserializer")),
-        ];
-        let is_shared = kinds.iter().all(|(_, is_it)| !is_it);
-        let is_common = |name: &String| {
-            is_of(Client::Producer, name)
-                || ["bootstrap", "sasl.", "ssl.", "security.protocol"].iter().any(|part| name.contains(part))
-        };
-        if is_shared && !entries.keys().any(is_common) {
-            return Err(Line(file, 1).error("the file has no key of a Kafka server or client", EXPECTED));
-        }
-        for (client, _) in kinds.into_iter().filter(|(_, is_it)| *is_it || is_shared) {
-            let read = client_file(file, client, &entries, &mut input.notes)?;
-            input.clients.extend(Some(read).filter(|read| !is_shared || !read.config.is_empty()));
-        }
-        entries.retain(|name, _| !Client::ALL.iter().any(|client| is_of(*client, name)));
+    match read_entries(file, entries(Line(file, 1), text)?, input)? {
+        true => Ok(()),
+        false => Err(Line(file, 1).error("the file has no key of a Kafka server or client", EXPECTED)),
     }
+}
+
+fn is_of(client: Client, name: &str) -> bool {
+    client_name(client, name).is_some_and(|name| client.property(&name).is_some())
+}
+
+pub(super) fn is_of_server(entries: &Entries<'_>) -> bool {
+    entries.keys().any(|name| (is_in(SERVER_KEYS, name) || is_in(IDENTITY, name)) && !is_of(Client::Producer, name))
+}
+
+pub(super) fn read_server<'a>(
+    file: &'a str,
+    mut entries: Entries<'a>,
+    input: &mut Input<'a>,
+) -> Result<(), ImportError> {
+    input.servers.push(server(file, &mut entries, &mut input.notes)?);
+    note_unused(file, &entries, &mut input.notes);
+    Ok(())
+}
+
+/// The settings that a running broker has reported: all of them, or only the dynamic ones.
+pub(super) fn read_live_server<'a>(
+    file: &'a str,
+    mut entries: Entries<'a>,
+    is_whole: bool,
+    input: &mut Input<'a>,
+) -> Result<(), ImportError> {
+    let server = ServerFile { is_whole, ..server(file, &mut entries, &mut input.notes)? };
+    input.dynamic.push(server);
+    Ok(())
+}
+
+/// What a running broker has reported replaces its file.
+pub(super) fn apply_dynamic(input: &mut Input<'_>) {
+    let (whole, dynamic): (Vec<_>, Vec<_>) = input.dynamic.drain(..).partition(|server| server.is_whole);
+    for live in whole {
+        match input.servers.iter_mut().find(|server| server.id == live.id) {
+            Some(server) => server.config.extend(live.config),
+            None => input.servers.insert(0, live),
+        }
+    }
+    for live in dynamic {
+        input.servers.iter_mut().for_each(|server| server.config.extend(live.config.clone()));
+        if input.servers.is_empty() {
+            input.servers.push(live);
+        }
+    }
+}
+
+/// False if they are not about Kafka.
+pub(super) fn read_entries<'a>(
+    file: &'a str,
+    mut entries: Entries<'a>,
+    input: &mut Input<'a>,
+) -> Result<bool, ImportError> {
+    if is_of_server(&entries) {
+        return read_server(file, entries, input).map(|()| true);
+    }
+    let has_own = |client, other, marker| {
+        entries.keys().any(|name| {
+            is_of(client, name) && !is_of(other, name)
+                || name.replace('-', ".").ends_with(marker)
+                || client == Client::Producer && name.starts_with(OUTGOING)
+        })
+    };
+    let kinds = [
+        (Client::Producer, has_own(Client::Producer, Client::Consumer, ".serializer")),
+        (Client::Consumer, has_own(Client::Consumer, Client::Producer, ".deserializer")),
+    ];
+    let is_shared = kinds.iter().all(|(_, is_it)| !is_it);
+    let is_common = |name: &String| {
+        is_of(Client::Producer, name)
+            || ["bootstrap", "sasl.", "ssl.", "security.protocol", "transactional.id", "processing.guarantee"]
+                .iter()
+                .any(|part| name.contains(part))
+    };
+    if is_shared && !entries.keys().any(is_common) {
+        return Ok(false);
+    }
+    for (client, _) in kinds.into_iter().filter(|(_, is_it)| *is_it || is_shared) {
+        let read = client_file(file, client, &entries, &mut input.notes)?;
+        input.clients.extend(Some(read).filter(|read| !is_shared || !read.config.is_empty()));
+    }
+    entries.retain(|name, _| !Client::ALL.iter().any(|client| is_of(*client, name)));
+    let is_transactional = |(name, (_, value)): (&String, &(Line<'_>, String))| {
+        let name = name.replace('-', ".");
+        name.ends_with("transactional.id")
+            || name.ends_with("transaction.id.prefix")
+            || name.ends_with("processing.guarantee") && value.starts_with("exactly_once")
+    };
+    if entries.iter().any(is_transactional) {
+        input.notes.push(format!(
+            "CHECK: {file} uses transactions, but its clients are simulated without them. Add a [[pipelines]] that \
+             reads its input topic and writes its output topic."
+        ));
+    }
+    note_unused(file, &entries, &mut input.notes);
+    Ok(true)
+}
+
+fn note_unused(file: &str, entries: &Entries<'_>, notes: &mut Vec<String>) {
     // A password on a line of its own looks like a key.
     let is_plain =
         |name: &str| name.contains('.') && name.bytes().all(|byte| byte.is_ascii_lowercase() || b".-_".contains(&byte));
@@ -110,10 +195,9 @@ pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Resu
         );
     let unused = some_of(unused, NAMED_MAX);
     // The files of a cluster's brokers have the same keys.
-    if !unused.is_empty() && !input.notes.iter().any(|note| note.ends_with(&format!(": {unused}."))) {
-        input.notes.push(format!("Not used from {file}: {unused}."));
+    if !unused.is_empty() && !notes.iter().any(|note| note.ends_with(&format!(": {unused}."))) {
+        notes.push(format!("Not used from {file}: {unused}."));
     }
-    Ok(())
 }
 
 fn is_in(list: &str, name: &str) -> bool {
@@ -121,25 +205,28 @@ fn is_in(list: &str, name: &str) -> bool {
     list.split(' ').any(|known| known == name)
 }
 
-/// The last entry of each key.
-fn entries<'a>(file: &'a str, text: &str) -> Result<Entries<'a>, ImportError> {
-    let (mut entries, mut line, mut seen) = (Entries::new(), Line(file, 1), 0);
+/// The property that an environment variable of Kafka's container images, or of Spring Boot, stands for.
+pub(super) fn variable_name(variable: &str) -> Option<String> {
+    let own = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix(config::ENVIRONMENT_PREFIX));
+    Some(own.or(variable.starts_with("SPRING_KAFKA_").then_some(variable))?.to_lowercase().replace('_', "."))
+}
+
+/// The last entry of each key. `line` is where the text begins.
+pub(super) fn entries<'a>(mut line: Line<'a>, text: &str) -> Result<Entries<'a>, ImportError> {
+    let (mut entries, mut seen) = (Entries::new(), 0);
     for (position, name, value) in config::properties(text) {
         line.1 += text[seen..position].matches('\n').count();
         seen = position;
-        if name.starts_with(['{', '[', '<', '"'])
-            || value.is_empty() && text[position..].starts_with(&format!("{name}:"))
-        {
-            return Err(line
-                .error("this looks like YAML, JSON, XML or TOML", "write one key=value on each line, as Kafka does"));
+        if name.starts_with(['<', '"']) {
+            return Err(line.error("this looks like XML or TOML", "write one key=value on each line, as Kafka does"));
         }
         // The variables of Kafka's container images.
         let (name, value) = match value.split_once('=').filter(|_| ["export", "-"].contains(&name.as_str())) {
             Some((name, value)) => (name.to_owned(), value.to_owned()),
             None => (name, value),
         };
-        let (name, value) = match name.strip_prefix("KAFKA_CFG_").or(name.strip_prefix(config::ENVIRONMENT_PREFIX)) {
-            Some(variable) => (variable.to_lowercase().replace('_', "."), value.trim_matches(['"', '\'']).to_owned()),
+        let (name, value) = match variable_name(&name) {
+            Some(name) => (name, value.trim_matches(['"', '\'']).to_owned()),
             None => (name, value),
         };
         if canonical_name(&name) == "node.id" && entries.get(&name).is_some_and(|(_, earlier)| *earlier != value) {
@@ -222,18 +309,22 @@ fn server<'a>(
         quorum_size: value("controller.quorum.bootstrap.servers").map_or(0, |list| list.split(',').count()),
         has_zookeeper: value("zookeeper.connect").is_some() && value("process.roles").is_none(),
         config,
+        is_whole: false,
     })
 }
 
 /// A name is copied, so it must not have swallowed the next line or a comment.
-fn is_name(text: &str) -> bool {
+pub(super) fn is_name(text: &str) -> bool {
     text.len() < 250 && !text.contains(['=', '#', '"']) && !text.contains(char::is_control) && !text.contains(" and ")
 }
 
-/// Java's name, without the prefixes of Kafka Connect, Kafka Streams and Spring Boot. None if it is for the other kind.
+/// Java's name, without the prefixes of Kafka Connect, Kafka Streams, Spring Boot and Quarkus. None if it is for the
+/// other kind.
 fn client_name(client: Client, name: &str) -> Option<String> {
-    let of_spring = spring::name(name);
-    let name = match of_spring.as_deref().unwrap_or(name) {
+    let of_channel = |direction, kind| Some(format!("{kind}.{}", name.strip_prefix(direction)?.split_once('.')?.1));
+    let own =
+        spring::name(name).or(of_channel(OUTGOING, "producer")).or(of_channel("mp.messaging.incoming.", "consumer"));
+    let name = match own.as_deref().unwrap_or(name.strip_prefix("kafka.").unwrap_or(name)) {
         name if let Some(rest) = name.strip_prefix("producer.") => (client == Client::Producer).then_some(rest)?,
         name if let Some(rest) = name.strip_prefix("consumer.") => (client == Client::Consumer).then_some(rest)?,
         name => name,
@@ -254,6 +345,12 @@ fn client_file<'a>(
     // Spring's listeners commit after they have processed the records of a poll.
     if client == Client::Consumer && entries.iter().any(|(name, _)| name.starts_with(spring::PREFIX)) {
         read.config.insert("enable.auto.commit".into(), ConfigValue::of_text("false"));
+    }
+    if client == Client::Producer && entries.iter().any(|(name, _)| name.starts_with(OUTGOING)) {
+        read.config.insert("acks".into(), ConfigValue::Number(1));
+        if !entries.iter().any(|(name, _)| name.ends_with(".acks")) {
+            notes.push(format!("CHECK: {file} does not set acks, and the channels of Quarkus default to acks=1."));
+        }
     }
     let is_librdkafka = entries.iter().any(|(name, _)| ALIASES.iter().any(|(alias, _)| name == alias));
     for (name, (line, text)) in entries {

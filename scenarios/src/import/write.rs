@@ -4,6 +4,7 @@ use model::sorted::{SortedMap, SortedSet};
 use serde::Serialize;
 use toml::Value;
 
+use super::partial::Group;
 use super::properties::ClientFile;
 use super::reduce::{Reduced, Topic};
 use super::topology::Topology;
@@ -15,6 +16,9 @@ use crate::settings::IN_SYNC_MIN;
 use crate::spec::Spec;
 
 const COLUMNS: usize = 116;
+/// Of the groups that a tool has described, and of their members. More would only slow a sweep down.
+const GROUPS_MAX: usize = 5;
+const MEMBERS_MAX: usize = 6;
 /// Of all topics together. A partition gets at least one record in two seconds, which limits the precision of times.
 const RECORDS_PER_SECOND: usize = 50;
 
@@ -31,15 +35,18 @@ pub(super) fn scenario(
     mut cluster: Reduced,
     mut config: ConfigTable,
 ) -> Result<String, ImportError> {
+    let with_defaults = |client| {
+        let config = allowed_session(&config).filter(|_| client == Client::Consumer).into_iter().collect();
+        ClientFile { name: "Kafka's defaults", client, config, lines: SortedMap::new() }
+    };
     for client in Client::ALL {
         if input.clients.iter().all(|file| file.client != client) {
-            let config = allowed_session(&config).filter(|_| client == Client::Consumer).into_iter().collect();
-            input.clients.push(ClientFile { name: "Kafka's defaults", client, config, lines: SortedMap::new() });
+            input.clients.push(with_defaults(client));
         }
     }
+    let defaults = with_defaults(Client::Consumer);
     let mut writer = Writer { notes: std::mem::take(&mut input.notes), ..Writer::default() };
     writer.key("title", title(&cluster));
-    writer.key("teaches", "What each incident costs its topics and groups.");
     let racks = writer.cluster(&cluster.topology);
     for (name, value) in &mut config {
         let brokers = cluster.topology.brokers.len() as i64;
@@ -64,7 +71,23 @@ pub(super) fn scenario(
     let of = |client| input.clients.iter().filter(move |file| file.client == client);
     of(Client::Producer).for_each(|file| writer.producers(file, &cluster, &config));
     let mut groups = SortedMap::new();
-    of(Client::Consumer).for_each(|file| writer.consumers(file, &cluster, &racks, &mut groups));
+    let name_of = |file: &ClientFile<'_>| file.config.get("group.id").map(ToString::to_string);
+    let known = &input.partial.groups;
+    for file in of(Client::Consumer).filter(|file| known.is_empty() || name_of(file).is_some()) {
+        let group = name_of(file).and_then(|name| known.get_key_value(&name));
+        writer.consumers(file, group, &cluster, &racks, &mut groups);
+    }
+    let others = known.iter().filter(|(name, _)| of(Client::Consumer).all(|file| name_of(file).as_ref() != Some(name)));
+    let mut others = Vec::from_iter(others);
+    others.sort_by_key(|(_, group)| std::cmp::Reverse(group.members));
+    let left_out = some_of(others.iter().skip(GROUPS_MAX).map(|(name, _)| name), 8);
+    writer
+        .notes
+        .extend((!left_out.is_empty()).then(|| format!("CHECK: these smaller groups are left out: {left_out}.")));
+    let usual = of(Client::Consumer).find(|file| name_of(file).is_none()).unwrap_or(&defaults);
+    for group in others.into_iter().take(GROUPS_MAX) {
+        writer.consumers(usual, Some(group), &cluster, &racks, &mut groups);
+    }
     writer.finish()
 }
 
@@ -72,7 +95,7 @@ pub(super) fn scenario(
 fn title(Reduced { topology, brokers: before, .. }: &Reduced) -> String {
     let (ids, count) = (&topology.brokers, topology.brokers.len());
     if count < *before {
-        format!("An imported cluster, whose {count} brokers stand for your {before}")
+        format!("An imported cluster, whose brokers 1 to {count} are your {}, of {before}", some_of(ids, count))
     } else if ids.iter().copied().eq(1..=count as u32) {
         "An imported cluster".into()
     } else {
@@ -169,17 +192,22 @@ impl<'a> Writer<'a> {
     fn consumers(
         &mut self,
         file: &'a ClientFile<'a>,
+        described: Option<(&String, &Group)>,
         cluster: &Reduced,
         racks: &[&str],
         groups: &mut SortedMap<String, bool>,
     ) {
         let mut config = file.config.clone();
         let group = config.remove("group.id").map_or(format!("group-{}", groups.len() + 1), |group| group.to_string());
+        let (group, described) = (described.map_or(group, |(name, _)| name.clone()), described.map(|(_, group)| group));
+        let is_read =
+            |topic: &&Topic| described.is_some_and(|own| topic.names.iter().any(|name| own.topics.contains(name)));
+        let own = Some(Vec::from_iter(cluster.topics.iter().filter(is_read))).filter(|own| !own.is_empty());
         let is_static = config.remove("group.instance.id").is_some();
         self.table("[[consumers]]");
-        self.list("topics", cluster.topics.iter().map(|topic| &topic.names[0]));
+        self.list("topics", own.unwrap_or_else(|| cluster.topics.iter().collect()).iter().map(|topic| &topic.names[0]));
         self.key("group", &group);
-        self.key("count", 3);
+        self.key("count", described.map_or(3, |group| group.members.clamp(1, MEMBERS_MAX)));
         match config.remove("client.rack").map(|rack| rack.to_string()) {
             Some(rack) if racks.contains(&rack.as_str()) => self.key("rack", rack),
             Some(_) => {

@@ -12,8 +12,8 @@ use super::{Exit, print, print_stderr};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// server.properties of one node or of each, properties of producers and consumers, and the output of
-    /// `kafka-topics --describe`, in any order. - reads standard input
+    /// Properties of servers and clients; Strimzi's resources, Compose files, Helm values and application.yml; the
+    /// output of kafka-topics, kafka-configs, kafka-consumer-groups, kcat -L and rpk. - reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// The nodes in a rack, such as eu-west-1a=1,4, if you do not give the file of each
