@@ -1,13 +1,19 @@
 //! The result of `trial sweep`: for each combination of values, the median and the worst of its seeds.
 
 mod page;
+mod remedy;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::remedy::Remedy;
+use crate::conclusion::Conclusion;
+use crate::screen::wrapped;
 use crate::service::{Figure, Figures, Service};
+
+const NOT_AS_EXPECTED: &str = "NOT AS EXPECTED";
 
 /// One run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -15,6 +21,7 @@ pub struct SeedResult {
     pub seed: u64,
     /// Why it was not as expected.
     pub disappointments: Vec<String>,
+    pub conclusion: Conclusion,
     pub service: Service,
     pub replay: String,
 }
@@ -36,6 +43,7 @@ pub struct Cell {
     /// One for each of the sweep's `keys`.
     values: Vec<String>,
     as_expected: bool,
+    conclusion: Conclusion,
     /// Of the whole cluster.
     figures: Spreads,
     topics: BTreeMap<String, Spreads>,
@@ -53,17 +61,23 @@ pub struct Sweep {
     /// What varies.
     pub keys: Vec<String>,
     pub cells: Vec<Cell>,
+    pub conclusion: Conclusion,
+    pub remedies: Vec<Remedy>,
+    /// What the incidents leave out, a sentence each.
+    pub not_tried: Vec<String>,
 }
 
-/// Counts are added up. Of times and lags, the largest counts.
-fn totals(service: &Service) -> Figures {
-    let of_groups = service.groups.values().flatten().filter(|(figure, _)| **figure != Figure::Lost);
-    let mut totals = Figures::new();
-    for (&figure, &value) in service.topics.values().flatten().chain(of_groups) {
-        let total = totals.entry(figure).or_default();
-        *total = if figure.is_time() || figure == Figure::PeakLag { value.max(*total) } else { value + *total };
+impl SeedResult {
+    /// False if its process died.
+    pub fn is_measured(&self) -> bool {
+        !self.conclusion.summary.is_empty()
     }
-    totals
+}
+
+/// Such as "Rows 2, 3".
+fn rows(numbers: &[usize]) -> String {
+    let list = numbers.iter().map(usize::to_string).collect::<Vec<_>>().join(", ");
+    format!("{} {list}", if numbers.len() == 1 { "Row" } else { "Rows" })
 }
 
 fn spreads(runs: &[SeedResult], figures: impl Fn(&Service) -> Figures) -> Spreads {
@@ -96,16 +110,24 @@ impl Cell {
             let own = |name: &String| spreads(&runs, |service| of(service).get(name).cloned().unwrap_or_default());
             names.into_iter().map(|name| (name.clone(), own(name))).collect()
         };
-        let cost = |run: &&SeedResult| (!run.disappointments.is_empty(), totals(&run.service).split_off(&Figure::Lost));
+        let cost = |run: &&SeedResult| (!run.disappointments.is_empty(), run.service.totals().split_off(&Figure::Lost));
         Cell {
             values,
+            conclusion: runs
+                .iter()
+                .fold(None, |all, run| Some(run.conclusion.after(&format!("seed {}", run.seed), all)))
+                .unwrap_or_default(),
             as_expected: runs.iter().all(|run| run.disappointments.is_empty()),
-            figures: spreads(&runs, totals),
+            figures: spreads(&runs, Service::totals),
             topics: by_name(|service| &service.topics),
             groups: by_name(|service| &service.groups),
             replay: runs.iter().rev().max_by_key(cost).map(|run| run.replay.clone()).unwrap_or_default(),
             runs,
         }
+    }
+
+    fn label(&self, number: usize) -> String {
+        if self.values.is_empty() { "the scenario".into() } else { format!("row {number}, {}", self.values.join(", ")) }
     }
 
     fn show(&self, figure: Figure) -> String {
@@ -117,7 +139,7 @@ impl Cell {
         let failed = || self.runs.iter().filter_map(|run| run.disappointments.first());
         let failure = failed().next().map(|first| {
             format!(
-                "NOT AS EXPECTED with {} of {} seeds: {}",
+                "{NOT_AS_EXPECTED} with {} of {} seeds: {}",
                 failed().count(),
                 self.runs.len(),
                 crate::with_title(first)
@@ -138,6 +160,13 @@ impl Cell {
 }
 
 impl Sweep {
+    pub fn new(title: &str, scenario: &str, keys: Vec<String>, cells: Vec<Cell>) -> Sweep {
+        let add = |all, (number, cell): (usize, &Cell)| Some(cell.conclusion.after(&cell.label(number), all));
+        let conclusion = (1..).zip(&cells).fold(None, add).unwrap_or_default();
+        let (title, scenario) = (title.into(), scenario.into());
+        Sweep { title, scenario, keys, cells, conclusion, remedies: Vec::new(), not_tried: Vec::new() }
+    }
+
     pub fn is_as_expected(&self) -> bool {
         self.cells.iter().all(|cell| cell.as_expected)
     }
@@ -162,11 +191,16 @@ impl Sweep {
         text
     }
 
-    /// The replay commands, then the table, so that it stays on the screen.
+    /// The row with the worst that happened, or one that was not as expected.
+    fn worst_row(&self) -> Option<&Cell> {
+        let worst = self.conclusion.harms.first().and_then(|harm| harm.run.as_ref());
+        let row = (1..).zip(&self.cells).find(|(number, cell)| Some(&cell.label(*number)) == worst);
+        self.cells.iter().find(|cell| !cell.as_expected).or(row.map(|(_, cell)| cell)).or(self.cells.first())
+    }
+
+    /// The table, and then the conclusion, so that it stays on the screen.
     pub fn text(&self) -> String {
-        let mut text = "To replay the worst seed of a row:\n".to_owned();
-        (1..).zip(&self.cells).for_each(|(number, cell)| _ = writeln!(text, "{number:>3}  {}", cell.replay));
-        let _ = writeln!(text, "\n{}", self.title);
+        let mut text = format!("{}\n", self.title);
         let (columns, _) = self.columns();
         let short = |key: &String| key.rsplit("config.").next().unwrap_or(key).replace('"', "");
         let head = self.keys.iter().map(short).chain(columns.iter().map(|figure| figure.label().into())).collect();
@@ -185,23 +219,27 @@ impl Sweep {
             }
         }
         let _ = writeln!(text, "\n\n{}", self.legend());
-        self.remarks().iter().for_each(|remark| _ = writeln!(text, "{remark}"));
+        self.remarks().iter().for_each(|remark| _ = writeln!(text, "{}", wrapped(remark, "", "  ")));
+        let heading = if self.conclusion.worst().is_some() { "The worst of each kind:\n" } else { "" };
+        let _ = write!(text, "\n{heading}{}", self.conclusion.lines());
+        let mut row = |label: &str, sentence: &str| _ = writeln!(text, "{}", wrapped(sentence, label, &" ".repeat(10)));
+        self.not_tried.iter().for_each(|sentence| row("not tried ", sentence));
+        self.remedies.iter().for_each(|remedy| row("remedy    ", &remedy.text()));
+        text.extend(self.worst_row().map(|cell| format!("replay    {}\n", cell.replay)));
         text
     }
 
     fn remarks(&self) -> Vec<String> {
-        let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut by_remark: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (number, cell) in (1..).zip(&self.cells) {
-            cell.remarks().into_iter().for_each(|remark| rows.entry(remark).or_default().push(format!("{number}")));
+            cell.remarks().into_iter().for_each(|remark| by_remark.entry(remark).or_default().push(number));
         }
-        let mut rows = Vec::from_iter(rows);
-        rows.sort_by_key(|(_, rows)| rows[0].parse::<usize>().ok());
-        let line = |(remark, rows): (String, Vec<String>)| {
-            format!("{} {}: {remark}.", if rows.len() == 1 { "Row" } else { "Rows" }, rows.join(", "))
-        };
+        let mut remarks = Vec::from_iter(by_remark);
+        remarks.sort_by_key(|(_, numbers)| numbers[0]);
+        let line = |(remark, numbers): (String, Vec<usize>)| format!("{}: {remark}.", rows(&numbers));
         let idle = self.keys.iter().enumerate().filter(|(place, _)| self.changes_nothing(*place));
         let idle = idle.map(|(_, key)| format!("{key} changed no figure. Check that no other key overrides it."));
-        rows.into_iter().map(line).chain(idle).collect()
+        remarks.into_iter().map(line).chain(idle).collect()
     }
 
     fn changes_nothing(&self, key: usize) -> bool {

@@ -10,10 +10,16 @@ use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
 use toml::{Table, Value};
 
+use crate::change::{Change, ChangeKind};
 use crate::cluster::{Cluster, ConfigValue, FlushPolicy};
 use crate::error::Mistake;
+use crate::fault::{Atlas, DiskFault, FaultKind, When, Wiped};
 use crate::nested::ConfigTable;
 use crate::spec::Spec;
+use crate::words::Range;
+
+/// How long a broker that starts needs to register.
+const REGISTRATION: Duration = Duration::from_secs(1);
 
 const LIKE: &str = "like";
 const KAFKA: &str = "kafka";
@@ -85,6 +91,34 @@ pub(crate) fn set_defaults(config: &mut Config, brokers: u32) {
     config.shares.heartbeat_interval = usual.shares.heartbeat_interval;
     config.topic_defaults.added.streams = usual.topic_defaults.added.streams;
     config.topic_defaults.added.has_fast_failure_detection = false;
+    config.topic_defaults.added.has_unclean_handover = false;
+    // A broker of Kafka keeps leading while its disk hangs.
+    config.topic_defaults.added.stall_timeout = Duration::from_millis(i32::MAX as u64);
+}
+
+/// Kafka elects the only replica of a partition even if it returns with an empty disk. Trial's broker waits for an
+/// operator, so the scenario gets the operator's request.
+pub(crate) fn elect_wiped_replicas(scenario: &mut Spec) {
+    if !scenario.cluster.is_like_kafka() || scenario.claims.unclean_election == Some(false) {
+        return;
+    }
+    let returns = scenario.faults.iter().filter_map(|fault| match (&fault.kind, fault.when, fault.lasts) {
+        (FaultKind::Disk(DiskFault::Wiped(Wiped { atlas: Atlas::Off, .. })), When::At(at), Some(lasts)) => {
+            Some(at.to + lasts.to + REGISTRATION).filter(|at| fault.during.is_none() && *at < scenario.length())
+        }
+        _ => None,
+    });
+    let mut elections = Vec::new();
+    for at in returns {
+        let is_deleted = |name| scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(name));
+        for topic in scenario.topics.iter().filter(|topic| topic.replicas == 1 && !is_deleted(&topic.name)) {
+            let kind = ChangeKind::ElectUnclean(topic.name.clone());
+            elections.push(Change { at: Range { from: at, to: at }, kind });
+        }
+    }
+    // A scenario that was written out has them already.
+    elections.retain(|election| !scenario.changes.contains(election));
+    scenario.changes.extend(elections);
 }
 
 /// Refuses the flush settings that mean something else to Trial's broker than to Kafka.

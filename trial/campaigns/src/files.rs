@@ -32,7 +32,9 @@ pub fn json(run: &Run, history: &History, findings: &[Finding]) -> serde_json::V
     let mut object = reports::json(run);
     object["findings"] = serde_json::json!(findings);
     object["records"] = reports::records_json(history);
-    object["service"] = serde_json::json!(reports::internal::Service::of(run, history));
+    let service = reports::internal::Service::of(run, history);
+    object["conclusion"] = serde_json::json!(reports::Conclusion::of_parts(run, history, findings, &service));
+    object["service"] = serde_json::json!(service);
     object
 }
 

@@ -150,7 +150,7 @@ fn a_sweep_shows_what_static_membership_saves_and_each_cell_replays() {
     let again = json(home.path(), cells[1]["replay"].as_str().unwrap().strip_prefix("trial ").unwrap(), 0);
     assert_eq!(again["service"], cells[1]["runs"][again["seed"].as_u64().unwrap() as usize - 1]["service"]);
     let page = std::fs::read_to_string(home.path().join("pages/consumers-are-deployed-sweep.html")).unwrap();
-    assert!(page.contains("<h1>&lt;b&gt;</h1>") && page.contains("<figcaption>rebalances"), "{page}");
+    assert!(page.contains("&lt;b&gt;</p><h1>") && page.contains("<figcaption>rebalances"), "{page}");
 
     let (text, _) = trial(home.path(), &format!("{command} --vary expect.acknowledged_at_least=1,9999"), 1);
     assert!(text.contains("Row 2: NOT AS EXPECTED with 2 of 2") && text.contains("changed no figure"), "{text}");

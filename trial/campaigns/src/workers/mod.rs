@@ -197,7 +197,9 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
                 let Finished { run, history, .. } =
                     Runner::new(&Spec::parse("the scenario", &scenario)?).options(&options).run(seed);
                 let (disappointments, service) = (run.disappointments(), Service::of(&run, &history));
-                serde_json::to_string(&SeedResult { seed, disappointments, service, replay: run.replay })
+                let conclusion =
+                    reports::Conclusion::of_parts(&run, &history, &reports::findings(&run, &history), &service);
+                serde_json::to_string(&SeedResult { seed, disappointments, conclusion, service, replay: run.replay })
             }
             Request::Play(position) => {
                 limit_cpu_time(RUN_CPU_MAX).into_diagnostic()?;

@@ -28,6 +28,9 @@ pub(crate) struct Arguments {
     /// The number of seeds for each combination
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u64).range(1..=10_000))]
     seeds: u64,
+    /// Do not run the rows that lose records again to find a remedy. --vary implies this
+    #[arg(long)]
+    no_remedies: bool,
     /// The number of runs at a time [default: one for each core]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=1_024))]
     jobs: Option<u64>,
@@ -41,7 +44,8 @@ pub(crate) struct Arguments {
 
 pub(crate) fn sweep(arguments: &Arguments) -> miette::Result<Exit> {
     let Arguments { file, varied, settings, seed, seeds, jobs, .. } = arguments;
-    let plan = Plan::new(file, settings, varied, *seed..seed + seeds)?;
+    let mut plan = Plan::new(file, settings, varied, *seed..seed + seeds)?;
+    plan.seeks_remedies &= !arguments.no_remedies;
     plan.warnings.values().for_each(|warning| print_stderr(&format!("warning: {warning}")));
     let progress = Progress::new(Some(plan.runs()), "{bar:40} {pos} of {len} runs, {eta} left");
     progress.bar.tick();
@@ -65,7 +69,7 @@ fn show(plan: &Plan, arguments: &Arguments) -> miette::Result<Exit> {
         let page = folder.join(format!("{name}-sweep.html"));
         write_file(&page, sweep.page().as_bytes())?;
         if !arguments.json {
-            print(&format!("Plots, and each topic and group: {}\n", page.display()));
+            print(&format!("Plots, each topic and group, and the replay command of each row: {}\n", page.display()));
         }
     }
     Ok(if sweep.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected })
