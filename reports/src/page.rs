@@ -20,8 +20,9 @@ mod view;
 
 use evidence::History;
 use invariants::{Outcome, Verdict, compare};
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, Render, html};
 use model::Time;
+use page::{Heading, Tone};
 use scenarios::Spec;
 use scenarios::internal::AnomalyKind;
 use serde::Serialize;
@@ -30,7 +31,8 @@ use self::comparison::LINKS;
 pub use self::comparison::comparison_page;
 use self::stage::Wire;
 use self::view::View;
-use crate::findings::{Finding, findings, headline};
+use crate::conclusion::{Conclusion, sentence};
+use crate::findings::findings;
 use crate::run::Run;
 use crate::titles::{title, with_title};
 
@@ -91,7 +93,7 @@ pub fn run_page_with(scenario: &Spec, (run, history): (&Run, &History), wire: &W
     let view = View::of(run, history, &findings, wire, None);
     let body = html! {
         main {
-            (article(scenario, run, &findings, &view, Layout::Single, LINKS[0]))
+            (article(scenario, run, &view, Layout::Single, LINKS[0]))
             @if !log.is_empty() { details { summary { "Log of the applications" } pre { (log.join("\n")) } } }
         }
     };
@@ -121,58 +123,68 @@ enum Layout {
     Paired,
 }
 
-/// One run: what it showed, the places that the script fills, and the rest for those who want to know.
-fn article(scenario: &Spec, run: &Run, findings: &[Finding], view: &View, layout: Layout, link: char) -> Markup {
-    let headline = headline(run, findings);
-    // The headline has the gravest, or all there is to wait for.
-    let further = if findings.first().is_some_and(Finding::is_grave) { &findings[1..] } else { &[] };
-    let show = |event| html! { @if let Some(event) = event { " " a href=(format!("#{link}={event}")) { "Show it" } } };
+/// One run: what it showed, the places that the script fills, and the details.
+fn article(scenario: &Spec, run: &Run, view: &View, layout: Layout, link: char) -> Markup {
     html! {
         article.run {
-            header {
-                p.scenario { (run.scenario.title) }
-                @if layout == Layout::Single { h1 { (headline) } } @else { h2 { (headline) } }
-                (standing(run, findings))
-                @if !further.is_empty() {
-                    ul.findings { @for finding in further { li { (finding) "." (show(finding.event)) } } }
-                }
-                @if !view.records.is_empty() {
-                    ul.findings { @for (label, row) in &view.records { li { (label) ": " (row) } } }
-                }
-                @if run.ended_early() {
-                    @let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
-                    p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }
-                }
-            }
+            (heading(run, &view.conclusion, layout, link))
             div.timeline {} div.stage {}
             div.charts {}
-            section { h3 { "Topics and groups" } (view.service.html()) }
+            section {
+                h2.part { "Topics and groups" }
+                (view.service.html())
+                @if !view.records.is_empty() {
+                    dl { @for (label, row) in &view.records { dt { (label) } dd { (row) } } }
+                }
+            }
             div.events {}
             noscript { p { "The timeline and the logs need JavaScript." } }
             @for sentence in &view.omitted { p.omitted { (sentence) } }
-            section { h3 { "Invariants" } (invariants(run, link)) }
+            section { h2.part { "Invariants" } (invariants(run, link)) }
             details { summary { "The run" } dl { (details(run)) } }
-            details { summary { "The scenario" } pre { (scenario.to_toml()) } }
+            details { summary { "The scenario" } pre tabindex="0" { (scenario.to_toml()) } }
         }
     }
 }
 
-/// Whether that is what the scenario expects, and what allows it.
-fn standing(run: &Run, findings: &[Finding]) -> Markup {
-    let disappointments = run.disappointments();
-    html! {
-        @if !disappointments.is_empty() {
-            p.standing.broken { "Not as expected:" }
-            ul.findings { @for sentence in &disappointments { li { (with_title(sentence)) } } }
-        } @else if let Some(claim) = findings.first().and_then(|finding| finding.allowed_by.as_ref()) {
-            p.standing.allowed { (claim) " allows that." }
-        } @else {
-            p.standing.kept { "As expected" (run.reservation()) "." }
+fn heading(run: &Run, conclusion: &Conclusion, layout: Layout, link: char) -> Markup {
+    let (headline, further) = conclusion.headline();
+    let show = |event| html! { @if let Some(event) = event { " " a href=(format!("#{link}={event}")) { "Show it" } } };
+    let expected = format!("As expected{}", run.reservation());
+    let status = match conclusion.worst() {
+        _ if !run.disappointments().is_empty() => (Tone::Bad, "Not as expected"),
+        Some(_) => (Tone::Warning, expected.as_str()),
+        None => (Tone::Good, expected.as_str()),
+    };
+    let (missed, bug) = (run.missed_sentences(), run.planted_bug());
+    let details = html! {
+        @if let Some(setting) = conclusion.worst().and_then(|worst| worst.allowed_by.as_ref()) {
+            p { "This is allowed by " (setting) "." }
         }
-    }
+        @if let Some(bug) = bug {
+            p { "The bug " code { (bug.name()) } " was planted in the brokers; docs/bugs.md describes it." }
+        } @else if run.unexpected_violations().next().is_some() && !run.is_real() {
+            p { "No bug was planted in the brokers." }
+        }
+        @if !further.is_empty() || !missed.is_empty() {
+            ul.findings {
+                @for harm in further { li { (sentence(&harm.to_string())) (show(harm.event)) } }
+                @for sentence in &missed { li { (sentence) } }
+            }
+        }
+        @if run.ended_early() {
+            @let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
+            p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }
+        } @else if let Some(untested) = conclusion.untested_text() {
+            p.untested { "Not put to the test: " (untested) "." }
+        }
+    };
+    let (subject, command) = (&run.scenario.title, &run.replay);
+    let heading = Heading { subject, conclusion: &headline, status: Some(status), details, command };
+    if layout == Layout::Single { heading.render() } else { heading.as_section() }
 }
 
-/// What was violated stands open; what held, and what the run says nothing of, is a line each that unfolds.
+/// A line for each outcome, which unfolds. The heading has the violations already.
 fn invariants(run: &Run, link: char) -> Markup {
     let row = |verdict: &Verdict| {
         let at = verdict.at.filter(|_| verdict.outcome != Outcome::Kept);
@@ -193,9 +205,11 @@ fn invariants(run: &Run, link: char) -> Markup {
         ] {
             @let verdicts = run.verdicts.iter().filter(|verdict| verdict.outcome == outcome).collect::<Vec<_>>();
             @if !verdicts.is_empty() {
-                details open[outcome == Outcome::Broken] {
+                details {
                     summary { (verdicts.len()) " " (name) }
-                    div.scroll { table.invariants { tbody { @for verdict in verdicts { (row(verdict)) } } } }
+                    div.scroll tabindex="0" {
+                        table.invariants { tbody { @for verdict in verdicts { (row(verdict)) } } }
+                    }
                 }
             }
         }
@@ -208,8 +222,7 @@ fn details(run: &Run) -> Markup {
     let stats = &run.stats;
     let (simulated, wall) = (stats.simulated.as_secs_f64(), stats.wall.as_secs_f64());
     html! {
-        dt { @if run.is_real() { "Run again" } @else { "Replay" } } dd { code { (run.replay) } }
-        dt { "What it teaches" } dd { (run.scenario.teaches) }
+        @if !run.scenario.teaches.is_empty() { dt { "What it teaches" } dd { (run.scenario.teaches) } }
         dt { "Settings" } dd { (run.claims().join("; ")) }
         dt { "Reached" } dd { @if reached.is_empty() { "nothing" } @else { (reached.join(", ")) } }
         dt { "Records" } dd { (stats.acknowledged) " acknowledged, " (stats.consumed) " consumed" }

@@ -30,6 +30,63 @@ pub fn document(title: &str, head: Markup, body: Markup) -> String {
     page.into_string() + "\n"
 }
 
+/// The colour of a [`Heading`]'s status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tone {
+    Good,
+    Warning,
+    Bad,
+}
+
+/// The top of every page that has a result.
+pub struct Heading<'a> {
+    /// What was run.
+    pub subject: &'a str,
+    pub conclusion: &'a str,
+    pub status: Option<(Tone, &'a str)>,
+    /// Causes and further results.
+    pub details: Markup,
+    /// Repeats the result. It may be empty.
+    pub command: &'a str,
+}
+
+impl Heading<'_> {
+    /// For one of two results on a page.
+    pub fn as_section(&self) -> Markup {
+        self.around(html! { h2 { (self.conclusion) } })
+    }
+
+    fn around(&self, title: Markup) -> Markup {
+        let class = |tone| match tone {
+            Tone::Good => "good",
+            Tone::Warning => "warn",
+            Tone::Bad => "bad",
+        };
+        html! {
+            header.result {
+                p.subject {
+                    @if let Some((tone, text)) = self.status { b.standing.(class(tone)) { (text) } " " }
+                    (self.subject)
+                }
+                (title)
+                (self.details)
+                @if !self.command.is_empty() { (command(self.command)) }
+            }
+        }
+    }
+}
+
+impl Render for Heading<'_> {
+    fn render(&self) -> Markup {
+        self.around(html! { h1 { (self.conclusion) } })
+    }
+}
+
+/// A command that one click selects.
+pub fn command(text: &str) -> Markup {
+    html! { pre.command { (text) } }
+}
+
 /// Escapes text for HTML or XML that `html!` does not build. Attributes need double quotes: `'` is not escaped.
 pub fn escape(text: &str) -> String {
     text.render().into_string()

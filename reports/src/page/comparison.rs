@@ -7,10 +7,12 @@ use scenarios::Spec;
 
 use super::view::View;
 use super::{Layout, article, document};
+use crate::conclusion::HarmKind;
 use crate::describe::Importance;
-use crate::findings::{Finding, FindingKind, findings};
+use crate::findings::findings;
 use crate::names::Names;
 use crate::narrator::Narrator;
+use crate::records::counted;
 use crate::run::Run;
 
 /// The page of two runs.
@@ -20,10 +22,10 @@ pub fn comparison_page(scenarios: [&Spec; 2], one: (&Run, &History), other: (&Ru
         .map(|((run, history), found)| View::of(run, history, found, &super::Wire::default(), None));
     let body = html! {
         main.pair {
-            header { h1 { (headline(&found)) } p { (first_difference(one.0, other.0)) } (changes(one.0, other.0)) }
+            header { h1 { (headline(&views)) } p { (first_difference(one.0, other.0)) } (changes(one.0, other.0)) }
             div.runs {
                 @for (place, run) in [one.0, other.0].into_iter().enumerate() {
-                    (article(scenarios[place], run, &found[place], &views[place], Layout::Paired, LINKS[place]))
+                    (article(scenarios[place], run, &views[place], Layout::Paired, LINKS[place]))
                 }
             }
         }
@@ -42,19 +44,19 @@ pub fn comparison_page(scenarios: [&Spec; 2], one: (&Run, &History), other: (&Ru
 pub(super) const LINKS: [char; 2] = ['e', 'f'];
 
 /// What one run showed and the other did not, in a sentence.
-fn headline([one, other]: &[Vec<Finding>; 2]) -> String {
-    let showed = |findings: &[Finding]| {
-        let amount = |kind| findings.iter().filter(|found| found.kind == kind).map(|found| found.amount).sum::<u64>();
-        let records = |count: u64| if count == 1 { "1 record".into() } else { format!("{count} records") };
-        match (amount(FindingKind::Lost), amount(FindingKind::Violated), amount(FindingKind::Duplicated)) {
-            (0, 0, 0) if 0 < amount(FindingKind::Expired) => {
-                format!("deleted {} before a consumer read them", records(amount(FindingKind::Expired)))
-            }
-            (0, 0, 0) => "lost nothing".to_owned(),
-            (0, 0, duplicated) => format!("lost nothing and duplicated {}", records(duplicated)),
-            (0, 1, _) => "violated an invariant".into(),
-            (0, violated, _) => format!("violated {violated} invariants"),
-            (lost, ..) => format!("lost {} that had been acknowledged", records(lost)),
+fn headline([one, other]: &[View; 2]) -> String {
+    let showed = |view: &View| {
+        let Some(kind) = view.conclusion.worst().map(|worst| worst.kind) else { return "lost nothing".to_owned() };
+        let records = counted(view.conclusion.amount(kind));
+        match kind {
+            HarmKind::Lost => format!("lost {records} that had been acknowledged"),
+            HarmKind::Skipped => format!("left {records} unread"),
+            HarmKind::Unprocessed => format!("left {records} unprocessed"),
+            HarmKind::Failed => format!("lost nothing and failed to send {records}"),
+            HarmKind::Duplicated => format!("lost nothing and duplicated {records}"),
+            HarmKind::Reordered => format!("lost nothing and reordered {records}"),
+            HarmKind::ReadTwice => format!("lost nothing and read {records} twice"),
+            _ => "violated an invariant".into(),
         }
     };
     let (one, other) = (showed(one), showed(other));

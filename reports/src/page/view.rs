@@ -15,12 +15,14 @@ use super::micros;
 use super::rates::Rates;
 use super::readers::{Positions, positions};
 use super::stage::{Letters, Sources, Stage, Wire};
+use crate::conclusion::Conclusion;
 use crate::describe::{Description, Importance};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
 use crate::narrator::Narrator;
 use crate::queues::{Queue, queues};
 use crate::run::Run;
+use crate::service::Service;
 
 /// A page with more events takes seconds to open; what is left out is said on the page.
 const EVENTS_MAX: usize = 120_000;
@@ -57,7 +59,9 @@ pub(super) struct View {
     #[serde(skip)]
     pub(super) records: Vec<(&'static str, String)>,
     #[serde(skip)]
-    pub(super) service: crate::service::Service,
+    pub(super) service: Service,
+    #[serde(skip)]
+    pub(super) conclusion: Conclusion,
 }
 
 #[derive(Serialize)]
@@ -130,6 +134,7 @@ impl View {
         }
         let opens_at = findings.iter().find_map(|finding| finding.event).or_else(|| run.first_bad());
         let events = events(run, &names, &ids, opens_at, &mut omitted);
+        let service = Service::of(run, history);
         View {
             name: format!("{}, seed {}", run.source, run.seed),
             end: micros(end),
@@ -137,7 +142,8 @@ impl View {
             faults: faults(&run.entries, end),
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
-            service: crate::service::Service::of(run, history),
+            conclusion: Conclusion::of_parts(run, history, findings, &service),
+            service,
             records: [crate::spared::rows(run), crate::records::rows(&figures)].concat(),
             rates: table.and_then(|_| Rates::of(&figures, &run.entries, micros(end) / 1_000, healed)),
             queues: queues(&run.entries, &names, &mut omitted),

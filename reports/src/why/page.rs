@@ -23,9 +23,17 @@ impl Explanation {
     #[doc(hidden)]
     pub fn page_with_story(&self, run: &Run, story: Option<&crate::Story>, report: &str) -> String {
         let rows = self.findings(run).into_iter().chain(story.into_iter().flat_map(crate::Story::rows));
+        let rows = rows.filter(|(label, ..)| *label != "failure");
         let body = html! {
-            p.scenario { (run.scenario.title) }
-            h1 { (with_title(&self.failure)) }
+            (page::Heading {
+                subject: &run.scenario.title,
+                conclusion: &with_title(&self.failure).replacen("violated:", "Violated:", 1),
+                status: Some((page::Tone::Bad, "Not as expected")),
+                details: html! {
+                    @if let Some(bug) = run.planted_bug() { p { "The bug " code { (bug.name()) } " was planted." } }
+                },
+                command: &run.replay,
+            })
             @if !self.curves.is_empty() { (PreEscaped(self.plot(run))) }
             dl {
                 @for (label, sentence, event) in rows {

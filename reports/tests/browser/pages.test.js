@@ -8,7 +8,7 @@ for (const width of widths) {
   test(`a loss is the first thing that is said and shown, ${width} pixels wide`, async () => {
     const { page, done } = await open("loss/report.html", { viewport: { width, height: 900 } });
     assert.match(await page.locator("h1").innerText(), /^\d+ acknowledged records of orders\/0 were lost when/);
-    assert.match(await page.locator(".standing").innerText(), /acks=1 allows that/);
+    assert.match(await page.locator(".result").innerText(), /This is allowed by acks=1[^]*trial run .* --seed \d/);
     assert.match(await page.locator(".telling").innerText(), /records?, starting at offset \d+, that the leader does not have/);
     assert.ok((await page.locator(".logs td", { hasText: "✕" }).count()) > 0, "no record is marked as lost");
     const { scroll, client } = await page.evaluate(() => ({ scroll: document.body.scrollWidth, client: document.documentElement.clientWidth }));
@@ -57,7 +57,7 @@ test("two runs stand side by side, and move together", async () => {
   assert.match(await page.locator("h1").innerText(), /^The first run lost \d+ records? that had been acknowledged\. The second /);
   assert.deepEqual(await page.locator(".change pre").allInnerTexts(), ['acks = "1"', 'acks = "all"']);
   assert.match(await page.locator("h2").first().innerText(), /were lost/);
-  assert.doesNotMatch(await page.locator("h2").last().innerText(), /lost/);
+  assert.doesNotMatch(await page.locator(".result h2").last().innerText(), /lost/);
   const [first, second] = [page.getByRole("slider").first(), page.getByRole("slider").last()];
   await first.focus();
   await page.keyboard.press("ArrowRight");

@@ -53,7 +53,8 @@ class Charts {
     const style = getComputedStyle(this.home);
     const ink = (/** @type {string} */ name) => style.getPropertyValue(name);
     const axis = { stroke: ink("--faint"), grid: { stroke: ink("--line"), width: 1 }, ticks: { show: false }, font: "11px system-ui" };
-    const series = names.map((label, place) => ({ label, stroke: ink(place === 0 ? "--first" : "--second"), width: 1.5, points: { show: false } }));
+    const value = (/** @type {uPlot} */ _, /** @type {number | null} */ number) => (number === null ? "" : String(number));
+    const series = names.map((label, place) => ({ label, value, stroke: ink(place === 0 ? "--first" : "--second"), width: 1.5, points: { show: false } }));
     return new uPlot(
       {
         width: Math.max(300, this.home.clientWidth),
@@ -65,7 +66,7 @@ class Charts {
           { ...axis, size: 22, values: (_, ticks) => ticks.map((tick) => `${tick} s`) },
           distribution === 3 ? { ...axis, size: LEFT, gap: 6, splits: () => [1, 10, 100, 1000, 10000] } : { ...axis, size: LEFT, gap: 6 },
         ],
-        series: [{ label: "at", value: (_, value) => (value === null ? "" : `${value} s`) }, ...series],
+        series: [{ label: " ", value: (_, time) => (time === null ? "" : `at ${time} s`) }, ...series],
         hooks: { drawClear: [(plot) => this.bands(plot, ink("--band"))], draw: [(plot) => this.now(plot, ink("--bad"))] },
       },
       /** @type {any} */ (data),

@@ -5,8 +5,9 @@ const CHUNK = 300;
 const LED_MAX = 6;
 
 class EventList {
-  /** @param {HTMLElement} home @param {Run} run @param {Trace} trace @param {Moment} moment @param {string} link */
-  constructor(home, run, trace, moment, link) {
+  /** @param {HTMLElement} home @param {Run} run @param {Trace} trace @param {Moment} moment @param {string} link @param {Stage} stage */
+  constructor(home, run, trace, moment, link, stage) {
+    this.stage = stage;
     this.run = run;
     this.trace = trace;
     this.moment = moment;
@@ -81,15 +82,21 @@ class EventList {
     const led = this.trace.led(place, LED_MAX).map((at) => this.item(at, ""));
     const followed = this.trace.followed(place, LED_MAX).map((at) => this.item(at, ""));
     this.story.replaceChildren(
-      make("h3", {}, event ? "What led to this, and what followed" : "The latest event, and what led to it"),
+      make("h2", { class: "part" }, event ? "What led to this, and what followed" : "The latest event, and what led to it"),
       make("ol", {}, ...led, this.item(place, "this"), ...followed),
     );
+  }
+
+  /** False for an event of a partition that is not on the stage. @param {number} place */
+  isShown(place) {
+    const partition = this.trace.partition[place];
+    return partition >= this.run.partitions.length || this.stage.shown.includes(partition);
   }
 
   /** The last event that changed something. */
   before() {
     let place = lastUpTo(this.trace.time, this.moment.time);
-    while (place >= 0 && this.trace.weight[place] === "2") place--;
+    while (place >= 0 && (this.trace.weight[place] === "2" || !this.isShown(place))) place--;
     return place;
   }
 

@@ -46,7 +46,7 @@ function lane(run, node, time, note, ...children) {
 /** @param {Entry} entry @param {Stage} stage */
 function recordButton({ name, offset, kind }, stage) {
   const [sign, meaning] = { send: ["…", "sent"], failed: ["?", "not acknowledged"], read: [`${offset}`, `read at offset ${offset}`] }[kind] ?? [`✓${offset}`, `acknowledged at offset ${offset}`];
-  const attributes = { class: `record ${kind}`, "data-record": name, "aria-label": `${name}, ${meaning}`, title: `${meaning}; click to follow it from its send` };
+  const attributes = { class: `record ${kind}`, "data-record": name, title: `${meaning}; click to follow it from its send` };
   return button(make("span", {}, name, make("small", {}, sign)), () => stage.followRecord(name), attributes);
 }
 

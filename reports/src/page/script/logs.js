@@ -18,6 +18,7 @@ class Logs {
     this.partition = run.partitions[place];
     this.player = new Player(this.partition.log);
     this.hasLetters = Object.keys(this.partition.letters).length > 0;
+    this.hasNumbers = Object.values(this.partition.letters).some((name) => name.startsWith("#"));
   }
 
   /** A table, and the same in words. Without a `step`, consumers have no lanes of their own. @param {number} width @param {Step | undefined} step */
@@ -28,7 +29,7 @@ class Logs {
     if (replicas.length === 0) return { table: "", words: `${name} has no replica yet.` };
     const state = states.findLast(({ from }) => from <= time);
     const leader = replicas.find((replica) => replica.node === state?.leader && lifeAt(this.run, replica.node, time).state !== "down") ?? null;
-    const [cells, consumers] = [Math.max(6, Math.floor((width - LEFT) / (step && this.run.stage.is_cut ? 1.5 * CELL : CELL))), this.consumers()];
+    const [cells, consumers] = [Math.max(6, Math.floor((width - LEFT) / (step && this.hasNumbers ? 1.6 * CELL : CELL))), this.consumers()];
     const isLettered = step && (this.hasLetters || name === "metadata");
     const shown = isLettered ? this.near(replicas, step, cells) : { ...range(replicas, leader, consumers, cells), cells };
     const head = make("tr", {}, make("th", { scope: "col" }, "offset"), ...this.offsets(shown));

@@ -8,7 +8,7 @@ function show(home, run, moment, scale, link) {
   const stage = new Stage(part("stage"), run, moment, true);
   if (run.queues) part("charts").before(showQueues(run.queues, moment));
   if (run.rates) new Charts(part("charts"), run, run.rates, moment, scale);
-  new EventList(part("events"), run, trace, moment, link);
+  new EventList(part("events"), run, trace, moment, link, stage);
   stage.choice.addEventListener("change", () => timeline.show(stage.shown[0]));
   timeline.show(stage.shown[0] ?? 0);
   stage.open();

@@ -43,5 +43,5 @@ function showQueues(queues, moment) {
   for (const control of [choice, from]) control.addEventListener("input", update);
   const states = ["available", "held", "accepted", "rejected", "archived"].map((state) => make("li", { class: state }, state));
   const note = "×2: delivered twice. Archived: at the delivery limit, deleted, aborted, a marker, or before the group's start.";
-  return make("section", { class: "queues" }, make("h3", {}, "Share groups"), make("p", {}, choice, from, summary), cells, make("ul", {}, ...states), make("p", {}, note));
+  return make("section", { class: "queues" }, make("h2", { class: "part" }, "Share groups"), make("p", {}, choice, from, summary), cells, make("ul", {}, ...states), make("p", {}, note));
 }

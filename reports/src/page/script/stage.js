@@ -21,20 +21,39 @@ const RULES = {
   in_sync: "A commit should wait for all in-sync replicas, so that any of them can be the next leader.",
 };
 
+/** What to find on the stage, the class of the symbol that stands for it, and what it means. @type {[string | RegExp, string, string][]} */
 const LEGEND = [
-  ["", "A, B, …: records in the order of sending; A′: a result of A; ·: a probe"],
-  ["", "e1: written in leader epoch 1; k1: has key 1"],
-  ["is-high", "hw: the replica's own high watermark"],
-  ["is-committed", "below it: committed"],
-  ["is-written", "not known to be committed"],
-  ["is-unsynced", "not synced to disk"],
-  ["is-open", "in an open transaction"],
-  ["is-aborted", "aborted"],
-  ["is-deleted", "deleted or compacted"],
-  ["", "≠ not in the leader's log; ✕ acknowledged by a leader, and lost"],
-  ["", "… sent; ✓4 acknowledged at offset 4; ? no acknowledgement"],
-  ["", "◥ and a thick frame: part of the anomaly"],
+  ["td.committed", "is-committed", "committed"],
+  ["td.written", "is-written", "not known to be committed"],
+  ["td.high", "is-high", "high watermark (hw) of that replica"],
+  ["td.unsynced", "is-unsynced", "not synced to disk"],
+  ["td.open", "is-open", "in an open transaction"],
+  ["td.aborted", "is-aborted", "aborted"],
+  ["td.deleted", "is-deleted", "deleted or compacted"],
+  [".marked", "is-marked", "part of what went wrong"],
+  [/^[A-Z]/, "", "A, B, …: records, in the order of sending"],
+  [/^#/, "", "#0, #1, …: records, in the order of sending"],
+  [/′/, "", "′ a pipeline's result for that record"],
+  [/^·/, "", "· a probe of the simulator"],
+  [/e\d+$/, "", "e1: written in leader epoch 1"],
+  [/k\d+$/, "", "k1: has key 1"],
+  [/≠/, "", "≠ not in the leader's log"],
+  [/✕/, "", "✕ acknowledged, and lost"],
+  [/…/, "", "… sent, no response yet"],
+  [/✓\d/, "", "✓4: acknowledged at offset 4"],
+  [/\?/, "", "? no acknowledgement"],
 ];
+
+/** The symbols that are on the stage. A cell has the colour of the leader that wrote it. @param {HTMLElement} scene */
+function legendOf(scene) {
+  const texts = [...scene.querySelectorAll("[data-record]")].map((cell) => cell.textContent ?? "");
+  return LEGEND.flatMap(([what, sign, text]) => {
+    const cells = typeof what === "string" ? [...scene.querySelectorAll(what)] : [];
+    if (typeof what === "string" ? cells.length === 0 : !texts.some((own) => what.test(own))) return [];
+    const colours = ["is-committed", "is-written"].includes(sign) ? new Set(cells.map((cell) => cell.classList[0])) : [""];
+    return make("li", {}, ...(sign ? [...colours].map((colour) => make("i", { class: `${sign} ${colour}` })) : []), text);
+  });
+}
 
 /** @param {Step} step */
 function ruleOf({ to, time, text, kind }) {
@@ -74,9 +93,9 @@ class Stage {
     this.diagram = make("div");
     const steppers = [button("Rewind", () => this.go(0)), button("‹", () => this.go(this.place - 1), { "aria-label": "Previous step" }), this.toggle];
     const controls = make("div", { class: "controls" }, ...steppers, button("›", () => this.go(this.place + 1), { "aria-label": "Next step" }), this.speed, this.choice, this.slider);
-    const legend = make("ul", {}, ...LEGEND.map(([sign, text]) => make("li", {}, sign && make("i", { class: sign }), text)));
+    this.legend = make("ul", { "aria-label": "Legend" });
     const messages = make("details", { open: innerWidth < 640 }, make("summary", {}, "The latest messages"), this.diagram);
-    home.append(this.alarm, controls, this.caption, this.faults, this.scene, this.words, messages, make("details", { class: "legend", open: true }, make("summary", {}, "Legend"), legend));
+    home.append(this.alarm, controls, this.caption, this.faults, this.scene, make("div", { class: "legend" }, this.legend), this.words, messages);
     this.slider.addEventListener("input", () => this.go(this.slider.valueAsNumber));
     this.choice.addEventListener("change", () => this.choose());
     moment.follow(() => this.draw());
@@ -160,7 +179,7 @@ class Stage {
   draw() {
     const [{ run, scene }, { time }] = [this, this.moment];
     if (this.times[this.place] !== time) this.place = lastUpTo(this.times, time);
-    const step = run.stage.is_cut && (this.times.at(-1) ?? 0) < time ? undefined : this.steps[this.place];
+    const step = this.steps[this.place];
     const width = scene.clientWidth - (parseFloat(getComputedStyle(scene).paddingRight) || 0);
     const logs = this.logs.map((one) => one.draw(width, step));
     const { writers, readers } = step ? clientLanes(this, width) : { writers: [], readers: [] };
@@ -173,16 +192,16 @@ class Stage {
     this.diagram.replaceChildren(step ? sequence(this) : "");
     this.explain(step);
     this.mark(step);
+    this.legend.replaceChildren(...legendOf(scene));
     if (step) drawFlight(this);
   }
 
   /** @param {Step | undefined} step */
   explain(step) {
     const { nodes, stage } = this.run;
-    const covered = `This run is long: the steps cover ${this.clock(this.times[0] ?? 0)} to ${this.clock(this.times.at(-1) ?? 0)}.`;
     const text = step?.to ? `${nodes[step.node]} → ${nodes[step.to[0]]}: “${step.text}”` : (step?.text ?? "");
     const rule = step && ruleOf(step);
-    this.caption.replaceChildren(make("b", {}, this.clock(step?.time ?? this.moment.time)), ` ${capital(text)}`, make("small", {}, rule ?? "", stage.is_cut ? ` ${covered}` : ""));
+    this.caption.replaceChildren(make("b", {}, this.clock(step?.time ?? this.moment.time)), ` ${capital(text)}`, make("small", {}, rule ?? "", stage.is_cut ? " This run is long, so some sends, messages and reads are no steps." : ""));
     const active = this.run.faults.filter(({ from, to }) => from <= this.moment.time && this.moment.time < to);
     this.faults.textContent = active.length > 0 ? `In effect: ${active.map(({ event }) => stage.faults[event]).join("; ")}` : "";
     this.slider.value = String(this.place);

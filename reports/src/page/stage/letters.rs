@@ -1,4 +1,5 @@
-//! Names the records A, B, … Z, A1, B1, … in the order in which they were sent. A pipeline's result for A is A′.
+//! Names the records in the order in which they were sent: A, B, … Z, A1, … in a short run, and #0, #1, … in a long
+//! one. A pipeline's result for A is A′.
 
 use evidence::{Action, History, MicroOperation, Value};
 use model::sorted::SortedMap;
@@ -10,6 +11,8 @@ use super::clients::operations;
 pub(super) const UNNAMED: &str = "·";
 
 const LISTED_MAX: usize = 4;
+/// Up to Z9. Nobody can tell the order of F32 and I31 at a glance.
+const LETTERED_MAX: usize = 260;
 
 pub(crate) struct Letters<'a> {
     by_value: SortedMap<String, String>,
@@ -18,6 +21,12 @@ pub(crate) struct Letters<'a> {
 
 impl<'a> Letters<'a> {
     pub(crate) fn new(history: &'a History, wire: &'a Wire) -> Letters<'a> {
+        let short = Letters::named(history, wire, name);
+        let count = short.by_value.values().filter(|name| !name.ends_with('′')).count();
+        if count <= LETTERED_MAX { short } else { Letters::named(history, wire, |number| format!("#{number}")) }
+    }
+
+    fn named(history: &'a History, wire: &'a Wire, name: fn(usize) -> String) -> Letters<'a> {
         let (mut by_value, mut read, mut names) = (SortedMap::new(), SortedMap::new(), (0..).map(name));
         for (_, _, operation) in operations(history) {
             let (Action::Send(parts) | Action::Poll(parts) | Action::Txn(parts)) = &operation.action else { continue };

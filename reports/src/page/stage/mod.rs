@@ -31,8 +31,9 @@ pub const RECORDS: &str = "{records}";
 /// The name of the metadata log.
 pub const METADATA: &str = "metadata";
 
-/// A longer run keeps those around its anomaly, or else around its first election.
-const STEPS_MAX: usize = 5_000;
+/// Some megabytes. A longer run keeps the steps around its anomaly, or else around its first election, and elsewhere
+/// only the important ones.
+const STEPS_MAX: usize = 40_000;
 
 /// The decoded traffic of a run. A record is identified by the text of its value.
 #[derive(Default, Serialize, Deserialize)]
@@ -108,7 +109,7 @@ pub(super) struct Stage {
     /// The start and the end of the workload.
     workload: (u64, u64),
     steps: Vec<Step>,
-    /// The steps cover only a part of the run.
+    /// Some steps are left out.
     is_cut: bool,
     anomaly: Option<Anomaly>,
     /// The group of each member.
@@ -166,8 +167,9 @@ impl Sources<'_> {
             None => steps.iter().position(|step| step.kind == Kind::Elect).unwrap_or(0),
         };
         let is_cut = STEPS_MAX < steps.len();
-        steps.drain(..center.saturating_sub(STEPS_MAX * 3 / 4).min(steps.len().saturating_sub(STEPS_MAX)));
-        steps.truncate(STEPS_MAX);
+        if is_cut {
+            steps = thinned(steps, center);
+        }
         let keys = self.wire.keys.iter().map(|(value, key)| (self.letters.of(value), key.clone()));
         let faults = self.run.entries.iter().filter_map(|entry| match &entry.what {
             What::FaultBegan { text, .. } => Some((entry.index, plain_fault(&self.run.scenario, text))),
@@ -183,6 +185,21 @@ impl Sources<'_> {
             keys: keys.take(STEPS_MAX).collect(),
         }
     }
+}
+
+/// Half of the steps that are kept are consecutive, around `center`. The rest cover the whole run: what changes the
+/// cluster, and a sample of what records do.
+fn thinned(steps: Vec<Step>, center: usize) -> Vec<Step> {
+    let first = center.saturating_sub(STEPS_MAX * 3 / 8).min(steps.len() - STEPS_MAX / 2);
+    let is_important = |step: &Step| matches!(step.kind, Kind::Elect | Kind::InSync | Kind::Fault | Kind::Truncate);
+    let (every, last) = (steps.len().div_ceil(STEPS_MAX / 4), steps.len() - 1);
+    let mut room = STEPS_MAX / 4;
+    let mut is_kept = |place: usize, step: &Step| {
+        let has_room = is_important(step) && 0 < room;
+        room -= usize::from(has_room);
+        has_room || (first..first + STEPS_MAX / 2).contains(&place) || place.is_multiple_of(every) || place == last
+    };
+    steps.into_iter().enumerate().filter(|(place, step)| is_kept(*place, step)).map(|(_, step)| step).collect()
 }
 
 /// Those of the scenario, and not the simulator's own, which check the cluster.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use maud::{Markup, PreEscaped, html};
 use model::Time;
+use page::Tone;
 
 use super::story::Story;
 use super::timeline::timeline;
@@ -25,14 +26,19 @@ pub fn page_with_log(title: &str, audit: &Audit, commands: &[(&str, String)], lo
     let last = traffic.exchanges.last().map(|exchange| exchange.sent).max(traffic.ended).unwrap_or(traffic.began);
     let open = audit.findings.iter().map(|finding| (finding, None));
     let accepted = audit.accepted.iter().map(|one| (&one.finding, Some(&one.by.reason)));
+    let (status, conclusion) = match (audit.findings.first(), audit.missed.first()) {
+        (Some(first), _) => ((Tone::Bad, "Failed"), format!("{}: {}.", first.kind.name(), first.what)),
+        (None, Some(missed)) => ((Tone::Bad, "Failed"), format!("{missed}.")),
+        (None, None) if audit.accepted.is_empty() => ((Tone::Good, "Passed"), "No findings.".into()),
+        (None, None) => ((Tone::Warning, "Passed"), "Only accepted findings.".into()),
+    };
+    let (details, command) = (html! { p { (summary(audit)) } }, commands.first().map_or("", |(_, command)| command));
     let body = html! {
-        h1 { (title) }
-        p { (summary(audit)) }
-        @if audit.has_passed() && audit.accepted.is_empty() { p.passed { "No findings." } }
+        (page::Heading { subject: title, conclusion: &conclusion, status: Some(status), details, command })
         @for (number, (finding, reason)) in open.chain(accepted).enumerate() {
             section {
                 h2 { (finding.kind.name()) }
-                p { (finding.what) "." }
+                @if 0 < number || reason.is_some() { p { (finding.what) "." } }
                 ul { @for example in &finding.examples { li { (example) } } }
                 @if !finding.wire.is_empty() {
                     p { b { "On the wire:" } }
@@ -48,7 +54,7 @@ pub fn page_with_log(title: &str, audit: &Audit, commands: &[(&str, String)], lo
         @for sentence in audit.missed.iter().chain(&audit.unjudged).chain(&audit.notes) { p { (sentence) "." } }
         h2 { "Timeline, 0 to " (traffic.clock(last)) }
         (timeline(audit, traffic.began, last))
-        @for (what, command) in commands { p { (what) ":" } pre { (command) } }
+        @for (what, command) in commands.iter().skip(1) { p { (what) ":" } (page::command(command)) }
         p.limits { (LIMITS) }
     };
     page::standalone(&printable(title), STYLE, html! { main { (PreEscaped(printable(&body.into_string()))) } })

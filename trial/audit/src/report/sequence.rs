@@ -42,7 +42,7 @@ pub(super) fn diagram(traffic: &Traffic, story: &Story<'_>) -> Markup {
         }
     };
     html! {
-        div.scrolls { table.sequence style=(format!("--count: {}", lifelines.len().max(1))) {
+        div.scrolls tabindex="0" { table.sequence style=(format!("--count: {}", lifelines.len().max(1))) {
             thead { tr {
                 th { "seconds" }
                 th { div.columns { @for one in &lifelines { span { (one) } } } }

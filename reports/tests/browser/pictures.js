@@ -1,7 +1,14 @@
-// Records docs/stage.gif, for `run PATH/TO/trial animation`.
+// Makes docs/report.png and docs/stage.gif, for `run PATH/TO/trial pictures`.
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { folder, learner, open, serve } from "./browser.js";
+
+test("the report of the README's scenario", async () => {
+  const { page, done } = await open("readme-1/report.html", { viewport: { width: 1100, height: 820 } });
+  await page.screenshot({ path: `${folder}/report.png` });
+  execFileSync("convert", [`${folder}/report.png`, "+dither", "-colors", "128", "-strip", "../docs/report.png"]);
+  await done();
+});
 
 test("the animation of the README", async (context) => {
   const { page, done } = await open(await serve(context, "P1"), { viewport: { width: 860, height: 1000 }, reducedMotion: "reduce" });
