@@ -37,6 +37,6 @@ pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::history::note::{Discarded, Note, Replaced};
+    pub use crate::history::note::{Discarded, Note, ReaderCounts, Replaced};
     pub use crate::member::MemberEvent;
 }

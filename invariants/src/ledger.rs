@@ -9,6 +9,7 @@
 
 mod explain;
 mod figures;
+mod reading;
 mod service;
 mod story;
 
@@ -25,7 +26,8 @@ use model::sorted::SortedMap;
 pub(crate) use self::explain::{Allowance, Subject, partition_of_id};
 pub(crate) use self::figures::workload_records;
 pub use self::figures::{Failure, Figures, Loss, Unread, Wait, totals};
-pub use self::service::{Reading, Service, Writing};
+pub use self::reading::{Reading, Skip, Stall};
+pub use self::service::{Service, Writing, deleted_topic};
 pub use self::story::{Step, story};
 use crate::history::Terms;
 
@@ -71,6 +73,7 @@ pub(crate) struct Client<'a> {
     transactional_id: Option<&'a str>,
     resets_to_latest: bool,
     disturbed: &'a [Range<Time>],
+    pub(crate) pauses: &'a [Range<Time>],
 }
 
 #[derive(Clone, Default)]
@@ -323,6 +326,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         transactional_id: None,
         resets_to_latest: false,
         disturbed: &[],
+        pauses: &[],
     };
     let (mut names, mut clients) = (SortedMap::<&Process, &str>::new(), SortedMap::new());
     for note in &table.notes {
@@ -333,6 +337,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
         | Note::Pipelined { client: name }
         | Note::Works { client: name, .. }
         | Note::Transactional { client: name, .. }
+        | Note::Paused { client: name, .. }
         | Note::Disturbed { client: name, .. }) = note
         else {
             continue;
@@ -350,6 +355,7 @@ fn clients(table: &Table) -> Vec<Client<'_>> {
             Note::Transactional { id, .. } => client.transactional_id = Some(id),
             Note::Works { ns, .. } => client.works = Duration::from_nanos(*ns),
             Note::Disturbed { periods, .. } => client.disturbed = periods,
+            Note::Paused { periods, .. } => client.pauses = periods,
             Note::Pipelined { .. } => client.is_pipelined = true,
             _ => client.is_probe = true,
         }

@@ -31,6 +31,9 @@ pub use watch::{Expectations, Watch};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::history::available_after_healing::{PAUSE, Waits, waits};
-    pub use crate::ledger::{Failure, Figures, Loss, Reading, Service, Step, Unread, Wait, Writing, story, totals};
+    pub use crate::ledger::{
+        Failure, Figures, Loss, Reading, Service, Skip, Stall, Step, Unread, Wait, Writing, deleted_topic, story,
+        totals,
+    };
     pub use crate::trace::Timeouts;
 }

@@ -1,4 +1,4 @@
-//! The finding: what a run showed, in numbers and names, for the first line of every report.
+//! Findings: the losses, duplicates, violations and write outages of a run. Its conclusion builds on them.
 //!
 //! What clients suffered comes from the history, why it happened from the trace. That the claims allow a loss does not
 //! make it less worth knowing: it is told all the same, with what allows it.
@@ -14,12 +14,13 @@ use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 use serde::Serialize;
 
+use crate::harms::Disturbance;
 use crate::names::Names;
 use crate::outage::{Outage, leaderless};
 use crate::run::Run;
 
 /// Shorter waits are what every change of a leader costs.
-const WAIT_MIN_MS: u64 = 1_000;
+pub(crate) const WAIT_MIN_MS: u64 = 1_000;
 
 const AT_LEAST: &str = "at least ";
 
@@ -78,33 +79,6 @@ impl fmt::Display for Finding {
             None => Ok(()),
         }
     }
-}
-
-/// What to say first of a run: its gravest finding, or that there is none, and how long producers had to wait.
-pub fn headline(run: &Run, findings: &[Finding]) -> String {
-    if let Some(gravest) = findings.first().filter(|first| first.is_grave()) {
-        return format!("{}.", gravest.what);
-    }
-    let survive = run.verdicts.iter().find(|verdict| verdict.promise == "acknowledged records survive");
-    let scenario = &run.scenario;
-    let is_all_checked = !scenario.changes.iter().any(|change| change.loses_topic())
-        && !run.reached.contains(&scenarios::Reach::BackupRestored);
-    let mut text = match survive.map(|verdict| verdict.outcome) {
-        Some(Outcome::Kept) if 0 < run.stats.acknowledged && is_all_checked => {
-            format!("All {} acknowledged records survived.", run.stats.acknowledged)
-        }
-        _ if run.excuses().contains(&evidence::Excuse::RolledBackQuorum) => {
-            "The quorum lost committed metadata, which ended the run. Records may be lost too.".into()
-        }
-        _ if run.excuses().contains(&evidence::Excuse::LateEndTxn) => {
-            "A late EndTxn or marker decided the next transaction, which ended the run. Records may be lost too.".into()
-        }
-        _ => "No invariant was violated.".into(),
-    };
-    for wait in findings {
-        text.push_str(&format!(" {}.", wait.what));
-    }
-    text
 }
 
 /// The findings of a run, most severe first. Empty: nothing was lost, duplicated, violated, or waited for.
@@ -371,10 +345,30 @@ impl Analysis<'_> {
             return None;
         }
         let keys: Vec<String> = figures.expired.keys().map(ToString::to_string).collect();
-        let first = |(key, offsets): (&Key, &Vec<i64>)| Some((self.partition(key)?, *offsets.iter().min()?));
-        let first: SortedMap<PartitionId, i64> = figures.expired.iter().filter_map(first).collect();
+        let (event, allowed_by) = self.deletion(figures, |_| true).unzip();
+        let (records, were, them) = if amount == 1 { ("record", "was", "it") } else { ("records", "were", "them") };
+        Some(Finding {
+            kind: FindingKind::Expired,
+            what: format!(
+                "{amount} acknowledged {records} of {} {were} deleted before a consumer read {them}",
+                named(&keys)
+            ),
+            amount,
+            allowed_by: allowed_by.flatten(),
+            event,
+        })
+    }
+
+    /// The first event that deleted unread records of these topics, and the setting or request behind it.
+    pub(crate) fn deletion(&self, figures: &Figures, is_meant: impl Fn(&str) -> bool) -> Option<(u64, Option<String>)> {
+        let unread = figures.unread.iter().flat_map(|unread| &unread.offsets);
+        let unread = unread.map(|(key, (first, _))| (Key::from(key.as_str()), *first));
+        let expired = figures.expired.iter().filter_map(|(key, offsets)| Some((key.clone(), *offsets.iter().min()?)));
+        let meant = unread.chain(expired).filter(|(key, _)| is_meant(key.parts().0));
+        let first: SortedMap<PartitionId, i64> =
+            meant.filter_map(|(key, offset)| Some((self.partition(&key)?, offset))).collect();
         let mut tiered = SortedSet::new();
-        let moved = self.run.entries.iter().find_map(|entry| {
+        let (event, reason) = self.run.entries.iter().find_map(|entry| {
             let (partition, to, reason) = match (&entry.what, entry.what.remote_event()) {
                 // Local retention deletes only what is in the object store too.
                 (What::Witnessed(Event::LogStartAdvanced { partition, to, reason, .. }), _)
@@ -390,24 +384,14 @@ impl Analysis<'_> {
                 _ => return None,
             };
             first.get(&partition).is_some_and(|first| *first < to.0).then_some((entry.index, reason))
-        });
-        let allowed_by = moved.and_then(|(_, reason)| match reason {
+        })?;
+        let allowed_by = match reason {
             LogStartReason::Age { retention_ms, .. } => Some(format!("retention.ms = {retention_ms}")),
             LogStartReason::Size { retention_bytes, .. } => Some(format!("retention.bytes = {retention_bytes}")),
             LogStartReason::Asked => Some("a request to delete records".into()),
             _ => None,
-        });
-        let (records, were, them) = if amount == 1 { ("record", "was", "it") } else { ("records", "were", "them") };
-        Some(Finding {
-            kind: FindingKind::Expired,
-            what: format!(
-                "{amount} acknowledged {records} of {} {were} deleted before a consumer read {them}",
-                named(&keys)
-            ),
-            amount,
-            allowed_by,
-            event: moved.map(|(event, _)| event),
-        })
+        };
+        Some((event, allowed_by))
     }
 
     /// The longest wait of all partitions.
@@ -430,6 +414,7 @@ impl Analysis<'_> {
         let at_least = if *is_lower_bound { AT_LEAST } else { "" };
         let amount = u64::try_from((*to - *from).as_millis()).unwrap_or(u64::MAX);
         let cause = self.partition(key).and_then(|partition| self.outage_cause(partition, *from));
+        let cause = cause.or_else(|| Disturbance::during(self.run, &(*from..*to)).map(|one| (one.event, one.text)));
         let (event, cause) =
             cause.map_or((None, String::new()), |(event, text)| (Some(event), format!(" after {text}")));
         (WAIT_MIN_MS <= amount).then(|| Finding {

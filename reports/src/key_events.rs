@@ -72,8 +72,14 @@ pub(crate) fn key_events(run: &Run, figures: &Figures, findings: &[Finding], lim
     let mut collector = Collector::new(&names);
     run.entries.iter().for_each(|entry| collector.add(entry));
     let entry = |index: u64| run.entries.iter().find(|entry| entry.index == index);
-    if let Some(entry) = run.first_bad().and_then(entry) {
-        collector.push_described(entry, Kind::Violation, "violation: ");
+    match run.first_bad().and_then(entry) {
+        Some(entry @ Entry { what: What::Witnessed(_), .. }) => {
+            collector.push_described(entry, Kind::Violation, "violation: ");
+        }
+        Some(entry) => {
+            collector.push(entry.time, Kind::Violation, format!("violation, noticed here: {}", collector.what(entry)));
+        }
+        None => {}
     }
     collector.add_producers(figures);
     let finding = findings.iter().find_map(|finding| finding.event);

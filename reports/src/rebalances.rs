@@ -11,6 +11,9 @@ use evidence::{Annotation, Entry, What};
 use model::Time;
 use model::sorted::SortedMap;
 
+/// With Kafka's defaults, a group has formed by then.
+const FORMING_MAX: Duration = Duration::from_secs(15);
+
 #[derive(Debug)]
 pub(crate) struct Rebalance {
     pub(crate) generation: i32,
@@ -116,10 +119,12 @@ impl<'a> Group<'a> {
         self.all.iter().filter(|rebalance| !rebalance.is_start)
     }
 
-    /// When it had formed, or a fault came before that.
+    /// When it had formed, or a fault came before that. A group that is slow to form counts from its first join.
     pub(crate) fn started(&self) -> Option<Time> {
         let formed = self.all.iter().filter(|rebalance| rebalance.is_start).map(|rebalance| rebalance.to).max();
-        formed.into_iter().chain(self.disturbed).min()
+        let joined = self.all.first().map(|first| first.from);
+        let is_slow = |joined: &Time| formed.is_some_and(|formed| FORMING_MAX < formed.since(*joined));
+        formed.into_iter().chain(joined.filter(is_slow)).chain(self.disturbed).min()
     }
 
     fn observe(&mut self, name: &'a str, now: Time, event: MemberEvent) {
@@ -147,6 +152,11 @@ impl<'a> Group<'a> {
             }
             MemberEvent::Assigned { generation, gained, .. } => self.assign(name, now, generation, gained),
             _ => {}
+        }
+        // An empty group does not rebalance until a member joins.
+        if self.members.values().all(|member| !member.is_running) {
+            let pending = self.causes.iter_mut().filter(|cause| self.all.len() <= cause.next);
+            pending.for_each(|cause| cause.is_beginning = false);
         }
     }
 

@@ -7,16 +7,6 @@ use serde_json::{Value, json};
 /// A label and a sentence for each thing to know.
 pub(crate) fn rows(figures: &Figures) -> Vec<(&'static str, String)> {
     let mut rows = Vec::new();
-    // A single loss is in the conclusion.
-    if 1 < figures.lost.iter().filter(|loss| loss.was_acknowledged).count() {
-        rows.push(("lost", format!("{} acknowledged records in all", lost(figures))));
-    }
-    if 0 < figures.reordered {
-        rows.push((
-            "reordered",
-            format!("{} overtook the one sent before, in the same partition", counted(figures.reordered)),
-        ));
-    }
     if 0 < figures.unacknowledged {
         rows.push(("acks=0", format!("{} sent without an acknowledgement", counted(figures.unacknowledged))));
     }
@@ -43,12 +33,10 @@ fn lost(figures: &Figures) -> u64 {
     figures.lost.iter().filter(|loss| loss.was_acknowledged).map(|loss| loss.records).sum()
 }
 
-fn unread(Unread { reader, records, lost, deleted, offsets }: &Unread) -> String {
-    let parts = [(*lost, "lost"), (*deleted, "deleted"), (records - lost - deleted, "still in the log")];
-    let parts: Vec<String> =
-        parts.iter().filter(|(count, _)| 0 < *count).map(|(count, what)| format!("{count} {what}")).collect();
+fn unread(Unread { reader, records, offsets, .. }: &Unread) -> String {
     let places: Vec<String> = offsets.iter().map(|(key, (first, last))| format!("{key} {first} to {last}")).collect();
-    format!("{reader} never read {} ({}), among {}", counted(*records), parts.join(", "), places.join(", "))
+    let among = if places.is_empty() { "" } else { ", among " };
+    format!("{reader} never read {}{among}{}", counted(*records), places.join(", "))
 }
 
 pub(crate) fn counted(records: u64) -> String {

@@ -5,10 +5,21 @@ use std::io::{self, BufRead, Write};
 
 use evidence::History;
 
-use crate::{Run, RunError, comparison_page, load, run_page, save};
+use crate::{Conclusion, Finding, Run, RunError, comparison_page, load, run_page, save};
 pub use crate::{
     comparison_page as comparison_extended, load as read_extended, run_page as report_extended, save as write_extended,
 };
+
+/// [`Conclusion::text`] without what happened to readers.
+pub fn conclusion(run: &Run, findings: &[Finding]) -> String {
+    Conclusion::of_findings(run, findings).text(run)
+}
+
+/// [`Conclusion::summary`] without what happened to readers.
+pub fn headline(run: &Run, findings: &[Finding]) -> String {
+    let conclusion = Conclusion::of_findings(run, findings);
+    if conclusion.worst().is_some() { conclusion.headline().0 } else { conclusion.summary }
+}
 
 /// [`save`] without the newer keys of the scenario.
 pub fn write(run: &Run, history: &History, sink: impl Write) -> io::Result<()> {

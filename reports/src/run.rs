@@ -9,6 +9,8 @@ use model::TopicId;
 use scenarios::{Goal, Reach, Scenario};
 use serde::{Deserialize, Serialize};
 
+const NEVER_REACHED: &str = "never reached: ";
+
 /// What a run was, and what came of it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
@@ -100,9 +102,21 @@ impl Run {
         if self.verdicts.iter().all(|verdict| verdict.outcome == Outcome::Unknown) {
             found.push("the run gave no evidence for any invariant".into());
         }
-        found.extend(self.unreached().map(|reach| format!("never reached: {reach}")));
+        found.extend(self.unreached().map(|reach| format!("{NEVER_REACHED}{reach}")));
         found.extend(self.missed.iter().cloned());
         found
+    }
+
+    /// The same for people. After a violation has ended the run, the goals that it did not reach are only consequences.
+    pub(crate) fn missed_sentences(&self) -> Vec<String> {
+        let (missed, has_ended) = (self.missed_expectations(), self.ended_early());
+        let own = missed.iter().filter(|sentence| !(has_ended && sentence.starts_with(NEVER_REACHED)));
+        own.map(|sentence| crate::with_title(sentence)).collect()
+    }
+
+    /// The bug in its brokers. Only the replay command of a saved run has it.
+    pub(crate) fn planted_bug(&self) -> Option<model::Bug> {
+        model::Bug::named(self.replay.rsplit_once(" --plant ")?.1.split(' ').next()?)
     }
 
     /// The excuses that its verdicts name.
@@ -140,7 +154,7 @@ impl Run {
         }) {
             ": what was violated is excused"
         } else if self.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
-            ": the settings allow what was violated"
+            ": the settings do not promise more"
         } else {
             ""
         }

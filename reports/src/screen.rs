@@ -10,12 +10,13 @@ use model::Time;
 use scenarios::Reach;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
-use crate::findings::{Finding, FindingKind, headline};
-use crate::key_events::key_events;
+use crate::conclusion::{Conclusion, HarmKind};
+use crate::findings::Finding;
+use crate::key_events::{KeyEvent, key_events};
 use crate::run::Run;
 use crate::service::Service;
 use crate::terminal::totals;
-use crate::titles::{title, with_title};
+use crate::titles::title;
 
 const COLUMNS: usize = 100;
 
@@ -42,7 +43,6 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
 
 /// The same with times that count from `origin`. Those of earlier events are negative.
 pub fn overview_since(origin: Time, run: &Run, history: &History, findings: &[Finding]) -> String {
-    let mut text = format!("{}\n{}, seed {}\n\n", shortened(&run.scenario.title), run.source, run.seed);
     // A failure needs the lines for its explanation.
     let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
     let figures = Figures::of(history);
@@ -52,8 +52,22 @@ pub fn overview_since(origin: Time, run: &Run, history: &History, findings: &[Fi
     service.rebalances.iter_mut().for_each(|one| one.at_ms = one.at_ms.saturating_sub(origin.0 / 1_000_000));
     let service = service_rows(&service);
     let limit = limit.saturating_sub(service.lines().count().min(2));
-    let (events, left_out) =
-        key_events(run, &figures, findings, limit.saturating_sub(records.lines().count()).max(EVENTS_MIN));
+    let limit = limit.saturating_sub(records.lines().count()).max(EVENTS_MIN);
+    events(origin, run, key_events(run, &figures, findings, limit))
+        + &invariants(run)
+        + &reached(run)
+        + &records
+        + &service
+        + &totals(run)
+}
+
+/// Only what was run and its key events, for a reader who has not seen the manual.
+pub fn story(run: &Run, history: &History, findings: &[Finding]) -> String {
+    events(Time::ZERO, run, key_events(run, &Figures::of(history), findings, EVENTS_MAX))
+}
+
+fn events(origin: Time, run: &Run, (events, left_out): (Vec<KeyEvent>, usize)) -> String {
+    let mut text = format!("{}\n{}, seed {}\n\n", shortened(&run.scenario.title), run.source, run.seed);
     for event in &events {
         let line = format!("{:>8.3} s  {}", (event.time.0 as f64 - origin.0 as f64) / 1e9, event.sentence());
         let _ = writeln!(text, "{}", shortened(&line));
@@ -64,7 +78,7 @@ pub fn overview_since(origin: Time, run: &Run, history: &History, findings: &[Fi
     if !events.is_empty() {
         text.push('\n');
     }
-    text + &invariants(run) + &reached(run) + &records + &service + &totals(run)
+    text
 }
 
 /// The first rows of each kind. The report has all.
@@ -98,31 +112,46 @@ fn service_rows(service: &Service) -> String {
     text
 }
 
-/// Whether the run went as expected, why not, and the command that repeats it.
-pub fn conclusion(run: &Run, findings: &[Finding]) -> String {
-    let mut text = String::from("\n");
-    if run.disappointments().is_empty() {
-        let verdict = format!("As expected{}.", run.reservation());
-        if findings.iter().any(Finding::is_grave) {
-            let _ = writeln!(text, "{verdict}");
-            list(&mut text, findings.iter().map(ToString::to_string).collect());
-        } else {
-            let _ = writeln!(text, "{}", wrapped(&format!("{verdict} {}", headline(run, findings)), "", ""));
+impl Conclusion {
+    /// Whether the run went as expected, what it showed, and the command that repeats it.
+    pub fn text(&self, run: &Run) -> String {
+        let mut text = String::from("\n");
+        if !run.disappointments().is_empty() {
+            text.push_str("Not as expected:\n");
+            let mut violations: Vec<&Verdict> = run.unexpected_violations().collect();
+            violations.sort_by_key(|verdict| verdict.at.unwrap_or(u64::MAX));
+            let explain = |verdict: &&Verdict| {
+                let event = verdict.at.map_or(String::new(), |event| format!(" (event {event})"));
+                format!("violated: {}{event}: {}", title(verdict.promise), verdict.detail)
+            };
+            list(&mut text, violations.iter().map(explain).collect());
+            list(&mut text, run.missed_sentences());
+            self.list_harms(&mut text, |kind| kind != HarmKind::Violated);
+            return text + &run.replay_line();
         }
-    } else {
-        text.push_str("Not as expected:\n");
-        let mut violations: Vec<&Verdict> = run.unexpected_violations().collect();
-        violations.sort_by_key(|verdict| verdict.at.unwrap_or(u64::MAX));
-        let explain = |verdict: &&Verdict| {
-            let event = verdict.at.map_or(String::new(), |event| format!(" (event {event})"));
-            format!("violated: {}{event}: {}", title(verdict.promise), verdict.detail)
+        let verdict = format!("As expected{}.", run.reservation());
+        text += &match self.worst() {
+            Some(_) => format!("{verdict}\n{}", self.lines()),
+            None => format!("{verdict} {}", self.lines()),
         };
-        list(&mut text, violations.iter().map(explain).collect());
-        let consequences = findings.iter().filter(|finding| finding.kind != FindingKind::Violated);
-        list(&mut text, consequences.map(ToString::to_string).collect());
-        list(&mut text, run.missed_expectations().iter().map(|sentence| with_title(sentence)).collect());
+        text + &run.replay_line()
     }
-    text + &run.replay_line()
+
+    /// A line for each harm, and one for what was not tested.
+    pub fn lines(&self) -> String {
+        let mut text = if self.worst().is_some() { String::new() } else { format!("{}\n", self.survival) };
+        self.list_harms(&mut text, |_| true);
+        if let Some(untested) = self.untested_text() {
+            let _ = writeln!(text, "{}", wrapped(&untested, "untested  ", &" ".repeat(10)));
+        }
+        text
+    }
+
+    fn list_harms(&self, text: &mut String, is_shown: impl Fn(HarmKind) -> bool) {
+        for alike in self.harms.chunk_by(|one, next| one.kind == next.kind).filter(|alike| is_shown(alike[0].kind)) {
+            list(text, alike.iter().map(ToString::to_string).collect());
+        }
+    }
 }
 
 /// One row for durability, and the number of other invariants with each verdict.
@@ -186,7 +215,7 @@ fn list(text: &mut String, items: Vec<String>) {
 }
 
 /// Breaks lines at spaces only, so that names and paths can be copied.
-fn wrapped(text: &str, first: &str, others: &str) -> String {
+pub(crate) fn wrapped(text: &str, first: &str, others: &str) -> String {
     let options = Options::new(COLUMNS)
         .initial_indent(first)
         .subsequent_indent(others)

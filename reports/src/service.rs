@@ -7,8 +7,10 @@ use evidence::{History, Table, What};
 use invariants::internal as ledger;
 use maud::{Markup, html};
 use model::Time;
+use scenarios::Reach;
 use serde::{Deserialize, Serialize};
 
+use crate::conclusion::Harm;
 use crate::findings::Analysis;
 use crate::key_events::duration;
 use crate::rebalances;
@@ -29,6 +31,7 @@ pub enum Figure {
     Consumed,
     Lost,
     Skipped,
+    Unprocessed,
     Failed,
     Duplicated,
     Reordered,
@@ -48,6 +51,7 @@ impl Figure {
             Figure::Consumed => "consumed",
             Figure::Lost => "lost",
             Figure::Skipped => "skipped",
+            Figure::Unprocessed => "unprocessed",
             Figure::Failed => "failed",
             Figure::Duplicated => "duplicated",
             Figure::Reordered => "reordered",
@@ -70,7 +74,17 @@ impl Figure {
         Figure::Lost <= self
     }
 
-    pub(crate) fn show(self, value: u64) -> String {
+    /// Such as "3 lost" or "no writes for 2.0 s".
+    pub fn phrase(self, value: u64) -> String {
+        match self {
+            Figure::WithoutWritesMs | Figure::WithoutReadsMs => format!("{} for {}", self.label(), self.show(value)),
+            Figure::WriteP99Ms | Figure::ReadP99Ms => format!("p99 {}", self.show(value)),
+            Figure::PeakLag => format!("peak lag {value}"),
+            _ => format!("{value} {}", self.label()),
+        }
+    }
+
+    pub fn show(self, value: u64) -> String {
         match value {
             _ if !self.is_time() => value.to_string(),
             ..1_000 => format!("{value} ms"),
@@ -92,6 +106,9 @@ pub struct Service {
     pub rebalances: Vec<Rebalance>,
     /// Why the figures may be too low, a sentence each.
     pub caveats: Vec<String>,
+    /// Its part of the conclusion.
+    #[serde(skip)]
+    pub(crate) harms: Vec<Harm>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -121,18 +138,22 @@ impl Service {
         let counted = ledger::Service::of(history, &table, &|group| groups.get(group)?.started());
         let (lost, outages) = (analysis.lost_by_topic(&counted.totals, &table), analysis.outages(&table));
         let mut service = Service { rebalances: listed(&groups), caveats: caveats(run), ..Service::default() };
+        service.harms = crate::harms::harms(run, &counted, &service.rebalances, &outages);
+        let is_deleted =
+            |name: &str| run.scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(name));
         for (name, topic) in counted.topics {
+            let checked = |count| Some(count).filter(|_| !is_deleted(&name));
             let own = outages.iter().filter(|(key, _)| key.parts().0 == name).map(|(_, outage)| outage);
             let longest = own.max_by_key(|outage| outage.length());
             if longest.is_some_and(|outage| outage.is_lower_bound && ledger::PAUSE < outage.length()) {
-                service.caveats.push(format!("no acknowledgement ended the longest time without writes of {name}"));
+                service.caveats.push(format!("the outage of {name} may be longer: its producers stopped trying"));
             }
             let figures = measured([
                 (Figure::Acknowledged, Some(topic.acknowledged)),
-                (Figure::Lost, Some(lost.get(&name).copied().unwrap_or(0))),
+                (Figure::Lost, checked(lost.get(&name).copied().unwrap_or(0))),
                 (Figure::Failed, Some(topic.failed)),
-                (Figure::Duplicated, Some(topic.duplicated)),
-                (Figure::Reordered, Some(topic.reordered)),
+                (Figure::Duplicated, checked(topic.duplicated)),
+                (Figure::Reordered, checked(topic.reordered)),
                 (Figure::WithoutWritesMs, longest.map(|outage| milliseconds(outage.length()))),
                 (Figure::WriteP99Ms, topic.p99.map(milliseconds)),
             ]);
@@ -142,9 +163,10 @@ impl Service {
             let figures = measured([
                 (Figure::Consumed, Some(reader.consumed)),
                 (Figure::Lost, Some(reader.lost)),
-                (Figure::Skipped, Some(reader.skipped)),
+                (Figure::Skipped, Some(reader.skipped.values().map(|(count, _)| count).sum())),
+                (Figure::Unprocessed, Some(reader.unprocessed)),
                 (Figure::ReadTwice, Some(reader.duplicated)),
-                (Figure::WithoutReadsMs, reader.without_reads.map(milliseconds)),
+                (Figure::WithoutReadsMs, reader.without_reads.map(|stall| milliseconds(stall.length()))),
                 (Figure::ReadP99Ms, reader.p99.map(milliseconds)),
                 (Figure::PeakLag, reader.peak_lag),
                 (Figure::Rebalances, groups.get(&name).map(|group| group.rebalances().count() as u64)),
@@ -152,6 +174,17 @@ impl Service {
             service.groups.insert(name, figures);
         }
         service
+    }
+
+    /// Counts are added up. Of times and lags, the largest counts.
+    pub fn totals(&self) -> BTreeMap<Figure, u64> {
+        let of_groups = self.groups.values().flatten().filter(|(figure, _)| **figure != Figure::Lost);
+        let mut totals = Figures::new();
+        for (&figure, &value) in self.topics.values().flatten().chain(of_groups) {
+            let total = totals.entry(figure).or_default();
+            *total = if figure.is_time() || figure == Figure::PeakLag { value.max(*total) } else { value + *total };
+        }
+        totals
     }
 
     /// A label and a line for each topic, group and rebalance. The worst topics and groups come first.
@@ -165,14 +198,9 @@ impl Service {
             rows.extend(all.into_iter().map(|(name, figures)| {
                 let parts = figures.range(Figure::Lost..).filter_map(|(figure, &value)| match figure {
                     Figure::Rebalances => None,
-                    Figure::Failed | Figure::Reordered if value == 0 => None,
+                    Figure::Failed | Figure::Reordered | Figure::Unprocessed if value == 0 => None,
                     Figure::Lost if value == 0 && label == "group" => None,
-                    Figure::WithoutWritesMs | Figure::WithoutReadsMs => {
-                        Some(format!("{} for {}", figure.label(), figure.show(value)))
-                    }
-                    Figure::WriteP99Ms | Figure::ReadP99Ms => Some(format!("p99 {}", figure.show(value))),
-                    Figure::PeakLag => Some(format!("peak lag {value}")),
-                    _ => Some(format!("{value} {}", figure.label())),
+                    _ => Some(figure.phrase(value)),
                 });
                 let (label, name) =
                     name.strip_prefix("consumer ").map_or((label, &**name), |number| ("consumer", number));
@@ -240,6 +268,8 @@ fn caveats(run: &Run) -> Vec<String> {
         RECORD_GAP_MAX < producer.rate.interval().saturating_mul(partitions)
     };
     let is_prediction = cluster.is_like_kafka();
+    let has_been_offline =
+        run.reached.contains(&Reach::PartitionOffline) && !run.excuses().contains(&evidence::Excuse::UncleanElection);
     let caveats = [
         (run.ended_early(), "a violation ended the run, so the figures may be too low: add --keep-going"),
         (
@@ -267,6 +297,16 @@ fn caveats(run: &Run) -> Vec<String> {
             "a fault ended early, with the workload: raise `duration`",
         ),
         (
+            is_prediction && faults().any(|key| ["full_disk", "disk_quota", "no_inodes"].contains(&key)),
+            "a broker of Kafka shuts down when its only log directory is full, and stays down; this one hands its \
+             partitions over sooner, and recovers by itself",
+        ),
+        (
+            is_prediction && run.reached.contains(&Reach::DiskWiped) && has_been_offline,
+            "Kafka elects the last leader of an offline partition even if it returns with an empty disk, and loses its \
+             records; with several replicas, this broker waits for one that has them",
+        ),
+        (
             faults().any(|key| key == "roll") && end.is_some_and(|end| run.entries[end..].iter().any(is_done)),
             "the roll outlasted the workload, so the figures miss its end: raise `duration`",
         ),
@@ -288,7 +328,7 @@ pub(crate) fn table<T>(
     let columns: std::collections::BTreeSet<Figure> = rows.values().flat_map(|row| row.keys().copied()).collect();
     html! {
         @if !rows.is_empty() {
-            div.scroll { table.figures {
+            div.scroll tabindex="0" role="region" aria-label={ "Figures of each " (heading) } { table.figures {
                 thead { tr { th { (heading) } @for column in &columns { th { (column.label()) } } } }
                 tbody { @for (name, row) in rows { tr {
                     th { (name) }

@@ -6,7 +6,7 @@ use model::sorted::SortedSet;
 use crate::Run;
 
 /// Ends the text of a fault whose selector matched nothing.
-const NO_NODE: &str = ": no node";
+pub(crate) const NO_NODE: &str = ": no node";
 
 /// A label and a sentence for each.
 pub(crate) fn rows(run: &Run) -> Vec<(&'static str, String)> {

@@ -180,7 +180,7 @@ fn a_violation_is_reported_with_its_event_and_all_missed_expectations() {
 fn screen(run: &Run) -> String {
     let history = History::default();
     let findings = reports::findings(run, &history);
-    reports::overview(run, &history, &findings) + &reports::conclusion(run, &findings)
+    reports::overview(run, &history, &findings) + &reports::Conclusion::of(run, &history).text(run)
 }
 
 #[test]
@@ -249,11 +249,9 @@ fn the_page_fetches_nothing_and_is_always_the_same() {
 #[test]
 fn the_page_begins_with_what_was_violated() {
     let html = page(&broken());
-    let first = html.find("<h1>Violated: one leader per epoch: ").unwrap();
-    assert!(first < html.find("Not as expected").unwrap());
+    assert!(html.find("<h1>Violated: one leader per epoch: ").unwrap() < html.find("<h2").unwrap());
     for part in [
-        "violated: one leader per epoch",
-        "never reached: consumer slept",
+        "Not as expected",
         "trial run replication/leader-loses-power.toml --seed 42",
         "<code>9f86d081884c7d65</code>",
         "<a href=\"#e=24\">event 24</a>",

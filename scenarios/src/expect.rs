@@ -57,6 +57,40 @@ impl Expect {
     }
 }
 
+/// The keys of `[expect]` that bound the figures of topics and groups.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Bounds {
+    /// The most records that may be lost, in all topics together, even if the settings allow it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_at_most: Option<u64>,
+    /// The most records that may be in a log more than once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duplicated_at_most: Option<u64>,
+    /// The most records that groups and consumers may never read although they were not lost, in all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skipped_at_most: Option<u64>,
+    /// The most records that groups may read and never process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unprocessed_at_most: Option<u64>,
+    /// The longest time that a partition may take no writes, also during a fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_writes_at_most: Option<Span>,
+    /// The longest time that a group or consumer may get nothing from a partition in which a record is waiting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_reads_at_most: Option<Span>,
+    /// The most acknowledged records that a group or consumer may be behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_at_most: Option<u64>,
+}
+
+impl Bounds {
+    /// True if it bounds nothing.
+    pub fn is_empty(&self) -> bool {
+        *self == Bounds::default()
+    }
+}
+
 /// The guarantees to check, if they differ from those that follow from clients, topics and flush policy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]

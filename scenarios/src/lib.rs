@@ -23,6 +23,7 @@ mod error;
 mod expect;
 mod fault;
 mod group;
+#[cfg(feature = "import")]
 mod import;
 mod invariants;
 mod like;
@@ -101,6 +102,8 @@ pub mod node {
 pub mod internal {
     pub use crate::course::puzzle::{Puzzle, puzzles};
     pub use crate::course::unit::{AnomalyKind, Unit, units};
+    pub use crate::expect::Bounds;
+    #[cfg(feature = "import")]
     pub use crate::import::{IMPORT_BYTES_MAX, ImportError, import};
     pub use crate::invariants::{INVARIANT_TABLE, InvariantRow};
     pub use crate::properties::Properties;

@@ -12,6 +12,7 @@ use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
 use crate::cluster::ConfigValue;
+use crate::expect::Bounds;
 use crate::like::Like;
 use crate::racks::RackLink;
 use crate::words::Range;
@@ -29,7 +30,22 @@ pub(crate) const ALL: &[Nest] = &[
     ("pipelines", "Pipeline", &["rack", "racks"]),
     ("workers", "Worker", &["rack", "racks"]),
     ("applications", "Application", &["rack", "racks"]),
-    ("expect", "Expect", &["quorum_may_roll_back", "end_txn_may_be_late", "strict"]),
+    (
+        "expect",
+        "Expect",
+        &[
+            "quorum_may_roll_back",
+            "end_txn_may_be_late",
+            "strict",
+            "lost_at_most",
+            "duplicated_at_most",
+            "skipped_at_most",
+            "unprocessed_at_most",
+            "without_writes_at_most",
+            "without_reads_at_most",
+            "lag_at_most",
+        ],
+    ),
 ];
 
 /// Those that a `Scenario` can hold in another form.
@@ -93,6 +109,8 @@ pub(crate) struct ExpectKeys {
     /// The cluster must survive the faults: the run fails if a loss of committed records is excused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) strict: bool,
+    #[serde(flatten)]
+    pub(crate) bounds: Bounds,
 }
 
 impl Nested {

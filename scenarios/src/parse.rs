@@ -96,6 +96,7 @@ impl Spec {
         crate::like::read(&mut scenario, file);
         let resolved =
             crate::settings::inherit(&mut scenario, file).and_then(|()| crate::properties::read(&mut scenario, file));
+        crate::like::elect_wiped_replicas(&mut scenario);
         match resolved.err().or_else(|| first_mistake(&scenario)) {
             None => Ok(scenario),
             Some((path, mistake)) => Err(ScenarioError::new(file_name, text, locate(tree.get_ref(), &path), mistake)),

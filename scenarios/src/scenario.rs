@@ -32,6 +32,7 @@ pub struct Scenario {
     /// What happens, in one sentence.
     pub title: String,
     /// What the scenario teaches, in one or two sentences.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub teaches: String,
     /// Pins the seed. Without it, the scenario works with any seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

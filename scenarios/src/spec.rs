@@ -119,6 +119,12 @@ impl Spec {
         self.nested.expect.strict
     }
 
+    /// The keys of `[expect]` that bound the figures of topics and groups.
+    #[doc(hidden)]
+    pub fn bounds(&self) -> &crate::expect::Bounds {
+        &self.nested.expect.bounds
+    }
+
     /// True if messages between some racks take longer than those within one.
     #[doc(hidden)]
     pub fn has_rack_latency(&self) -> bool {

@@ -4,6 +4,7 @@
 mod configuration;
 mod docs;
 mod files;
+#[cfg(feature = "import")]
 mod import;
 mod language;
 mod properties;

@@ -58,6 +58,13 @@ pub enum Note {
         #[serde(default)]
         values: Vec<Option<i64>>,
     },
+    /// The client got these records, and died or released them before it had processed them. The fields are those of
+    /// [`Note::Delivered`].
+    Unprocessed { client: String, key: String, offsets: Vec<i64>, values: Vec<Option<i64>> },
+    /// The client's process did not run in these periods.
+    Paused { client: String, periods: Vec<Range<Time>> },
+    /// The counts of a topic that is left out of the history because it was deleted.
+    DeletedTopic { topic: String, acknowledged: u64, failed: u64, readers: Vec<ReaderCounts> },
     /// This process has read every partition from its start to its end, after the last write.
     FinalRead { process: Process },
     /// These of the workload's records are left out of the history.
@@ -89,6 +96,20 @@ pub enum Note {
     Discarded(Discarded),
     /// Committed offsets may now hold other records.
     Replaced(Replaced),
+}
+
+/// What a group, or a consumer without one, got of one topic.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReaderCounts {
+    /// The group or the consumer.
+    pub name: String,
+    /// Deliveries.
+    pub consumed: u64,
+    /// Acknowledged records that it never got.
+    pub skipped: u64,
+    /// Records that it got more than once.
+    pub read_twice: u64,
 }
 
 /// Acknowledged batches that a later leader did not have.

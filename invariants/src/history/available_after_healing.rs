@@ -270,6 +270,7 @@ pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u
 fn waits_of_producers(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u32, Waits> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
     let attempts = attempts(history, ledger, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
+    let attempts = as_clients_waited(attempts, history, ledger);
     let failing = failing(&attempts, PAUSE);
     let waits = |attempts: &[Attempt]| Waits {
         of_producers: spells(attempts, &failing, (Time::ZERO, end), PAUSE).iter().map(|one| one.from..one.to).collect(),
@@ -288,11 +289,16 @@ fn seconds(time: Time) -> f64 {
 }
 
 /// One attempt to send a record.
-struct Attempt {
+#[derive(Clone, Copy)]
+struct Attempt<'a> {
+    row: &'a Row,
     asked: Time,
     answered: Option<Time>,
     is_acknowledged: bool,
 }
+
+/// By key.
+type Attempts<'a> = SortedMap<u32, Vec<Attempt<'a>>>;
 
 /// A send with `acks=0` succeeds whether or not its partition takes writes. The simulator's clients time out, so one of
 /// them has no response only if it was stopped.
@@ -301,9 +307,8 @@ fn awaits_response(ledger: &Ledger<'_>, row: &Row) -> bool {
     client.terms.acks != evidence::Acks::None && (row.told.is_some() || client.name.is_none())
 }
 
-/// By key.
-fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool) -> SortedMap<u32, Vec<Attempt>> {
-    let mut attempts: SortedMap<u32, Vec<Attempt>> = SortedMap::new();
+fn attempts<'a>(history: &'a Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool) -> Attempts<'a> {
+    let mut attempts = Attempts::new();
     for row in history.rows().iter().filter(|row| matches!(row.kind, Kind::Send | Kind::Txn) && counts(row)) {
         let Some(asked) = row.asked.time else { continue };
         let answered = row.told.and_then(|completion| completion.time);
@@ -312,14 +317,42 @@ fn attempts(history: &Table, ledger: &Ledger<'_>, counts: impl Fn(&Row) -> bool)
         let asked = asked + length.min(ledger.client(row).works);
         for sent in history.sends(row) {
             let list = attempts.entry(history.records.key(sent.record)).or_default();
-            list.push(Attempt { asked, answered, is_acknowledged });
+            list.push(Attempt { row, asked, answered, is_acknowledged });
+        }
+    }
+    attempts
+}
+
+/// For the length of outages. The results of an aborted transaction wait until the next commit to their topic, and a
+/// producer does not wait while it is paused.
+fn as_clients_waited<'a>(mut attempts: Attempts<'a>, history: &Table, ledger: &Ledger<'_>) -> Attempts<'a> {
+    let topic = |key: u32| history.keys.get(key).rsplit_once('/').map(|(topic, _)| topic);
+    let mut commits = SortedMap::<_, SortedSet<Time>>::new();
+    for (key, attempts) in &attempts {
+        let committed = attempts.iter().filter(|one| one.row.kind == Kind::Txn && one.is_acknowledged);
+        commits.entry(topic(*key)).or_default().extend(committed.filter_map(|one| one.answered));
+    }
+    for (key, attempts) in attempts.iter_mut() {
+        for mut one in std::mem::take(attempts) {
+            if let (Kind::Txn, false, Some(answered)) = (one.row.kind, one.is_acknowledged, one.answered) {
+                one.asked = one.row.asked.time.unwrap_or(one.asked);
+                one.answered = commits[&topic(*key)].range(answered..).next().copied().or(one.answered);
+            }
+            for pause in ledger.client(one.row).pauses {
+                if one.asked < pause.end && Some(pause.start) < one.answered {
+                    let before = Attempt { answered: Some(pause.start), is_acknowledged: false, ..one };
+                    attempts.extend((one.asked < pause.start).then_some(before));
+                    one.asked = pause.end.min(one.answered.unwrap_or(pause.end));
+                }
+            }
+            attempts.push(one);
         }
     }
     attempts
 }
 
 /// The periods when attempts on some key failed, in order. A producer that waits for one key does not try the others.
-fn failing(attempts: &SortedMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Interval> {
+fn failing(attempts: &Attempts<'_>, pause: Duration) -> Vec<Interval> {
     let failed = attempts.values().flatten().filter(|attempt| !attempt.is_acknowledged);
     let failed: SortedSet<(Time, Time)> =
         failed.filter_map(|attempt| Some((attempt.asked, attempt.answered?))).collect();

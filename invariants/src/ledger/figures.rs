@@ -75,6 +75,12 @@ pub struct Unread {
     pub offsets: BTreeMap<String, (i64, i64)>,
 }
 
+impl Unread {
+    fn none(reader: &str) -> Unread {
+        Unread { reader: reader.into(), records: 0, lost: 0, deleted: 0, offsets: BTreeMap::new() }
+    }
+}
+
 /// Records of one partition that were lost for one reason.
 #[derive(Clone, Debug)]
 pub struct Loss {
@@ -218,13 +224,19 @@ impl<'a> Counter<'a> {
         });
         let acquired = self.table.notes.iter().filter_map(move |note| {
             let Note::Delivered { client, key, offsets, values } = note else { return None };
-            let key = self.table.keys.find(key)?;
-            Some(offsets.iter().enumerate().filter_map(move |(place, offset)| {
-                let by_value = values.get(place).and_then(|value| self.table.records.find_integer(key, (*value)?));
-                Some((Some(client.as_str()), None, by_value.or_else(|| self.case.logs.of(key).at((*offset).max(0)))?))
-            }))
+            Some(self.noted(key, offsets, values).map(|record| (Some(client.as_str()), None, record)))
         });
         polled.chain(acquired.flatten()).filter(|(.., record)| self.is_workload[*record as usize])
+    }
+
+    /// The records that a note names: by value where it has one, because a loss lets another record take an offset.
+    pub(super) fn noted(&self, key: &str, offsets: &'a [i64], values: &'a [Option<i64>]) -> impl Iterator<Item = u32> {
+        let key = self.table.keys.find(key);
+        offsets.iter().enumerate().filter_map(move |(place, offset)| {
+            let key = key?;
+            let by_value = values.get(place).and_then(|value| self.table.records.find_integer(key, (*value)?));
+            by_value.or_else(|| self.case.logs.of(key).at((*offset).max(0)))
+        })
     }
 
     fn totals(&self) -> Figures {
@@ -364,15 +376,22 @@ impl<'a> Counter<'a> {
                 continue;
             }
             for reader in subscribed().filter(|reader| got.get(reader).is_none_or(|got| !got[sent.record as usize])) {
-                let new =
-                    || Unread { reader: reader.clone(), records: 0, lost: 0, deleted: 0, offsets: BTreeMap::new() };
-                let unread = unread.entry(reader).or_insert_with(new);
+                let unread = unread.entry(reader).or_insert_with(|| Unread::none(reader));
                 unread.records += 1;
                 unread.lost += u64::from(is_lost);
                 let Some(offset) = sent.offset() else { continue };
                 unread.deleted += u64::from(!is_lost && log.is_gone(offset));
                 let (first, last) = unread.offsets.entry(name.into()).or_insert((offset, offset));
                 (*first, *last) = (offset.min(*first), offset.max(*last));
+            }
+        }
+        for note in &self.table.notes {
+            let Note::DeletedTopic { readers, .. } = note else { continue };
+            for counts in readers.iter().filter(|counts| 0 < counts.skipped) {
+                let is_named = |reader: &&String| reader.strip_prefix("group ").unwrap_or(reader) == counts.name;
+                let Some(reader) = topics.keys().find(is_named) else { continue };
+                let unread = unread.entry(reader).or_insert_with(|| Unread::none(reader));
+                (unread.records, unread.deleted) = (unread.records + counts.skipped, unread.deleted + counts.skipped);
             }
         }
         figures.unread = unread.into_values().collect();

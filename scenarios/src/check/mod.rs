@@ -57,9 +57,6 @@ fn check(scenario: &Spec, needs_work: bool) -> Checked {
     if scenario.title.trim().is_empty() {
         return wrong(path!["title"], "the title is empty", "say in one sentence what happens");
     }
-    if scenario.teaches.trim().is_empty() {
-        return wrong(path!["teaches"], "`teaches` is empty", "say in a sentence or two what the scenario shows");
-    }
     cluster(scenario)?;
     configuration::check(scenario)?;
     if needs_work {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+pub use crate::size::check_size;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use scenarios::{ScenarioError, ScenarioFile, Setting, Spec};
 
@@ -54,7 +55,9 @@ pub fn read_scenario(name: &str) -> miette::Result<NamedScenario> {
 
 /// Reads a scenario with other values in it. Mistakes are shown in the text that came of them.
 pub fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(Spec::parse, name, settings)
+    let named = read_with_parser(Spec::parse, name, settings)?;
+    check_size(name, &named.scenario)?;
+    Ok(named)
 }
 
 /// Reads a scenario for `trial serve`, which needs no simulated clients.

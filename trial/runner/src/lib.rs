@@ -30,6 +30,7 @@ mod old;
 pub mod real;
 mod released;
 mod results;
+mod size;
 mod subject;
 pub mod view;
 pub mod workload;

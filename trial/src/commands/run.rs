@@ -16,7 +16,8 @@ use miette::miette;
 use model::Bug;
 use model::sorted::{SortedMap, SortedSet};
 use parking_lot::Mutex;
-use reports::{Finding, FindingKind, View, findings};
+use reports::internal::Service;
+use reports::{Conclusion, Finding, HarmKind, View, findings};
 use runner::Runner;
 use scenarios::{Setting, WordError};
 use trial::real::{self, Broker, Logs};
@@ -186,12 +187,14 @@ fn one(
         write_file(path, &recording.to_bytes())?;
     }
     let findings = findings(&finished.run, &finished.history);
-    summary.add(&finished.run, &findings);
+    let service = Service::of(&finished.run, &finished.history);
+    let conclusion = Conclusion::of_parts(&finished.run, &finished.history, &findings, &service);
+    summary.add(&finished.run, &conclusion);
     let is_one_line = many && finished.is_as_expected();
     if arguments.json {
         print(&format!("{}\n", super::json(&finished.run, &finished.history, &findings)));
     } else if is_one_line {
-        print(&in_short(&finished, &findings));
+        print(&in_short(&finished, &conclusion));
     } else if arguments.trace {
         print(&in_full(&finished));
     } else {
@@ -221,7 +224,7 @@ fn one(
         }
     }
     if !arguments.json && !is_one_line {
-        print(&reports::conclusion(&finished.run, &findings));
+        print(&conclusion.text(&finished.run));
         print(if many { "\n" } else { "" });
     }
     let seen = finished.run.reached.iter().map(ToString::to_string);
@@ -230,23 +233,26 @@ fn one(
 }
 
 /// One line of a run that went as expected, and what clients lost all the same.
-fn in_short(finished: &Finished, findings: &[Finding]) -> String {
+fn in_short(finished: &Finished, conclusion: &Conclusion) -> String {
     let run = &finished.run;
-    let suffered = |kind| findings.iter().filter(move |finding| finding.kind == kind);
-    let amount = |kind| suffered(kind).map(|finding| finding.amount).sum::<u64>();
-    let status = match (amount(FindingKind::Lost), amount(FindingKind::Duplicated)) {
-        (0, 0) => "as expected".to_owned(),
-        (0, duplicated) => format!("{duplicated} duplicated"),
-        (lost, _) => format!("{lost} lost"),
+    let word = |kind| match kind {
+        HarmKind::Lost => Some("lost"),
+        HarmKind::Skipped => Some("skipped"),
+        HarmKind::Unprocessed => Some("unprocessed"),
+        HarmKind::Duplicated => Some("duplicated"),
+        _ => None,
     };
+    let suffered = || conclusion.harms.iter().filter(|harm| word(harm.kind).is_some());
+    let status = suffered().find_map(|harm| Some(format!("{} {}", conclusion.amount(harm.kind), word(harm.kind)?)));
+    let status = status.unwrap_or_else(|| "as expected".into());
     let (simulated, wall) = (run.stats.simulated.as_secs_f64(), run.stats.wall.as_secs_f64());
     let details = match run.real_cluster() {
         Some((broker, _)) => format!("on {broker} in {wall:.1} s; it does not replay"),
         None => format!("digest {}  {simulated:>8.1} s simulated in {wall:>6.2} s", run.digest),
     };
     let mut text = format!("{status:<14} {:<60} seed {:<6} {details}\n", run.source, run.seed);
-    for finding in suffered(FindingKind::Lost).chain(suffered(FindingKind::Duplicated)) {
-        text.push_str(&format!("{:14} {finding}\n", ""));
+    for harm in suffered() {
+        text.push_str(&format!("{:14} {harm}\n", ""));
     }
     text
 }

@@ -16,7 +16,7 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
-use reports::{Finding, findings};
+use reports::findings;
 use runner::files::served_scenario;
 use scenarios::{Setting, Spec};
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -193,7 +193,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     if arguments.is_checked() {
         // A served run keeps no trace and may have no recording, so this is the only chance to list its invariants.
         print(&in_full(&finished));
-        return Ok(conclude(&finished, &findings(&finished.run, &finished.history), audit.as_ref(), &plan));
+        return Ok(conclude(&finished, audit.as_ref(), &plan));
     }
     for reason in finished.run.disappointments() {
         print_stderr(&format!("the simulated cluster misbehaved: {}", reports::with_title(&reason)));
@@ -385,7 +385,7 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
             print(&format!("clients   {}\n", page.display()));
         }
     }
-    Ok(conclude(&finished, &findings, audit.as_ref(), &plan))
+    Ok(conclude(&finished, audit.as_ref(), &plan))
 }
 
 /// Scenario and seed alone do not repeat what real clients did.
@@ -395,7 +395,7 @@ fn replay_line(folder: &Path, plant: Option<Bug>) -> String {
 }
 
 /// The verdict on the application comes first, and counts only if the plan says so.
-fn conclude(finished: &Finished, findings: &[Finding], audit: Option<&Audit>, plan: &Plan) -> Exit {
+fn conclude(finished: &Finished, audit: Option<&Audit>, plan: &Plan) -> Exit {
     let has_failed = audit.is_some_and(|audit| !audit.has_passed());
     if let Some(audit) = audit.filter(|audit| audit.traffic.has_clients() || has_failed) {
         let (summary, text) = (audit::report::summary(audit), audit::report::text(audit));
@@ -408,6 +408,6 @@ fn conclude(finished: &Finished, findings: &[Finding], audit: Option<&Audit>, pl
         };
         print(&format!("\nThe application {verdict}: {summary}\n{text}\nThe cluster:"));
     }
-    print(&reports::conclusion(&finished.run, findings));
+    print(&reports::Conclusion::of(&finished.run, &finished.history).text(&finished.run));
     if finished.is_as_expected() && !(has_failed && plan.is_audited) { Exit::AsExpected } else { Exit::NotAsExpected }
 }

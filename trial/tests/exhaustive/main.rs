@@ -3,6 +3,7 @@
 
 mod campaign;
 mod combined_faults;
+mod conclusions;
 mod conform;
 mod course;
 mod coverage;
@@ -42,6 +43,7 @@ mod sources;
 mod summaries;
 mod throttle;
 mod verdicts;
+mod weak_clusters;
 mod write_cost;
 
 use allocator as _;

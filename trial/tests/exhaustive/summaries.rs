@@ -11,7 +11,7 @@ fn run(text: &str) -> Finished {
 
 fn summary(Finished { run, history, .. }: &Finished) -> String {
     let findings = reports::findings(run, history);
-    let text = reports::overview(run, history, &findings) + &reports::conclusion(run, &findings);
+    let text = reports::overview(run, history, &findings) + &reports::Conclusion::of(run, history).text(run);
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

@@ -255,7 +255,7 @@ impl Judged {
         let of_application = self.audit.as_ref().filter(|audit| !audit.has_passed()).map(audit::report::text);
         let run = &self.finished.run;
         let of_cluster = (!self.finished.is_as_expected()).then(|| {
-            let conclusion = reports::conclusion(run, &reports::findings(run, &self.finished.history));
+            let conclusion = reports::Conclusion::of(run, &self.finished.history).text(run);
             let reasons = conclusion.trim_start().trim_start_matches("Not as expected:\n").lines();
             let reasons: Vec<&str> = reasons.filter(|line| !line.ends_with(&run.replay)).collect();
             let kind = if run.is_real() { "real" } else { "simulated" };

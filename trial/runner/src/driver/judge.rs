@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use evidence::internal::Note;
 use evidence::{Excuse, Excused, History, Recorder, Table};
-use invariants::internal::totals;
+use invariants::internal::{deleted_topic, totals};
 use invariants::{Clue, Outcome, Verdict, Watch};
 use model::sorted::SortedSet;
 use model::{Time, TopicId, coverage};
@@ -72,7 +72,10 @@ pub(super) fn judge(
     let unjudged: Vec<(Excuse, String)> = (unrecorded.into_iter().map(|topic| (Excuse::UnrecordedTraffic, topic)))
         .chain(deleted.map(|topic| (Excuse::DeletedTopic, topic.to_string())))
         .collect();
-    // Removes what cannot be judged, and returns the violations in deleted topics.
+    let processes = |of: &[Processes]| of.iter().map(|one| one.lock().clone()).collect::<Vec<_>>();
+    let consumers = processes(&readers.any);
+    // Removes what cannot be judged. Returns the violations in deleted topics, and the bounds that consumers have
+    // missed, for which deleted topics count.
     let trim = |history: &mut History, notes: &mut Vec<Note>, invariants: &Watch| {
         for &(backup, restored) in &restores {
             omit(Excuse::RolledBackDisk, history, notes, |history| history.forget_rolled_back(backup, restored));
@@ -81,22 +84,22 @@ pub(super) fn judge(
         for (excuse, topic) in &unjudged {
             omit(*excuse, history, notes, |history| history.forget_topic(topic));
         }
-        let mut before_deletions = Vec::new();
+        let records = || Records::of(history, notes, &consumers, last_reader);
+        let (mut before_deletions, missed) = (Vec::new(), bounds::missed_by_consumers(&scenario.expect, records));
         for (at, topic) in lost_topics(scenario) {
             let deleted = workload.map_or(Time::ZERO, |(start, _)| start + at);
             before_deletions.extend(violations_before(deleted, history, notes, invariants));
+            notes.push(deleted_topic(&with_notes(history, notes), topic));
             omit(Excuse::DeletedTopic, history, notes, |history| history.forget_topic(topic));
         }
-        before_deletions
+        (before_deletions, missed)
     };
     let external = external.map(|external| external.history).filter(|external| !external.operations.is_empty());
     let to_merge = external.map(|external| (external, (history.clone(), notes.clone())));
-    let mut before_deletions = trim(&mut history, &mut notes, &invariants);
+    let (mut before_deletions, missed_by_consumers) = trim(&mut history, &mut notes, &invariants);
     let mut table = tabulate(&invariants, &history, &notes, &mut missed);
     let mut figures = totals(&table);
 
-    let processes = |of: &[Processes]| of.iter().map(|one| one.lock().clone()).collect::<Vec<_>>();
-    let consumers = processes(&readers.any);
     if outcome.points.contains_key(coverage::PRODUCER_RETRIED) {
         reached.note(Reach::ProducerRetried);
     }
@@ -109,9 +112,7 @@ pub(super) fn judge(
     if let Some((start, end)) = workload {
         missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end.min(outcome.world_time), sent));
     }
-    missed.extend(bounds::missed_by_consumers(&scenario.expect, || {
-        Records::of(&history, &table.notes, &consumers, last_reader)
-    }));
+    missed.extend(missed_by_consumers);
 
     // Only now, because the scenario's expectations are about its own clients.
     if let Some((external, untrimmed)) = to_merge {
@@ -120,7 +121,7 @@ pub(super) fn judge(
         history.merge(external.operations);
         let process = evidence::Process::Name(audit::internal::FINAL_READ.into());
         notes.push(Note::Process { process, client: tasks::AUDITOR.into() });
-        before_deletions = trim(&mut history, &mut notes, &invariants);
+        before_deletions = trim(&mut history, &mut notes, &invariants).0;
         table = tabulate(&invariants, &history, &notes, &mut missed);
         figures = totals(&table);
     }
@@ -166,7 +167,7 @@ pub(super) fn judge(
     });
     branch.excuses = excuses;
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
-    let run = Run {
+    let mut run = Run {
         scenario: scenario.base.clone(),
         source: options.source.clone(),
         seed: outcome.seed,
@@ -186,6 +187,7 @@ pub(super) fn judge(
             consumed: figures.consumed,
         },
     };
+    run.missed.extend(bounds::missed_by_figures(scenario.bounds(), &run, &history));
     Finished {
         scenario: scenario.clone(),
         run,
@@ -206,13 +208,15 @@ fn tabulate(invariants: &Watch, history: &History, notes: &[Note], missed: &mut 
     })
 }
 
+fn with_notes(history: &History, notes: &[Note]) -> Table {
+    let mut table = Table::of(history).unwrap_or_default();
+    table.notes = notes.to_vec();
+    table
+}
+
 /// Takes records that cannot be judged out of the history. A note keeps them in the figures, and says so.
 fn omit(excuse: Excuse, history: &mut History, notes: &mut Vec<Note>, remove: impl FnOnce(&mut History)) {
-    let count = |history: &History| {
-        let mut table = Table::of(history).unwrap_or_default();
-        table.notes.clone_from(notes);
-        totals(&table)
-    };
+    let count = |history: &History| totals(&with_notes(history, notes));
     let before = count(history);
     remove(history);
     let after = count(history);

@@ -324,7 +324,10 @@ fn sim_options(scenario: &Spec, seed: u64, options: &Options, clients: Clients) 
         buggify: scenario.cluster.buggify,
         epoch,
         record: options.record,
-        keep_trace: !options.without_trace || !scenario.applications.is_empty() || bounds::need_trace(&scenario.expect),
+        keep_trace: !options.without_trace
+            || !scenario.applications.is_empty()
+            || bounds::need_trace(&scenario.expect)
+            || !scenario.bounds().is_empty(),
         ..sim::Options::new(seed)
     }
 }

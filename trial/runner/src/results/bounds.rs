@@ -5,9 +5,12 @@
 
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Entry, History, What};
 use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, PartitionId, Time};
+use reports::Run;
+use reports::internal::{Figure, Service};
+use scenarios::internal::Bounds;
 use scenarios::{Expect, Span};
 
 use crate::results::records::Records;
@@ -76,6 +79,31 @@ pub(crate) fn missed_by_consumers(expect: &Expect, records: impl FnOnce() -> Rec
     let missed = bounds.into_iter().filter_map(|(count, most, what)| Some((count, most?, what)));
     let missed = missed.filter(|(count, most, _)| most < count);
     missed.map(|(count, most, what)| format!("{count} {what} (expected: at most {most})")).collect()
+}
+
+/// The same of the figures of topics and groups. A figure that the run could not measure does not keep its bound.
+pub(crate) fn missed_by_figures(bounds: &Bounds, run: &Run, history: &History) -> Vec<String> {
+    if bounds.is_empty() {
+        return Vec::new();
+    }
+    let totals = Service::of(run, history).totals();
+    let milliseconds = |span: Option<Span>| span.map(|span| span.0.as_millis() as u64);
+    let all = [
+        ("lost_at_most", bounds.lost_at_most, Figure::Lost),
+        ("duplicated_at_most", bounds.duplicated_at_most, Figure::Duplicated),
+        ("skipped_at_most", bounds.skipped_at_most, Figure::Skipped),
+        ("unprocessed_at_most", bounds.unprocessed_at_most, Figure::Unprocessed),
+        ("lag_at_most", bounds.lag_at_most, Figure::PeakLag),
+        ("without_writes_at_most", milliseconds(bounds.without_writes_at_most), Figure::WithoutWritesMs),
+        ("without_reads_at_most", milliseconds(bounds.without_reads_at_most), Figure::WithoutReadsMs),
+    ];
+    let missed = |(key, most, figure): (&str, Option<u64>, Figure)| match (most?, totals.get(&figure)) {
+        (_, None) => Some(format!("expect.{key} cannot be checked, because no client of this run measures it")),
+        (most, Some(&value)) => {
+            (most < value).then(|| format!("{} (expected: at most {})", figure.phrase(value), figure.show(most)))
+        }
+    };
+    all.into_iter().filter_map(missed).collect()
 }
 
 impl Measured {

@@ -82,15 +82,14 @@ impl Records {
         let twice: SortedSet<&(Key, i64)> = twice.map(|((_, of), _)| of).collect();
         let is_source = |(_, places): &(&i64, &SortedSet<(Key, i64)>)| places.iter().any(|place| twice.contains(place));
         records.results_twice = last.places.iter().filter(is_source).map(|(number, _)| *number).collect();
-        let mut shared = SortedSet::new();
+        let mut shared = SortedSet::<&i64>::new();
         for note in notes {
-            if let Note::Delivered { key, offsets, .. } = note {
-                shared.extend(offsets.iter().map(|offset| (Key::from(key.as_str()), *offset)));
+            if let Note::Delivered { values, .. } = note {
+                shared.extend(values.iter().flatten());
             }
         }
         let is_unread = |number: &&i64| {
-            readers.iter().all(|reader| !reader.places.contains_key(*number))
-                && last.places.get(*number).is_none_or(|places| places.is_disjoint(&shared))
+            readers.iter().all(|reader| !reader.places.contains_key(*number)) && !shared.contains(number)
         };
         records.unread = records.acknowledged.keys().filter(is_unread).copied().collect();
         if last_reader.is_some() {

@@ -90,6 +90,12 @@ impl ConsumerTask {
                     if member.traced.is_some() {
                         self.status.reach(Life::Ready);
                     }
+                    // A crash drops this task, and with it the guard.
+                    let in_progress = scopeguard::guard((), |()| {
+                        for Polled { partition, records, .. } in &records {
+                            self.context.note_unprocessed(&host, partition, records.iter());
+                        }
+                    });
                     if commits == Commits::Before {
                         member.commit().await;
                     }
@@ -104,6 +110,7 @@ impl ConsumerTask {
                             host.sleep(work - config.poll_interval_max).await;
                         }
                     }
+                    scopeguard::ScopeGuard::into_inner(in_progress);
                     if commits == Commits::After {
                         member.commit().await;
                     }

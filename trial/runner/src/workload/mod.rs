@@ -236,3 +236,23 @@ pub(crate) fn value_of(record: &Record) -> Value {
 pub(crate) async fn sleep_until(host: &impl ClientHost, moment: Time) {
     host.sleep(moment.since(host.world_time())).await;
 }
+
+impl WorkloadContext {
+    /// The client has got these records, and will not process them.
+    fn note_unprocessed<'a>(
+        &self,
+        host: &impl ClientHost,
+        partition: &TopicPartition,
+        records: impl Iterator<Item = &'a client::StoredRecord>,
+    ) {
+        let (client, key) = (host.name().into(), key_of(partition).to_string());
+        let (offsets, values) = offsets_and_values(records);
+        self.recorder.note(evidence::internal::Note::Unprocessed { client, key, offsets, values });
+    }
+}
+
+/// How a note names records.
+fn offsets_and_values<'a>(records: impl Iterator<Item = &'a client::StoredRecord>) -> (Vec<i64>, Vec<Option<i64>>) {
+    let integer = |value| if let evidence::Value::Integer(number) = value { Some(number) } else { None };
+    records.map(|one| (one.offset.0, integer(value_of(&one.record)))).unzip()
+}

@@ -159,18 +159,8 @@ impl<'a, H: ClientHost> Shift<'a, H> {
         self.task.context.written.compare(self.host, &polled);
         for Polled { partition, records, .. } in polled {
             let (client, key) = (self.host.name().into(), super::key_of(&partition).to_string());
-            self.task.context.recorder.note(Note::Delivered {
-                client,
-                key,
-                offsets: records.iter().map(|one| one.offset.0).collect(),
-                values: records
-                    .iter()
-                    .map(|one| match super::value_of(&one.record) {
-                        evidence::Value::Integer(number) => Some(number),
-                        _ => None,
-                    })
-                    .collect(),
-            });
+            let (offsets, values) = super::offsets_and_values(records.iter());
+            self.task.context.recorder.note(Note::Delivered { client, key, offsets, values });
         }
     }
 
@@ -178,6 +168,10 @@ impl<'a, H: ClientHost> Shift<'a, H> {
         let (plan, host) = (&self.task.plan, self.host);
         let Some(lock) = deliveries.first().map(|first| first.lock_duration) else { return };
         let mut renew_at = host.now() + lock / 2;
+        let context = &self.task.context;
+        let give_up = |one: &Delivery| context.note_unprocessed(host, &one.partition, [&one.record].into_iter());
+        // A crash drops this task, and with it the guard.
+        let mut remaining = scopeguard::guard(deliveries, |remaining| remaining.iter().for_each(give_up));
         if self.happens(plan.oversleeps) {
             host.sleep((lock * 3 / 2).min(self.time_left())).await;
         }
@@ -194,6 +188,10 @@ impl<'a, H: ClientHost> Shift<'a, H> {
                 host.sleep_until(done_at).await;
             }
             let outcome = self.outcome(delivery.record.offset);
+            *remaining = &deliveries[index + 1..];
+            if outcome == AcknowledgeType::Release {
+                give_up(delivery);
+            }
             self.consumer.acknowledge(delivery, outcome);
         }
     }

@@ -7,7 +7,7 @@ use runner::Runner;
 use scenarios::catalogue;
 use trial::Options;
 
-use super::{SEED_DEFAULT, overview};
+use super::SEED_DEFAULT;
 use crate::commands::{Exit, NamedScenario, print, program, read_scenario, report_folder, write_report};
 
 /// The default folder for reports.
@@ -28,11 +28,9 @@ pub(crate) fn first() -> miette::Result<Exit> {
     // After `cargo run` there may be no `trial` on the path.
     finished.run.replay = finished.run.replay.replacen("trial", &program, 1);
     let findings = reports::findings(&finished.run, &finished.history);
-    // The figures of each topic and consumer leave no room for the suggestions. The report has them.
-    let is_kept = |line: &&str| !line.starts_with("topic ") && !line.starts_with("consumer ");
-    print(&overview(&finished, &findings).split_inclusive('\n').filter(is_kept).collect::<String>());
+    print(&reports::internal::story(&finished.run, &finished.history, &findings));
     print(&format!("report    {}\n", page.display()));
-    print(&reports::conclusion(&finished.run, &findings));
+    print(&reports::Conclusion::of(&finished.run, &finished.history).text(&finished.run));
     if !finished.is_as_expected() {
         return Ok(Exit::NotAsExpected);
     }

@@ -44,7 +44,7 @@ pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
     print(&reports::details(&run, view));
     print(&format!("saved by  {}\n", manifest.build));
     print(&format!("report    {}\ntrace     {} (for ui.perfetto.dev)\n", page.display(), trace.display()));
-    print(&reports::conclusion(&run, &reports::findings(&run, &history)));
+    print(&reports::Conclusion::of(&run, &history).text(&run));
     Ok(if run.disappointments().is_empty() { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 

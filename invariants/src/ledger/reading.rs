@@ -1,0 +1,292 @@
+//! What one group, or one consumer without a group, got and missed, and how long it waited.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use evidence::history::Kind;
+use evidence::internal::Note;
+use evidence::{Isolation, Outcome, Table};
+use model::Time;
+use model::sorted::{SortedMap, SortedSet};
+
+use super::figures::{Counter, has_succeeded};
+use super::period;
+
+/// How long a new group needs for its first fetches.
+const CATCH_UP: Duration = Duration::from_secs(1);
+
+/// What a group got, or a consumer without one. The history has no times for share groups.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Reading {
+    pub consumed: u64,
+    pub lost: u64,
+    /// By reason: the number of records, and their topics.
+    pub skipped: BTreeMap<Skip, (u64, BTreeSet<String>)>,
+    /// Delivered, but never processed to the end.
+    pub unprocessed: u64,
+    pub duplicated: u64,
+    /// When it first got a record again.
+    pub first_repeat: Option<Time>,
+    /// It went back after its committed offsets had expired.
+    pub has_expired: bool,
+    pub without_reads: Option<Stall>,
+    pub p99: Option<Duration>,
+    pub peak_lag: Option<u64>,
+}
+
+/// Why a reader never got a record that was not lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Skip {
+    /// By retention or DeleteRecords.
+    Deleted,
+    Compacted,
+    TopicDeleted,
+    ResetToLatest,
+    StartedLater,
+    StoppedEarlier,
+}
+
+/// A period in which a record was waiting, and the reader got nothing new from its partition.
+#[derive(Clone, Debug, Default)]
+pub struct Stall {
+    pub key: String,
+    pub period: Range<Time>,
+    /// The client whose open transaction held the reader back.
+    pub open_transaction: Option<String>,
+}
+
+impl Stall {
+    pub fn length(&self) -> Duration {
+        self.period.end.since(self.period.start)
+    }
+}
+
+impl Reading {
+    pub(super) fn skip(&mut self, reason: Skip, topic: &str, records: u64) {
+        if 0 < records {
+            let (count, topics) = self.skipped.entry(reason).or_default();
+            *count += records;
+            topics.insert(topic.into());
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Reader<'a> {
+    pub(super) name: &'a str,
+    clients: SortedSet<&'a str>,
+    pub(super) topics: SortedSet<&'a str>,
+    resets_to_latest: bool,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn all(table: &'a Table) -> impl Iterator<Item = Reader<'a>> {
+        let mut readers: SortedMap<&str, Reader<'_>> = SortedMap::new();
+        for note in &table.notes {
+            if let Note::Consumer { client, group, topics, resets_to_latest } = note {
+                let name = group.as_ref().unwrap_or(client);
+                let reader = readers.entry(name).or_insert_with(|| Reader { name, ..Reader::default() });
+                reader.clients.insert(client);
+                reader.topics.extend(topics.iter().map(String::as_str));
+                reader.resets_to_latest |= resets_to_latest;
+            }
+        }
+        readers.into_values()
+    }
+
+    fn has(&self, client: Option<&str>) -> bool {
+        client.is_some_and(|client| self.clients.contains(client))
+    }
+}
+
+/// A record that was sent, except in an aborted transaction.
+pub(super) struct Written {
+    record: u32,
+    offset: Option<i64>,
+    /// Or when its producer resumed, if that was paused before it had a response.
+    sent: Time,
+    /// None if its send has failed.
+    acknowledged: Option<Time>,
+    is_lost: bool,
+    /// The run ended before consumers had to read it.
+    is_cut_short: bool,
+}
+
+impl Counter<'_> {
+    /// For each partition that has any, in the order in which they were sent. Probes are included.
+    pub(super) fn written(&self) -> Vec<Vec<Written>> {
+        let lost: SortedSet<u32> = self.case.lost.iter().map(|(sent, _)| sent.record).collect();
+        let mut partitions: SortedMap<u32, Vec<Written>> = SortedMap::new();
+        for row in self.table.rows().iter().filter(|row| row.told.is_some()) {
+            let (period, pauses) = (period(row), self.ledger.client(row).pauses);
+            let resumed = pauses.iter().rfind(|pause| pause.end <= period.end).map_or(Time::ZERO, |pause| pause.end);
+            for &sent in self.table.sends(row).iter().filter(|_| row.kind == Kind::Send || row.outcome == Outcome::Ok) {
+                partitions.entry(self.table.records.key(sent.record)).or_default().push(Written {
+                    record: sent.record,
+                    offset: sent.offset(),
+                    sent: period.start.max(resumed),
+                    acknowledged: has_succeeded(row, sent).then_some(period.end),
+                    is_lost: lost.contains(&sent.record),
+                    is_cut_short: self.ledger.is_cut_short(row, sent),
+                });
+            }
+        }
+        partitions.into_values().collect()
+    }
+
+    /// By record: how often the reader got it.
+    pub(super) fn deliveries_to(&self, reader: &Reader<'_>) -> Vec<u32> {
+        let mut deliveries = vec![0; self.table.records.len()];
+        let own = self.deliveries().filter(|(client, ..)| reader.has(*client));
+        own.for_each(|(.., record)| deliveries[record as usize] += 1);
+        deliveries
+    }
+
+    pub(super) fn reading(&self, reader: &Reader<'_>, written: &[Vec<Written>], started: Option<Time>) -> Reading {
+        let deliveries = self.deliveries_to(reader);
+        let is_own_group = |group| self.table.groups.get(group) == reader.name;
+        let mut reading = Reading {
+            consumed: deliveries.iter().copied().map(u64::from).sum(),
+            duplicated: deliveries.iter().filter(|count| 1 < **count).count() as u64,
+            unprocessed: self.unprocessed(reader, deliveries.clone()),
+            has_expired: self.ledger.rereads.iter().any(|reread| is_own_group(reread.group)),
+            ..Reading::default()
+        };
+        let (mut first_reads, mut polling) = (vec![None; self.table.records.len()], None);
+        for row in self.table.answered().iter().map(|row| self.table.row(*row)) {
+            if row.kind == Kind::Poll && row.outcome == Outcome::Ok && reader.has(self.ledger.client(row).name) {
+                let now = period(row).end;
+                polling.get_or_insert(period(row)).end = now;
+                for read in self.table.lists(row).flat_map(|(_, reads)| reads) {
+                    if *first_reads[read.record as usize].get_or_insert(now) < now {
+                        reading.first_repeat.get_or_insert(now);
+                    }
+                }
+            }
+        }
+        let partitions = || written.iter().filter(|records| reader.topics.contains(self.topic(records[0].record)));
+        partitions().for_each(|records| self.count_missed(reader, records, &deliveries, &first_reads, &mut reading));
+
+        let Some(polling) = polling else { return reading };
+        let (from, mut delays) = (started.unwrap_or(polling.start), Delays::default());
+        partitions().for_each(|records| delays.add(records, &first_reads, from..polling.end, &self.is_workload));
+        delays.latencies.sort_unstable();
+        delays.lag.sort_unstable();
+        let lags = delays.lag.iter().scan(0, |lag, (_, change)| {
+            *lag += change;
+            Some(*lag)
+        });
+        Reading {
+            without_reads: Some(delays.longest.map_or_else(Stall::default, |(period, one)| self.stall(period, one))),
+            p99: delays.latencies.get(delays.latencies.len() * 99 / 100).copied(),
+            peak_lag: Some(lags.max().unwrap_or(0).unsigned_abs()),
+            ..reading
+        }
+    }
+
+    fn unprocessed(&self, reader: &Reader<'_>, mut deliveries: Vec<u32>) -> u64 {
+        let mut count = 0;
+        for note in &self.table.notes {
+            if let Note::Unprocessed { client, key, offsets, values } = note
+                && reader.has(Some(client))
+            {
+                for record in self.noted(key, offsets, values) {
+                    count += u64::from(deliveries[record as usize] == 1);
+                    deliveries[record as usize] = deliveries[record as usize].saturating_sub(1);
+                }
+            }
+        }
+        count
+    }
+
+    /// Adds the records of one partition that the reader never got.
+    fn count_missed(
+        &self,
+        reader: &Reader<'_>,
+        records: &[Written],
+        deliveries: &[u32],
+        first_reads: &[Option<Time>],
+        reading: &mut Reading,
+    ) {
+        let (key, is_read) =
+            (self.table.records.key(records[0].record), |one: &Written| 0 < deliveries[one.record as usize]);
+        let (log, has_read_any) = (self.case.logs.of(key), records.iter().any(is_read));
+        let mut next_read = None;
+        for one in records.iter().rev() {
+            if is_read(one) {
+                next_read = Some(one);
+            } else if !self.is_workload[one.record as usize] || one.acknowledged.is_none() {
+                continue;
+            } else if one.is_lost {
+                reading.lost += 1;
+            } else if !one.is_cut_short {
+                let passed = next_read.and_then(|next| first_reads[next.record as usize]);
+                let start = passed.and_then(|at| self.ledger.traced_start(key, at)).unwrap_or(log.start);
+                let reason = match one.offset {
+                    Some(offset) if offset < start => Skip::Deleted,
+                    _ if next_read.is_none() && has_read_any && !reader.resets_to_latest => Skip::StoppedEarlier,
+                    Some(offset) if log.start <= offset && log.is_gone(offset) => Skip::Compacted,
+                    _ if reader.resets_to_latest && (next_read.is_some() || !has_read_any) => Skip::ResetToLatest,
+                    _ if next_read.is_some() => Skip::StartedLater,
+                    _ => Skip::StoppedEarlier,
+                };
+                reading.skip(reason, self.topic(one.record), 1);
+            }
+        }
+    }
+
+    fn stall(&self, stalled: Range<Time>, record: u32) -> Stall {
+        let key = self.table.records.key(record);
+        let blocks = self.table.claims.isolation == Isolation::ReadCommitted;
+        // Its producer may have died, in which case the transaction has no end in the history.
+        let open = self.table.rows().iter().rfind(|row| {
+            let open = period(row);
+            let is_there = || self.table.sends(row).iter().any(|sent| self.table.records.key(sent.record) == key);
+            let is_open = open.start <= stalled.start + CATCH_UP && stalled.end.since(open.end) <= CATCH_UP;
+            let is_recent = row.told.is_some() || stalled.start.since(open.start) <= stalled.end.since(stalled.start);
+            blocks && row.kind == Kind::Txn && is_open && is_recent && is_there()
+        });
+        let open_transaction = open.and_then(|row| self.ledger.client(row).name).map(String::from);
+        Stall { key: self.table.keys.get(key).into(), period: stalled, open_transaction }
+    }
+}
+
+#[derive(Default)]
+struct Delays {
+    /// The longest time without reads, and the record that was waiting.
+    longest: Option<(Range<Time>, u32)>,
+    latencies: Vec<Duration>,
+    /// When a record began, and ceased, to count as lag.
+    lag: Vec<(Time, i64)>,
+}
+
+impl Delays {
+    /// Adds the records of one partition that were waiting in `period`.
+    fn add(&mut self, records: &[Written], first_reads: &[Option<Time>], period: Range<Time>, is_workload: &[bool]) {
+        let read_at = |one: &Written| first_reads[one.record as usize];
+        let reads: SortedSet<Time> = records.iter().filter_map(read_at).collect();
+        // A record that is never read waits until a later one is.
+        let mut passed = period.end;
+        for one in records.iter().rev() {
+            passed = read_at(one).unwrap_or(passed);
+            // What was written while the group formed counts only if it is still waiting afterwards.
+            let is_first_backlog = one.sent < period.start && passed < period.start + CATCH_UP;
+            if !is_workload[one.record as usize] || period.end <= one.sent || is_first_backlog {
+                continue;
+            }
+            let sent = one.sent.max(period.start);
+            let previous = reads.range(..passed).next_back().copied().unwrap_or_default();
+            let waiting = sent.max(previous)..passed;
+            let length = |period: &Range<Time>| period.end.since(period.start);
+            if self.longest.as_ref().is_none_or(|(longest, _)| length(longest) < length(&waiting)) {
+                self.longest = Some((waiting, one.record));
+            }
+            self.latencies.extend(read_at(one).map(|at| at.since(sent)));
+            if let Some(acknowledged) = one.acknowledged.filter(|at| *at < passed && !one.is_lost) {
+                self.lag.extend([(acknowledged, 1), (passed, -1)]);
+            }
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! A conclusion names the worst for writers and for readers, and its figures agree with a count that shares no code
+//! with the ledger.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::internal::Note;
+use evidence::{Action, MicroOperation, Outcome};
+use reports::internal::{Figure, Service};
+use reports::{Conclusion, HarmKind};
+use runner::Runner;
+use scenarios::Spec;
+use trial::Finished;
+
+const ORDERS: &str = "topics = [{ name = 'a', partitions = 2 }]\nproducers = [{ topic = 'a', rate = '20/s' }]\n";
+
+fn run(text: &str, seed: u64) -> Finished {
+    Runner::new(&Spec::parse("test.toml", &format!("title = 'T'\n{text}")).unwrap()).run(seed)
+}
+
+fn conclusion(text: &str) -> Conclusion {
+    let Finished { run, history, .. } = run(text, 1);
+    Conclusion::of(&run, &history)
+}
+
+#[track_caller]
+fn assert_says(text: &str, parts: &[&str]) {
+    let summary = conclusion(text).summary;
+    assert!(parts.iter().all(|part| summary.contains(part)), "{summary}");
+}
+
+#[test]
+fn skipped_records_lead_the_conclusion_with_their_cause() {
+    let group = |more| format!("{ORDERS}consumers = [{{ topics = ['a'], group = 'g', {more} }}]\n");
+    let asleep = group("sleeps = { at = '5s', for = '15s' }");
+    let added = "cluster = { like = 'kafka', duration = '40s' }
+        changes = [{ at = '10s', add_partitions = { topic = 'a', to = 4 } }]";
+    for (text, cause) in [
+        (group("config = { 'metadata.max.age.ms' = 20000 }") + added, "auto.offset.reset=latest"),
+        (format!("{asleep}changes = [{{ at = '15s', delete_records = 'a' }}]"), "a request to delete records"),
+        (format!("{asleep}changes = [{{ at = '15s', remake_topic = 'a' }}]"), "the topic was deleted"),
+        (group("for = '5s'") + "cluster.duration = '10s'", "it stopped before"),
+    ] {
+        let conclusion = conclusion(&text);
+        assert!(
+            conclusion.summary.starts_with("Group g never read") && conclusion.summary.contains(cause),
+            "{conclusion:?}"
+        );
+    }
+}
+
+#[test]
+fn only_a_commit_before_the_work_leaves_records_unprocessed() {
+    let with = |commits| {
+        conclusion(&format!(
+            "{ORDERS}cluster = {{ like = 'kafka', duration = '70s' }}
+            consumers = [{{ topics = ['a'], group = 'g', works = '4s' }}]
+            groups = [{{ name = 'g', commits = '{commits}' }}]
+            faults = [{{ at = '19s', crash = 'consumer 1', for = '5s' }}]"
+        ))
+    };
+    let counts = |one: Conclusion| [HarmKind::Unprocessed, HarmKind::ReadTwice].map(|kind| one.amount(kind));
+    assert!(matches!([counts(with("before")), counts(with("after"))], [[70..=90, 0], [0, 70..=90]]));
+}
+
+#[test]
+fn a_record_that_a_share_group_always_releases_is_unprocessed() {
+    let text = "topics = [{ name = 'a' }]\nproducers = [{ topic = 'a', rate = '10/s', for = '5s', idempotent = true }]
+        workers = [{ group = 'w', topic = 'a', poison_every = 10 }]";
+    assert_says(text, &["Group w read 5 records and never processed them"]);
+}
+
+#[test]
+fn a_paused_producer_is_no_outage_but_a_pipeline_that_only_aborts_is() {
+    for seed in 1..=4 {
+        let text = "cluster = { like = 'kafka', duration = '40s' }\ntopics = [{ name = 'a' }]
+            producers = [{ topic = 'a', rate = '200/s' }]\nconsumers = [{ topics = ['a'], group = 'g' }]
+            faults = [{ at = '10s', pause = 'producer 1', for = '20s' }]";
+        let Finished { run, history, .. } = run(text, seed);
+        assert_eq!(Conclusion::of(&run, &history).harms, [], "seed {seed}");
+    }
+    let text = "cluster.duration = '30s'\ntopics = [{ name = 'a' }, { name = 'b' }]
+        producers = [{ topic = 'a', rate = '5/s' }]\nconsumers = [{ topics = ['b'] }]
+        pipelines = [{ name = 'p', from = 'a', to = 'b', works = '6s', timeout = '5s' }]";
+    assert!(25_000 < conclusion(text).amount(HarmKind::WithoutWrites));
+}
+
+#[test]
+fn a_time_without_reads_names_the_open_transaction_or_the_fault() {
+    let consumer = "consumers = [{ topics = ['a'], group = 'g' }]\ncluster.duration = '20s'\n";
+    let job = "jobs = [{ topic = 'a', every = '15s', transactions = 1, works = '6s' }]";
+    assert_says(&format!("{ORDERS}{consumer}{job}"), &["Group g read nothing from a/", "a transaction of job"]);
+    let crash = "faults = [{ at = '8s', crash = 'consumer 1', for = '5s' }]";
+    let harms = conclusion(&format!("{ORDERS}{consumer}{crash}")).harms;
+    assert!(harms.last().unwrap().what.contains("after the fault \"crash of consumer 1"), "{harms:?}");
+}
+
+#[test]
+fn a_zero_says_what_did_not_test_it() {
+    let untested = |more: &str| conclusion(&format!("{ORDERS}cluster.duration = '10s'\n{more}")).untested_text();
+    let all = "losses, duplicates and outages (there was no fault), skipped or repeated reads (there is no consumer)";
+    assert_eq!(untested("").as_deref(), Some(all));
+    let crash = "consumers = [{ topics = ['a'] }]\nfaults = [{ at = '3s', crash = 'leader of a/0', for = '1s' }]";
+    assert!(!untested(crash).unwrap_or_default().contains("losses"));
+}
+
+#[test]
+fn expect_bounds_losses_outages_and_lag_also_in_a_deleted_topic() {
+    let outage = "cluster = { like = 'kafka', duration = '40s' }\nconsumers = [{ topics = ['a'], group = 'g' }]
+        faults = [{ at = '12s', power_loss = 'all nodes', for = '5s' }]";
+    let remade = "consumers = [{ topics = ['a'], group = 'g', sleeps = { at = '5s', for = '15s' } }]
+        changes = [{ at = '15s', remake_topic = 'a' }]";
+    for (text, key, tight, loose) in [
+        (outage, "lost_at_most", "0", "300"),
+        (outage, "without_writes_at_most", "'5s'", "'60s'"),
+        (outage, "without_reads_at_most", "'5s'", "'90s'"),
+        (remade, "skipped_at_most", "100", "400"),
+        (remade, "unread_at_most", "100", "400"),
+        (remade.lines().next().unwrap(), "lag_at_most", "250", "400"),
+    ] {
+        let passes = |bound| run(&format!("{ORDERS}{text}\nexpect.{key} = {bound}"), 1).is_as_expected();
+        assert_eq!([passes(tight), passes(loose)], [false, true], "{key}");
+    }
+    let unmeasured = run(&format!("{ORDERS}cluster.duration = '2s'\nexpect.lag_at_most = 5"), 1);
+    assert!(unmeasured.run.missed[0].contains("cannot be checked"), "{:?}", unmeasured.run.missed);
+}
+
+#[test]
+fn the_only_replica_loses_its_records_with_its_disk_as_on_kafka() {
+    let text =
+        "cluster = { like = 'kafka', controllers = 3, duration = '60s' }\ntopics = [{ name = 'a', replicas = 1 }]
+        producers = [{ topic = 'a', rate = '20/s' }]
+        faults = [{ at = '20s', wiped_disk = { of = 'leader of a/0', atlas = 'off' }, for = '10s' }]";
+    let Finished { run, history, .. } = run(text, 1);
+    assert_eq!(run.disappointments(), [""; 0]);
+    assert!((395..=401).contains(&Conclusion::of(&run, &history).amount(HarmKind::Lost)));
+}
+
+/// Acknowledged, lost, skipped and read twice, by the values in the history alone. The run has one group.
+fn counted(finished: &Finished, group: &str) -> [u64; 4] {
+    let (mut names, mut final_reader, mut got) = (BTreeMap::new(), None, BTreeMap::<String, u64>::new());
+    let mut members = BTreeSet::new();
+    for note in finished.history.notes() {
+        match note {
+            Note::Process { process, client } => _ = names.insert(process, client),
+            Note::FinalRead { process } => final_reader = Some(process),
+            Note::Consumer { client, group: Some(own), .. } if own == group => _ = members.insert(client),
+            Note::Delivered { values, .. } => {
+                values.iter().flatten().for_each(|value| *got.entry(value.to_string()).or_default() += 1);
+            }
+            _ => {}
+        }
+    }
+    let (mut acknowledged, mut in_the_end) = (BTreeSet::new(), BTreeSet::new());
+    for line in finished.history.operations.iter().filter(|line| line.outcome != Outcome::Invoke) {
+        let (Action::Send(steps) | Action::Poll(steps)) = &line.action else { continue };
+        let name = names.get(&line.process).cloned().unwrap_or_default();
+        for step in steps {
+            match step {
+                MicroOperation::Send { value, offset, .. } if name.starts_with("producer") => {
+                    acknowledged.extend((line.outcome == Outcome::Ok || offset.is_some()).then(|| value.to_string()));
+                }
+                MicroOperation::Polled(lists) => {
+                    for value in lists.values().flatten().map(|(_, value)| value.to_string()) {
+                        if Some(&line.process) == final_reader.as_ref() {
+                            in_the_end.insert(value);
+                        } else if members.contains(&name) {
+                            *got.entry(value).or_default() += 1;
+                        }
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+    let count = |is_it: &dyn Fn(&String) -> bool| acknowledged.iter().filter(|value| is_it(value)).count() as u64;
+    [
+        count(&|_| true),
+        count(&|value| !in_the_end.contains(value)),
+        count(&|value| in_the_end.contains(value) && !got.contains_key(value)),
+        count(&|value| got.get(value).is_some_and(|times| 1 < *times)),
+    ]
+}
+
+#[test]
+fn the_figures_of_generated_runs_agree_with_an_independent_count() {
+    let readers = [
+        "consumers = [{ topics = ['a'], group = 'g', count = 2, works = '300ms' }]",
+        "consumers = [{ topics = ['a'], group = 'g', starts = '6s' }]",
+        "workers = [{ group = 'g', topic = 'a', count = 2, works = '20ms', releases = '5%' }]",
+        "pipelines = [{ name = 'g', from = 'a', to = 'b', works = '300ms', aborts = '20%' }]",
+    ];
+    let faults = [
+        "pause = 'random client', for = '6s'",
+        "crash = 'random client', for = '3s'",
+        "partition = { split = 'leader of a/0' }, for = '15s'",
+        "power_loss = 'leader of a/1', for = '2s'",
+    ];
+    let mut seen = [0; 4];
+    for seed in 0..32 {
+        let text = format!(
+            "cluster = {{ like = 'kafka', controllers = 1, duration = '30s' }}
+            topics = [{{ name = 'a', partitions = 2 }}, {{ name = 'b' }}]
+            producers = [{{ topic = 'a', rate = '20/s', acks = '{}' }}]\n{}\nfaults = [{{ at = '8s..12s', {} }}]",
+            ["all", "1"][seed / 16],
+            readers[seed % 4],
+            faults[seed / 4 % 4]
+        );
+        let finished = run(&text, seed as u64);
+        let service = Service::of(&finished.run, &finished.history);
+        let (topic, group) = (&service.topics["a"], &service.groups["g"]);
+        let figures =
+            [topic[&Figure::Acknowledged], topic[&Figure::Lost], group[&Figure::Skipped], group[&Figure::ReadTwice]];
+        assert_eq!(figures, counted(&finished, "g"), "seed {seed}: {text}");
+        let conclusion = Conclusion::of(&finished.run, &finished.history);
+        assert_eq!(
+            [HarmKind::Lost, HarmKind::Skipped, HarmKind::ReadTwice].map(|kind| conclusion.amount(kind)),
+            figures[1..]
+        );
+        seen.iter_mut().zip(figures).for_each(|(seen, figure)| *seen += figure);
+    }
+    assert!(!seen.contains(&0), "the runs never had one of the figures: {seen:?}");
+}
