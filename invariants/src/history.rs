@@ -13,7 +13,7 @@
 
 mod anomaly;
 pub(crate) mod available_after_healing;
-mod case;
+pub(crate) mod case;
 mod clues;
 mod commits;
 pub(crate) mod consumers_keep_up;

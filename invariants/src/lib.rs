@@ -31,6 +31,7 @@ pub use watch::{Expectations, Watch};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::history::available_after_healing::{PAUSE, Waits, waits};
+    pub use crate::history::case::DETAIL_MAX;
     pub use crate::ledger::{
         Failure, Figures, Loss, Reading, Service, Skip, Stall, Step, Unread, Wait, Writing, deleted_topic, story,
         totals,

@@ -280,6 +280,8 @@ fn untested(run: &Run, history: &History, service: &Service) -> Vec<Untested> {
     let has_any = |events: &[Reach]| events.iter().any(|event| run.reached.contains(event));
     let has_fault = run.entries.iter().any(|entry| matches!(entry.what, What::FaultBegan { .. }));
     let has_retry = history.notes().iter().any(|note| matches!(note, Note::Retry { .. }));
+    // A pipeline that starts again repeats its work.
+    let has_retry = has_retry || !run.scenario.pipelines.is_empty() && !service.rebalances.is_empty();
     let reason = |is_tested: bool, why| (!is_tested).then_some(if has_fault { why } else { "there was no fault" });
     let of_losses = match run.stats.acknowledged {
         0 => Some("no record was acknowledged"),

@@ -14,7 +14,7 @@ use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, PartitionId, Time};
 use serde::Serialize;
 
-use crate::harms::Disturbance;
+use crate::disturbance::{Disturbance, Victim};
 use crate::names::Names;
 use crate::outage::{Outage, leaderless};
 use crate::run::Run;
@@ -95,6 +95,16 @@ pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     findings.extend(analysis.expired(&figures));
     findings.extend(table.and_then(|table| analysis.wait(&table)));
     findings
+}
+
+/// A verdict lists several cases and counts the rest, which is too long for a conclusion.
+fn first_case(detail: &str) -> String {
+    let counted = || {
+        let (listed, more) = detail.trim_end_matches('.').strip_suffix(" more like these")?.rsplit_once(". And ")?;
+        let all = more.parse::<usize>().ok()? + invariants::internal::DETAIL_MAX;
+        Some(format!("{} (one of {all} such cases)", listed.split(". ").next()?))
+    };
+    counted().unwrap_or_else(|| detail.into())
 }
 
 /// Acknowledged records that are gone from a partition, whether or not anybody had read them before.
@@ -330,7 +340,7 @@ impl Analysis<'_> {
         let broken = broken.filter(|verdict| !(is_lost && verdict.promise == "acknowledged records survive"));
         let finding = |verdict: &invariants::Verdict| {
             let detail = verdict.detail.split(['\n', ';']).next().unwrap_or_default();
-            let what = format!("Violated: {}: {detail}", crate::title(verdict.promise));
+            let what = format!("Violated: {}: {}", crate::title(verdict.promise), first_case(detail));
             Finding { kind: FindingKind::Violated, what, amount: 1, allowed_by: None, event: verdict.at }
         };
         let mut found: Vec<Finding> = broken.map(finding).collect();
@@ -414,7 +424,8 @@ impl Analysis<'_> {
         let at_least = if *is_lower_bound { AT_LEAST } else { "" };
         let amount = u64::try_from((*to - *from).as_millis()).unwrap_or(u64::MAX);
         let cause = self.partition(key).and_then(|partition| self.outage_cause(partition, *from));
-        let cause = cause.or_else(|| Disturbance::during(self.run, &(*from..*to)).map(|one| (one.event, one.text)));
+        let cause = cause
+            .or_else(|| Disturbance::during(self.run, Victim::Writers, &(*from..*to)).map(|one| (one.event, one.text)));
         let (event, cause) =
             cause.map_or((None, String::new()), |(event, text)| (Some(event), format!(" after {text}")));
         (WAIT_MIN_MS <= amount).then(|| Finding {

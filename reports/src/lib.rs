@@ -17,6 +17,7 @@
 
 mod conclusion;
 mod describe;
+mod disturbance;
 mod file;
 mod findings;
 mod harms;

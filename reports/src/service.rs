@@ -187,6 +187,12 @@ impl Service {
         totals
     }
 
+    /// A topic that had records and was deleted. The totals have only its failed sends and what readers missed of it.
+    pub fn unmeasured_topic(&self) -> Option<&str> {
+        let is_deleted = |all: &Figures| !all.contains_key(&Figure::Lost) && Some(&0) < all.get(&Figure::Acknowledged);
+        self.topics.iter().find(|(_, figures)| is_deleted(figures)).map(|(name, _)| name.as_str())
+    }
+
     /// A label and a line for each topic, group and rebalance. The worst topics and groups come first.
     pub(crate) fn rows(&self) -> Vec<(&'static str, String)> {
         let mut rows = Vec::new();
@@ -204,7 +210,8 @@ impl Service {
                 });
                 let (label, name) =
                     name.strip_prefix("consumer ").map_or((label, &**name), |number| ("consumer", number));
-                (label, format!("{name}: {}", parts.collect::<Vec<_>>().join(", ")))
+                let text = parts.collect::<Vec<_>>().join(", ");
+                (label, format!("{name}: {}", if text.is_empty() { "deleted, and so not measured" } else { &text }))
             }));
         }
         rows.sort_by_key(|(label, _)| *label == "consumer");
@@ -298,8 +305,8 @@ fn caveats(run: &Run) -> Vec<String> {
         ),
         (
             is_prediction && faults().any(|key| ["full_disk", "disk_quota", "no_inodes"].contains(&key)),
-            "a broker of Kafka shuts down when its only log directory is full, and stays down; this one hands its \
-             partitions over sooner, and recovers by itself",
+            "a broker of Kafka shuts down when its only log directory is full, so expect the outage of a crash; this \
+             one hands its partitions over sooner, and recovers by itself",
         ),
         (
             is_prediction && run.reached.contains(&Reach::DiskWiped) && has_been_offline,

@@ -29,7 +29,7 @@ pub struct SeedResult {
 /// One figure over the seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 struct Spread {
-    /// Of an even number of seeds, the worse of the two in the middle.
+    /// Of an even number of seeds, halfway between the two in the middle.
     median: u64,
     worst: u64,
     worst_seed: u64,
@@ -89,7 +89,8 @@ fn spreads(runs: &[SeedResult], figures: impl Fn(&Service) -> Figures) -> Spread
     }
     let spread = |(figure, mut values): (Figure, Vec<(u64, u64)>)| {
         values.sort_by_key(|(value, _)| if figure.is_cost() { u64::MAX - value } else { *value });
-        (figure, Spread { median: values[(values.len() - 1) / 2].0, worst: values[0].0, worst_seed: values[0].1 })
+        let median = u64::midpoint(values[(values.len() - 1) / 2].0, values[values.len() / 2].0);
+        (figure, Spread { median, worst: values[0].0, worst_seed: values[0].1 })
     };
     values.into_iter().map(spread).collect()
 }
@@ -265,7 +266,7 @@ mod tests {
             SeedResult { seed, service, replay: format!("seed {seed}"), ..SeedResult::default() }
         };
         let cell = Cell::new(Vec::new(), [(1, 0, 9_000), (2, 5, 10), (3, 1, 20), (4, 0, 30)].map(run).into());
-        assert_eq!(cell.figures[&Figure::Lost], Spread { median: 2, worst: 10, worst_seed: 2 });
-        assert_eq!((cell.show(Figure::WithoutWritesMs).as_str(), cell.replay.as_str()), ("30 ms (9.0 s)", "seed 2"));
+        assert_eq!(cell.figures[&Figure::Lost], Spread { median: 1, worst: 10, worst_seed: 2 });
+        assert_eq!((cell.show(Figure::WithoutWritesMs).as_str(), cell.replay.as_str()), ("25 ms (9.0 s)", "seed 2"));
     }
 }

@@ -111,6 +111,20 @@ fn aliases_that_multiply_are_refused() {
     assert!(import(&[text.as_bytes()], 0).unwrap_err().contains("exceeds a limit"));
 }
 
+#[test]
+fn a_deployment_is_not_imported_as_safer_than_it_is() {
+    let chart = "controller: { replicaCount: 3, persistence: { enabled: false } }
+provisioning: { numPartitions: 2, replicationFactor: 2, topics: [{ name: a }] }";
+    let scenario = import(&[chart.as_bytes()], 0).unwrap();
+    assert!(scenario.contains("[[1, 2], [2, 3]]") && scenario.contains("is not persistent"), "{scenario}");
+
+    let strimzi = include_str!("import/strimzi.yaml");
+    let topic = "kind: KafkaTopic\nmetadata: { name: b, labels: { strimzi.io/cluster: staging } }";
+    assert!(import(&[strimzi.as_bytes(), topic.as_bytes()], 0).unwrap_err().contains("another cluster"));
+    let ephemeral = strimzi.replace("roles: [broker]", "roles: [broker], storage: { type: ephemeral }");
+    assert!(import(&[ephemeral.as_bytes()], 0).unwrap().contains("is not persistent"));
+}
+
 /// Each file of `tests/import` has `hunter2` wherever it has a secret or an address.
 #[test]
 fn the_files_of_deployments_and_the_output_of_tools_are_read_without_their_secrets() {

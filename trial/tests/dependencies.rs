@@ -244,8 +244,8 @@ fn the_trial_binary_needs_no_openssl() {
 
 /// The modules of the runner, lowest layer first.
 const RUNNER_LAYERS: &[&str] = &[
-    "size", "files", "cluster", "view", "fork", "real", "nodes", "aimed", "workload", "old", "faults", "results", "driver",
-    "subject",
+    "size", "files", "cluster", "view", "fork", "real", "nodes", "aimed", "workload", "old", "faults", "results",
+    "driver", "subject",
 ];
 
 #[test]

@@ -20,7 +20,7 @@ use crate::{Outcome, Verdict};
 const LISTED_MAX: u64 = 1_000;
 
 /// Findings quoted in a verdict's detail.
-const DETAIL_MAX: usize = 3;
+pub const DETAIL_MAX: usize = 3;
 
 /// One anomaly of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -20,6 +20,7 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Reading {
+    pub clients: BTreeSet<String>,
     pub consumed: u64,
     pub lost: u64,
     /// By reason: the number of records, and their topics.
@@ -27,8 +28,8 @@ pub struct Reading {
     /// Delivered, but never processed to the end.
     pub unprocessed: u64,
     pub duplicated: u64,
-    /// When it first got a record again.
-    pub first_repeat: Option<Time>,
+    /// From the first to the last time that it got a record again.
+    pub repeats: Option<Range<Time>>,
     /// It went back after its committed offsets had expired.
     pub has_expired: bool,
     pub without_reads: Option<Stall>,
@@ -148,6 +149,7 @@ impl Counter<'_> {
         let deliveries = self.deliveries_to(reader);
         let is_own_group = |group| self.table.groups.get(group) == reader.name;
         let mut reading = Reading {
+            clients: reader.clients.iter().copied().map(String::from).collect(),
             consumed: deliveries.iter().copied().map(u64::from).sum(),
             duplicated: deliveries.iter().filter(|count| 1 < **count).count() as u64,
             unprocessed: self.unprocessed(reader, deliveries.clone()),
@@ -161,7 +163,7 @@ impl Counter<'_> {
                 polling.get_or_insert(period(row)).end = now;
                 for read in self.table.lists(row).flat_map(|(_, reads)| reads) {
                     if *first_reads[read.record as usize].get_or_insert(now) < now {
-                        reading.first_repeat.get_or_insert(now);
+                        reading.repeats.get_or_insert(now..now).end = now;
                     }
                 }
             }

@@ -58,6 +58,10 @@ impl Service {
             reading.consumed += counts.consumed;
             reading.duplicated += counts.read_twice;
             reading.skip(Skip::TopicDeleted, topic, counts.skipped);
+            // These would leave out the deleted topic.
+            if 0 < *acknowledged {
+                (reading.without_reads, reading.p99, reading.peak_lag) = (None, None, None);
+            }
         }
     }
 }

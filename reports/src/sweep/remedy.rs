@@ -30,6 +30,7 @@ pub struct Remedy {
 struct Cost {
     figure: Figure,
     row: usize,
+    seed: u64,
     before: u64,
     after: u64,
 }
@@ -45,8 +46,9 @@ impl Remedy {
             // During an incident, the latency only repeats the outage.
             let rows = runs.iter().filter(|(row, ..)| figure != Figure::WriteP99Ms || *row == 1);
             let costs = rows.filter_map(|(row, before, after)| {
+                let seed = before.seed;
                 let [before, after] = [before, after].map(|run| run.service.totals().get(&figure).copied());
-                Some(Cost { figure, row: *row, before: before?, after: after? })
+                Some(Cost { figure, row: *row, seed, before: before?, after: after? })
             });
             let worse = costs.filter(|cost| cost.before + least.max(cost.before / 10) <= cost.after);
             worse.rev().max_by_key(|cost| cost.after - cost.before)
@@ -71,9 +73,9 @@ impl Remedy {
         } else if !self.removes_it {
             return format!("No usual remedy removes {harm} in {rows}. These were tried together: {changes}.");
         }
-        let cost = |Cost { figure, row, before, after }: &Cost| {
+        let cost = |Cost { figure, row, seed, before, after }: &Cost| {
             let name = if *figure == Figure::WriteP99Ms { "write " } else { "" };
-            format!("{name}{} instead of {} in row {row}", figure.phrase(*after), figure.show(*before))
+            format!("{name}{} instead of {} in row {row} with seed {seed}", figure.phrase(*after), figure.show(*before))
         };
         let costs = match &self.costs[..] {
             [] => "No row that was run with it had a longer outage".into(),

@@ -67,6 +67,14 @@ impl<'a> Reader<'a, '_> {
 
     fn resource(&mut self, kind: &str, node: &Node) -> Result<(), ImportError> {
         let spec = node.at("spec");
+        if ["Kafka", "KafkaNodePool", "KafkaTopic"].contains(&kind) {
+            let label = node.at("metadata.labels").entries().find(|(name, _)| *name == "strimzi.io/cluster");
+            let cluster = if kind == "Kafka" { Some(node.at("metadata.name")) } else { label.map(|(_, value)| value) };
+            cluster.map(|name| self.cluster(name)).transpose()?;
+            let storages = [spec.at("storage"), spec.at("kafka.storage")];
+            let mut all = storages.into_iter().flat_map(|one| one.at("volumes").items().iter().chain([one]));
+            all.find(|one| one.at("type").text() == Some("ephemeral")).into_iter().for_each(|one| self.ephemeral(one));
+        }
         match kind {
             _ if kind.ends_with("List") => node.at("items").items().iter().try_for_each(|item| self.document(item)),
             "Kafka" => self.kafka(spec),
@@ -76,7 +84,7 @@ impl<'a> Reader<'a, '_> {
             }
             "KafkaTopic" => {
                 let name = Some(spec.at("topicName")).filter(|name| name.exists()).unwrap_or(node.at("metadata.name"));
-                self.topic(name, spec, "replicas")
+                self.topic(name, spec, spec.at("partitions"), spec.at("replicas"))
             }
             "ConfigMap" => {
                 let mut files = node.at("data").entries().filter(|(name, _)| name.ends_with(".properties"));
@@ -88,6 +96,22 @@ impl<'a> Reader<'a, '_> {
                 containers.try_for_each(|container| self.properties(self.variables(container.at("env"))))
             }
         }
+    }
+
+    fn cluster(&mut self, name: &Node) -> Result<(), ImportError> {
+        let Some(own) = name.text() else { return Ok(()) };
+        if self.input.nodes.cluster.get_or_insert_with(|| own.into()) == own {
+            return Ok(());
+        }
+        let help = "give one cluster at a time; `kubectl get` selects its resources with -l strimzi.io/cluster=NAME";
+        Err(Line(self.file, name.line).error("this resource belongs to another cluster than an earlier one", help))
+    }
+
+    fn ephemeral(&mut self, storage: &Node) {
+        self.input.notes.push(format!(
+            "CHECK: the storage at {}:{} is not persistent. A pod that is replaced loses its disk, unlike a node here.",
+            self.file, storage.line
+        ));
     }
 
     /// Strimzi's cluster. Since node pools, these have the number of nodes.
@@ -132,7 +156,19 @@ impl<'a> Reader<'a, '_> {
         for count in [broker.at("replicaCount"), values.at("replicaCount"), values.at("brokers")] {
             self.nodes(count, true, false)?;
         }
-        topics.iter().try_for_each(|topic| self.topic(topic.at("name"), topic, "replicationFactor"))?;
+        let persistence = [values, controller, broker].map(|part| part.at("persistence.enabled"));
+        persistence.into_iter().filter(|one| one.text() == Some("false")).for_each(|one| self.ephemeral(one));
+        for topic in topics {
+            let keys = [("partitions", "numPartitions"), ("replicationFactor", "replicationFactor")];
+            let [partitions, replicas] = keys.map(|(own, of_all)| {
+                Some(topic.at(own)).filter(|own| own.exists()).unwrap_or(values.at("provisioning").at(of_all))
+            });
+            // The chart creates its topics with 1 of each by default, whatever the brokers' defaults are.
+            let created =
+                self.input.partial.topic(Line(self.file, topic.line), topic.at("name").text().unwrap_or_default())?;
+            (created.partitions, created.replicas) = (created.partitions.or(Some(1)), created.replicas.or(Some(1)));
+            self.topic(topic.at("name"), topic, partitions, replicas)?;
+        }
         self.has_found = true;
         properties::read_server(self.file, entries, self.input)
     }
@@ -147,11 +183,11 @@ impl<'a> Reader<'a, '_> {
         Ok(())
     }
 
-    fn topic(&mut self, name: &Node, keys: &Node, replicas: &str) -> Result<(), ImportError> {
+    fn topic(&mut self, name: &Node, keys: &Node, partitions: &Node, replicas: &Node) -> Result<(), ImportError> {
         let (line, settings) = (Line(self.file, name.line), self.settings(keys.at("config"))?);
         let topic = self.input.partial.topic(line, name.text().unwrap_or_default())?;
-        topic.partitions = partial::count(line, keys.at("partitions").text())?.or(topic.partitions);
-        topic.replicas = partial::count(line, keys.at(replicas).text())?.or(topic.replicas);
+        topic.partitions = partial::count(line, partitions.text())?.or(topic.partitions);
+        topic.replicas = partial::count(line, replicas.text())?.or(topic.replicas);
         self.has_found = true;
         settings.iter().try_for_each(|(name, (line, value))| topic.set(*line, name, value))
     }

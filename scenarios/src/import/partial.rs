@@ -25,6 +25,8 @@ pub(super) struct Nodes {
     /// Strimzi ignores this number if there are node pools.
     pub(super) brokers_without_pools: u32,
     pub(super) has_resource: bool,
+    /// The name of Strimzi's cluster.
+    pub(super) cluster: Option<String>,
     /// Brokers that a tool has listed, and their racks.
     pub(super) listed: SortedMap<u32, Option<String>>,
 }

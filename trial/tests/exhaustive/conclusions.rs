@@ -95,6 +95,43 @@ fn a_time_without_reads_names_the_open_transaction_or_the_fault() {
 }
 
 #[test]
+fn a_fault_that_cannot_have_done_the_harm_is_not_its_cause() {
+    let raised = "consumers = [{ topics = ['a'], group = 'g' }]\ncluster.duration = '30s'
+        faults = [{ at = '2s', crash = 'broker 1', for = '25s' }, { at = '14s', pause = 'consumer 1', for = '1s' }]
+        changes = [{ at = '15s', alter_topic = { topic = 'a', settings = { 'min.insync.replicas' = '3' } } }]";
+    let harms = conclusion(&format!("{ORDERS}{raised}")).harms;
+    let outage = harms.iter().find(|harm| harm.kind == HarmKind::WithoutWrites).unwrap();
+    assert!(outage.what.ends_with("set min.insync.replicas=3 for a and 1 other disturbance"), "{harms:?}");
+
+    let slow = "consumers = [{ topics = ['a'], group = 'g', works = '2s' }]\ncluster.duration = '30s'
+        faults = [
+            { at = '7s', slow_disk = { of = 'broker 1', times = 2 }, for = '9s' },
+            { at = '8s', crash = 'consumer 1', for = '3s' },
+        ]";
+    let harms = conclusion(&format!("{ORDERS}{slow}")).harms;
+    assert!(harms.last().unwrap().what.contains("\"crash of consumer 1\" and 1 other disturbance"), "{harms:?}");
+}
+
+#[test]
+fn a_deleted_topic_does_not_keep_a_bound_that_nothing_has_measured() {
+    let text = "topics = [{ name = 'a' }, { name = 'b' }]\nproducers = [{ topic = 'a' }, { topic = 'b', rate = '1/s' }]
+        consumers = [{ topics = ['a'], sleeps = { at = '3s', for = '10s' } }, { topics = ['b'] }]
+        changes = [{ at = '10s', remake_topic = 'a' }]\ncluster.duration = '20s'\nexpect.lag_at_most = 10";
+    let missed = run(text, 1).run.disappointments();
+    assert_eq!(missed, ["expect.lag_at_most cannot be checked, because the topic a was deleted"]);
+}
+
+#[test]
+fn the_repeated_results_of_a_pipeline_are_counted() {
+    let text = "topics = [{ name = 'a' }, { name = 'b' }]\nproducers = [{ topic = 'a', rate = '20/s', for = '20s' }]
+        pipelines = [{ name = 'p', from = 'a', to = 'b', transactions = false, works = '1s' }]
+        faults = [{ every = '6s', crash = 'pipeline 1', for = '2s' }]\nexpect.broken = ['each input has one result']";
+    let conclusion = conclusion(text);
+    assert!(conclusion.summary.contains(" such cases)"), "{conclusion:?}");
+    assert!(conclusion.untested.iter().all(|one| one.kind != HarmKind::Duplicated), "{conclusion:?}");
+}
+
+#[test]
 fn a_zero_says_what_did_not_test_it() {
     let untested = |more: &str| conclusion(&format!("{ORDERS}cluster.duration = '10s'\n{more}")).untested_text();
     let all = "losses, duplicates and outages (there was no fault), skipped or repeated reads (there is no consumer)";

@@ -87,7 +87,9 @@ impl Plan {
             let names = changes.iter().map(|change| ALL[*change].name.to_owned()).collect();
             let mut remedy = Remedy::new(*harm, names, *is_removed, alike.iter().map(|(row, _)| row + 1).collect());
             if *is_removed {
-                let rows = alike.iter().map(|(row, _)| *row).chain(self.rows_for_costs(changes));
+                // The same changes cost the same, whichever harm they are for.
+                let same = found.iter().filter(|(_, one)| one.is_removed && one.changes == *changes);
+                let rows = same.map(|(row, _)| *row).chain(self.rows_for_costs(changes));
                 let runs = rows.flat_map(|row| before[row].iter().map(move |run| (row, run)));
                 let after = |row, seed| reruns.get(&(changes.clone(), row, seed));
                 remedy.compare(runs.filter_map(|(row, run)| Some((row + 1, run, after(row, run.seed)?))).collect());

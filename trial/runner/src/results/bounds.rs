@@ -86,7 +86,8 @@ pub(crate) fn missed_by_figures(bounds: &Bounds, run: &Run, history: &History) -
     if bounds.is_empty() {
         return Vec::new();
     }
-    let totals = Service::of(run, history).totals();
+    let service = Service::of(run, history);
+    let totals = service.totals();
     let milliseconds = |span: Option<Span>| span.map(|span| span.0.as_millis() as u64);
     let all = [
         ("lost_at_most", bounds.lost_at_most, Figure::Lost),
@@ -98,9 +99,16 @@ pub(crate) fn missed_by_figures(bounds: &Bounds, run: &Run, history: &History) -
         ("without_reads_at_most", milliseconds(bounds.without_reads_at_most), Figure::WithoutReadsMs),
     ];
     let missed = |(key, most, figure): (&str, Option<u64>, Figure)| match (most?, totals.get(&figure)) {
-        (_, None) => Some(format!("expect.{key} cannot be checked, because no client of this run measures it")),
-        (most, Some(&value)) => {
-            (most < value).then(|| format!("{} (expected: at most {})", figure.phrase(value), figure.show(most)))
+        (most, Some(&value)) if most < value => {
+            Some(format!("{} (expected: at most {})", figure.phrase(value), figure.show(most)))
+        }
+        (_, value) => {
+            let why = match service.unmeasured_topic().filter(|_| figure != Figure::Skipped) {
+                Some(topic) => format!("the topic {topic} was deleted"),
+                None if value.is_none() => "no client of this run measures it".into(),
+                None => return None,
+            };
+            Some(format!("expect.{key} cannot be checked, because {why}"))
         }
     };
     all.into_iter().filter_map(missed).collect()
