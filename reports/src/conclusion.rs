@@ -7,6 +7,7 @@ use std::fmt;
 use evidence::internal::Note;
 use evidence::{Excuse, History, What};
 use invariants::Outcome;
+use model::sorted::SortedSet;
 use scenarios::Reach;
 use serde::{Deserialize, Serialize};
 
@@ -155,7 +156,9 @@ impl Conclusion {
         harms.extend(service.harms.iter().cloned());
         let mut untested = untested(run, history, service);
         let has_happened = |kind: HarmKind| {
-            let is_alike = |other: HarmKind| kind == other || kind.is_of_readers() && other.is_of_readers();
+            let is_alike = |other: HarmKind| {
+                kind == other || kind.is_of_readers() && other.is_of_readers() || kind.is_outage() && other.is_outage()
+            };
             harms.iter().any(|harm| is_alike(harm.kind))
         };
         untested.retain(|one| !has_happened(one.kind));
@@ -170,7 +173,8 @@ impl Conclusion {
     /// The conclusion of this run, which is called `name`, together with that of the runs before.
     #[must_use]
     pub fn after(&self, name: &str, earlier: Option<Conclusion>) -> Conclusion {
-        let own = self.harms.iter().map(|harm| Harm { run: Some(name.into()), ..harm.clone() });
+        let own = self.harms.chunk_by(|one, next| one.kind == next.kind).map(total);
+        let own = own.map(|harm| Harm { run: Some(name.into()), ..harm });
         let earlier = earlier.unwrap_or_else(|| Conclusion { untested: self.untested.clone(), ..Default::default() });
         let Conclusion { mut harms, mut untested, survival: others, .. } = earlier;
         harms.extend(own);
@@ -187,6 +191,14 @@ impl Conclusion {
 
     fn new(mut harms: Vec<Harm>, untested: Vec<Untested>, survival: String) -> Conclusion {
         harms.sort_by_key(|harm| harm.kind);
+        // The findings have a loss for each cause. A conclusion must not begin with only one of them.
+        let with_total = |alike: &[Harm]| {
+            if alike[0].kind.is_of_readers() || alike[0].kind == HarmKind::Violated {
+                alike.to_vec()
+            } else {
+                vec![total(alike)]
+            }
+        };
         let harms = harms.chunk_by(|one, next| one.kind == next.kind).flat_map(with_total).collect();
         let mut conclusion = Conclusion { summary: String::new(), harms, untested, survival };
         let worst_of = |readers| conclusion.harms.iter().position(|harm| harm.kind.is_of_readers() == readers);
@@ -229,25 +241,31 @@ impl Conclusion {
     }
 }
 
-/// The findings have a loss for each cause. A conclusion must not begin with only one of them.
-fn with_total(alike: &[Harm]) -> Vec<Harm> {
-    let how = match alike {
-        [Harm { kind: HarmKind::Lost, .. }, _, ..] => "were lost",
-        [Harm { kind: HarmKind::Duplicated, .. }, _, ..] => "were duplicated",
-        _ => return alike.to_vec(),
+/// One harm for all of its kind, which names the first two.
+fn total(alike: &[Harm]) -> Harm {
+    let [first, second, ..] = alike else { return alike[0].clone() };
+    let how = match first.kind {
+        HarmKind::Lost => "lost",
+        HarmKind::Duplicated => "duplicated",
+        HarmKind::Skipped => "skipped",
+        HarmKind::Unprocessed => "left unprocessed",
+        HarmKind::ReadTwice => "read more than once",
+        _ => return first.clone(),
     };
     let amount = alike.iter().map(|harm| harm.amount).sum();
-    vec![Harm {
+    let settings: Option<SortedSet<&str>> = alike.iter().map(|harm| harm.allowed_by.as_deref()).collect();
+    Harm {
         amount,
-        what: format!("{amount} records {how} in all. Of these, {}", alike[0].what),
-        ..alike[0].clone()
-    }]
+        what: format!("{amount} records were {how} in all. Of these, {}, and {}", first.what, second.what),
+        allowed_by: settings.map(|settings| Vec::from_iter(settings).join(" or ")),
+        ..first.clone()
+    }
 }
 
 /// With a capital letter, unless it begins with the name of a partition, and with a full stop.
 pub(crate) fn sentence(text: &str) -> String {
     match text.split_once(' ') {
-        Some((first @ ("group" | "consumer" | "producers"), rest)) => {
+        Some((first @ ("group" | "consumer" | "producers" | "at"), rest)) => {
             format!("{}{} {rest}.", first[..1].to_uppercase(), &first[1..])
         }
         _ => format!("{text}."),

@@ -292,8 +292,16 @@ impl Analysis<'_> {
     fn losses(&self, figures: &Figures, impact: &Impact) -> Vec<Finding> {
         let mut lost = self.lost(figures, impact);
         lost.sort_by_key(Lost::kind);
-        let mut findings: Vec<Finding> =
-            lost.chunk_by(|one, next| one.kind() == next.kind()).map(Lost::finding).collect();
+        // Of a deleted topic only the trace is left, which does not show what a deposed leader acknowledged alone.
+        let is_deleted = |lost: &Lost| {
+            let topic = lost.key.rsplit_once('/').map(|(topic, _)| topic);
+            self.run.scenario.changes.iter().any(|change| change.loses_topic() && change.topic() == topic)
+        };
+        let finding = |alike: &[Lost]| {
+            let (finding, at_least) = (Lost::finding(alike), if alike.iter().any(is_deleted) { AT_LEAST } else { "" });
+            Finding { what: format!("{at_least}{}", finding.what), ..finding }
+        };
+        let mut findings: Vec<Finding> = lost.chunk_by(|one, next| one.kind() == next.kind()).map(finding).collect();
         findings.sort_by_key(|finding| (finding.allowed_by.is_some(), std::cmp::Reverse(finding.amount)));
         findings
     }
@@ -428,9 +436,17 @@ impl Analysis<'_> {
             .or_else(|| Disturbance::during(self.run, Victim::Writers, &(*from..*to)).map(|one| (one.event, one.text)));
         let (event, cause) =
             cause.map_or((None, String::new()), |(event, text)| (Some(event), format!(" after {text}")));
+        // A pipeline may be stuck for its own reasons, while the partition would take writes.
+        let (scenario, topic) = (&self.run.scenario, key.parts().0);
+        let symptom = match scenario.pipelines.iter().find(|pipeline| pipeline.to == topic) {
+            Some(pipeline) if scenario.producers.iter().all(|producer| producer.topic != topic) => {
+                format!("got no results from pipeline {}", pipeline.name)
+            }
+            _ => "took no writes".into(),
+        };
         (WAIT_MIN_MS <= amount).then(|| Finding {
             kind: FindingKind::Unavailable,
-            what: format!("{key} took no writes for {at_least}{:.1} s{cause}", amount as f64 / 1_000.0),
+            what: format!("{key} {symptom} for {at_least}{:.1} s{cause}", amount as f64 / 1_000.0),
             amount,
             allowed_by: None,
             event,

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use evidence::Key;
 use invariants::internal::{Reading, Service, Skip, Stall};
 use model::sorted::SortedMap;
+use scenarios::{Commits, Reach};
 
 use crate::conclusion::{Harm, HarmKind};
 use crate::disturbance::{Disturbance, Victim};
@@ -14,6 +15,9 @@ use crate::outage::Outage;
 use crate::records::counted;
 use crate::run::Run;
 use crate::service::Rebalance;
+
+/// Parts of the names of errors that no fault causes.
+const REFUSALS: [&str; 4] = ["TooLarge", "Authorization", "InvalidRecord", "InvalidTimestamp"];
 
 /// The largest of each kind comes first. Of the times without reads there is only the longest.
 pub(crate) fn harms(
@@ -26,7 +30,8 @@ pub(crate) fn harms(
     let Service { totals, readers, .. } = service;
     if let Some(most) = totals.failed.first() {
         let amount = totals.failed.iter().map(|failure| failure.records).sum();
-        let cause = Disturbance::before(run, Victim::Writers, &(most.first..most.first));
+        let is_refused = REFUSALS.iter().any(|error| most.error.contains(error));
+        let cause = Disturbance::before(run, Victim::Writers, &(most.first..most.first)).filter(|_| !is_refused);
         let (after, mostly) = (Disturbance::after(cause.as_ref()), if amount == most.records { "" } else { "mostly " });
         let what = format!("producers gave up {}{after}, {mostly}with \"{}\"", counted(amount), most.error);
         harms.push(Harm { event: cause.map(|cause| cause.event), ..Harm::new(HarmKind::Failed, amount, what) });
@@ -37,7 +42,12 @@ pub(crate) fn harms(
     }
     for (name, reading) in readers {
         harms.extend(skipped(run, service, name, reading));
-        harms.extend(unprocessed(run, name, reading).into_iter().chain(read_twice(run, service, name, reading)));
+        harms.extend(unprocessed(run, name, reading).into_iter().chain(read_twice(
+            run,
+            service,
+            rebalances,
+            (name, reading),
+        )));
     }
     let stalls = readers.iter().filter_map(|(name, reading)| Some((name, reading, reading.without_reads.as_ref()?)));
     let longest = stalls.max_by_key(|(.., stall)| stall.length());
@@ -63,8 +73,13 @@ fn skipped<'a>(run: &'a Run, service: &'a Service, name: &'a str, reading: &'a R
                 format!("{by} deleted {them} first")
             }
             Skip::Compacted => format!("compaction removed {them} first"),
+            Skip::TopicDeleted if run.reached.contains(&Reach::LeaderChanged) => {
+                "the topic was deleted, unless a change of leader had lost them before".into()
+            }
             Skip::TopicDeleted => "the topic was deleted".into(),
-            Skip::ResetToLatest => "it had no position there, and auto.offset.reset=latest starts at the end".into(),
+            Skip::ResetToLatest => {
+                "it had no valid position there, and auto.offset.reset=latest starts at the end".into()
+            }
             Skip::StartedLater => format!("it started or resumed after {them}"),
             Skip::StoppedEarlier => format!("it stopped before it got to {them}"),
         };
@@ -75,15 +90,28 @@ fn skipped<'a>(run: &'a Run, service: &'a Service, name: &'a str, reading: &'a R
 }
 
 fn unprocessed(run: &Run, name: &str, reading: &Reading) -> Option<Harm> {
-    let why = match run.scenario.workers.iter().any(|worker| worker.group == name) {
-        true => "its workers released them or died until the delivery limit was reached",
-        false => "a member committed them, and died before its work was done",
+    let scenario = &run.scenario;
+    let why = if scenario.workers.iter().any(|worker| worker.group == name) {
+        "its workers rejected them, or released them or died until the delivery limit was reached"
+    } else if scenario.pipelines.iter().any(|pipeline| pipeline.name == name) {
+        "their transaction did not commit, and they were not read again"
+    } else if scenario.groups.iter().any(|group| group.name == name && group.commits == Commits::Before) {
+        "a member committed them, and died before its work was done"
+    } else {
+        "a member died during its work, and they were not read again"
     };
     let what = format!("{} read {} and never processed them: {why}", reader(name), counted(reading.unprocessed));
     (0 < reading.unprocessed).then(|| Harm::new(HarmKind::Unprocessed, reading.unprocessed, what))
 }
 
-fn read_twice(run: &Run, service: &Service, name: &str, reading: &Reading) -> Option<Harm> {
+fn read_twice(
+    run: &Run,
+    service: &Service,
+    rebalances: &[Rebalance],
+    (name, reading): (&str, &Reading),
+) -> Option<Harm> {
+    let first_ms = reading.repeats.as_ref().map_or(0, |when| when.start.0 / 1_000_000);
+    let rebalance = rebalances.iter().rfind(|one| one.group == name && one.at_ms <= first_ms);
     let cause =
         reading.repeats.as_ref().and_then(|when| Disturbance::before(run, Victim::Readers(&reading.clients), when));
     let in_logs: u64 = service.topics.values().map(|topic| topic.duplicated).sum();
@@ -91,6 +119,7 @@ fn read_twice(run: &Run, service: &Service, name: &str, reading: &Reading) -> Op
         0 => return None,
         _ if reading.has_expired => ", after its committed offsets had expired".into(),
         amount if amount <= in_logs => ", and the log has duplicates".into(),
+        _ if let (None, Some(rebalance)) = (&cause, rebalance) => format!(" after a rebalance ({})", rebalance.reason),
         _ => Disturbance::after(cause.as_ref()),
     };
     let what = format!("{} read {} more than once{why}", reader(name), counted(reading.duplicated));
@@ -115,7 +144,9 @@ fn without_reads(
     let why = match (open_transaction, &cause, rebalances.iter().find(explains)) {
         _ if outages.get(&Key::from(key.as_str())).is_some_and(is_most) => ", while it took no writes".into(),
         (Some(client), ..) => format!(", while a transaction of {client} was open"),
-        (None, None, Some(rebalance)) => format!(", during a rebalance ({})", rebalance.reason),
+        (None, _, Some(rebalance)) => {
+            format!("{}, mostly during a rebalance ({})", Disturbance::after(cause.as_ref()), rebalance.reason)
+        }
         (None, Some(cause), _) if cause.began_after(period.start) => format!(", partly because of {}", cause.text),
         _ => Disturbance::after(cause.as_ref()),
     };

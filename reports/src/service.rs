@@ -187,10 +187,19 @@ impl Service {
         totals
     }
 
-    /// A topic that had records and was deleted. The totals have only its failed sends and what readers missed of it.
-    pub fn unmeasured_topic(&self) -> Option<&str> {
-        let is_deleted = |all: &Figures| !all.contains_key(&Figure::Lost) && Some(&0) < all.get(&Figure::Acknowledged);
-        self.topics.iter().find(|(_, figures)| is_deleted(figures)).map(|(name, _)| name.as_str())
+    /// Why the total of a figure leaves something out, if it does.
+    pub fn gap_in(&self, figure: Figure) -> Option<String> {
+        let mut written = self.topics.iter().filter(|(_, all)| Some(&0) < all.get(&Figure::Acknowledged));
+        let deleted = written.clone().find(|(_, all)| !all.contains_key(&Figure::Lost));
+        if let Some((topic, _)) = deleted.filter(|_| figure != Figure::Skipped) {
+            return Some(format!("the topic {topic} was deleted"));
+        }
+        let lacks_it = |(_, all): &(&String, &Figures)| !all.contains_key(&figure);
+        let (name, _) = match figure {
+            Figure::Lost | Figure::Duplicated | Figure::WithoutWritesMs => written.find(lacks_it)?,
+            _ => self.groups.iter().find(lacks_it)?,
+        };
+        Some(format!("the clients of {name} do not measure it"))
     }
 
     /// A label and a line for each topic, group and rebalance. The worst topics and groups come first.

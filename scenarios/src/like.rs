@@ -108,11 +108,23 @@ pub(crate) fn elect_wiped_replicas(scenario: &mut Spec) {
         }
         _ => None,
     });
+    let is_deleted = |name| scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(name));
+    let own = scenario.topics.iter().filter(|topic| topic.replicas == 1 && !is_deleted(&topic.name));
+    let has_groups = !scenario.pipelines.is_empty() || scenario.consumers.iter().any(|one| one.group.is_some());
+    let has_transactions = !scenario.jobs.is_empty() || scenario.pipelines.iter().any(|one| one.transactions);
+    let internal = [
+        ("__consumer_offsets", "offsets.topic.replication.factor", has_groups),
+        ("__transaction_state", "transaction.state.log.replication.factor", has_transactions),
+        ("__share_group_state", "share.coordinator.state.topic.replication.factor", !scenario.workers.is_empty()),
+    ];
+    let is_one = |key| scenario.cluster.config.get(key).is_some_and(|value| value.to_string() == "1");
+    let internal =
+        internal.into_iter().filter(|(_, key, exists)| *exists && (scenario.cluster.brokers == 1 || is_one(*key)));
+    let topics = Vec::from_iter(own.map(|topic| topic.name.as_str()).chain(internal.map(|(name, ..)| name)));
     let mut elections = Vec::new();
     for at in returns {
-        let is_deleted = |name| scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(name));
-        for topic in scenario.topics.iter().filter(|topic| topic.replicas == 1 && !is_deleted(&topic.name)) {
-            let kind = ChangeKind::ElectUnclean(topic.name.clone());
+        for topic in &topics {
+            let kind = ChangeKind::ElectUnclean((*topic).into());
             elections.push(Change { at: Range { from: at, to: at }, kind });
         }
     }

@@ -118,6 +118,17 @@ provisioning: { numPartitions: 2, replicationFactor: 2, topics: [{ name: a }] }"
     let scenario = import(&[chart.as_bytes()], 0).unwrap();
     assert!(scenario.contains("[[1, 2], [2, 3]]") && scenario.contains("is not persistent"), "{scenario}");
 
+    for (file, parts) in [
+        ("spring.kafka.producer.acks=${ACKS:1}", ["{ acks = 1 }", "its default is used"]),
+        ("spring.kafka.producer.acks=${ACKS:-1}", ["config = {}", "is left out"]),
+        ("spring.cloud.stream.kafka.binder.required-acks=1", ["{ acks = 1 }", "[[producers]]"]),
+        ("node.id=1\nmin.insync.replicas=${IN_SYNC:-2}", ["\"min.insync.replicas\" = 2", "its default is used"]),
+        (&include_str!("import/rpk.txt").replace("cleanup.policy", "write.caching"), ["from Redpanda", "[[topics]]"]),
+    ] {
+        let scenario = import(&[file.as_bytes()], 0).unwrap();
+        assert!(parts.iter().all(|part| scenario.contains(part)), "{scenario}");
+    }
+
     let strimzi = include_str!("import/strimzi.yaml");
     let topic = "kind: KafkaTopic\nmetadata: { name: b, labels: { strimzi.io/cluster: staging } }";
     assert!(import(&[strimzi.as_bytes(), topic.as_bytes()], 0).unwrap_err().contains("another cluster"));

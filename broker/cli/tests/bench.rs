@@ -173,7 +173,9 @@ fn records_that_the_broker_drops_with_acks_0_are_reported() {
     };
     let (said, page) = write(1000);
     assert!(said.contains("5 of 5 records did not reach the log"), "{said}");
-    assert!(page.contains("5 records that did not reach the log"));
+    // Among the warnings, and in the method.
+    assert_eq!(page.matches("5 records that did not reach the log").count(), 2);
+    assert!(page.contains("with acks=0 no write is acknowledged"));
     let (said, page) = write(100);
     assert!(!said.contains("did not reach") && !page.contains("did not reach"), "{said}");
 }

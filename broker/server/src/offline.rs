@@ -204,6 +204,13 @@ pub async fn set_aside<H: Host>(config: &Config, host: &H) -> Result<Vec<SetAsid
     Ok(entries)
 }
 
+/// For the former log of a move between log directories: another entry with the same partition.
+#[doc(hidden)]
+pub fn successor<'a>(entry: &SetAside, all: &'a [SetAside]) -> Option<&'a SetAside> {
+    let (name, ..) = entry.logs.first().filter(|_| entry.reason == FORMER_LOG)?;
+    all.iter().find(|other| other.reason != FORMER_LOG && other.logs.iter().any(|log| log.0 == *name))
+}
+
 /// Without the node's configuration file, only the metadata tells where the other nodes are, and not how to log in.
 async fn check_brokers_are_stopped<H: Host>(config: &Config, host: &H) -> Result<(), OfflineError> {
     let image = stored::read(host.disk(), config.metadata_directory()).image;
@@ -257,9 +264,7 @@ pub async fn restore_set_aside<H: Host>(
     if entry.logs.is_empty() {
         return Err(OfflineError::Refused(format!("{path} has no logs: `broker set-aside dismiss` ends its report")));
     }
-    let has_successor =
-        |other: &&SetAside| other.reason != FORMER_LOG && other.logs.iter().any(|log| log.0 == entry.logs[0].0);
-    if let Some(newer) = entries.iter().find(has_successor).filter(|_| entry.reason == FORMER_LOG) {
+    if let Some(newer) = successor(entry, &entries) {
         return Err(OfflineError::Refused(format!(
             "{path} has {} as it was before a move between log directories, and {} may have a later state of it: \
              restore or delete that entry first",

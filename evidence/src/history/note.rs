@@ -58,8 +58,8 @@ pub enum Note {
         #[serde(default)]
         values: Vec<Option<i64>>,
     },
-    /// The client got these records, and died or released them before it had processed them. The fields are those of
-    /// [`Note::Delivered`].
+    /// The client got these records, and died, aborted, released or rejected them without a result. The fields are
+    /// those of [`Note::Delivered`].
     Unprocessed { client: String, key: String, offsets: Vec<i64>, values: Vec<Option<i64>> },
     /// The client's process did not run in these periods.
     Paused { client: String, periods: Vec<Range<Time>> },

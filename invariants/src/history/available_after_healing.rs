@@ -269,7 +269,10 @@ pub(super) fn longest_waits(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u
 
 fn waits_of_producers(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u32, Waits> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
-    let attempts = attempts(history, ledger, |row| !ledger.client(row).is_probe && awaits_response(ledger, row));
+    let counts = |row: &Row| !ledger.client(row).is_probe && ledger.client(row).terms.acks != evidence::Acks::None;
+    let mut attempts = attempts(history, ledger, counts);
+    attempts.values_mut().for_each(|attempts| end_at_crashes(attempts, ledger));
+    attempts.retain(|_, attempts| !attempts.is_empty());
     let attempts = as_clients_waited(attempts, history, ledger);
     let failing = failing(&attempts, PAUSE);
     let waits = |attempts: &[Attempt]| Waits {
@@ -278,6 +281,22 @@ fn waits_of_producers(history: &Table, ledger: &Ledger<'_>) -> SortedMap<u32, Wa
         acknowledgements: acknowledgements(attempts).collect(),
     };
     attempts.iter().map(|(key, attempts)| (*key, waits(attempts))).collect()
+}
+
+/// A send of the simulator's clients has no response if its client was stopped. It had waited at least until that
+/// client's last send. Short waits are left out, or the time until the restart would join them to an outage.
+fn end_at_crashes(attempts: &mut Vec<Attempt<'_>>, ledger: &Ledger<'_>) {
+    let mut last_sends = SortedMap::new();
+    for attempt in attempts.iter_mut().rev() {
+        let Some(client) = ledger.client(attempt.row).name else { continue };
+        if attempt.row.told.is_some() {
+            last_sends.remove(client);
+        } else {
+            let last: Time = *last_sends.entry(client).or_insert(attempt.asked);
+            attempt.answered = Some(last).filter(|last| PAUSE <= last.since(attempt.asked));
+        }
+    }
+    attempts.retain(|attempt| attempt.answered.is_some() || awaits_response(ledger, attempt.row));
 }
 
 fn acknowledgements(attempts: &[Attempt]) -> impl Iterator<Item = Time> {

@@ -29,7 +29,8 @@ pub use html::html;
 pub use machine::{busy, date, machine};
 pub use markdown::markdown;
 pub use measurements::{
-    ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, DURABILITY, Figure, FiguresError, Measurements, ROUNDS_MAX, System,
+    ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, Better, CAUTION, DURABILITY, Figure, FiguresError, Measurements, ROUNDS_MAX,
+    System,
 };
 pub use noise::{Difference, difference, median};
 pub use report::{Curve, Over, Report};

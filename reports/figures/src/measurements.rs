@@ -19,6 +19,8 @@ pub const ACHIEVED_PERCENT_MIN: f64 = 90.0;
 /// Begins the line of a system's method that says when its cluster counts a record as safe.
 #[doc(hidden)]
 pub const DURABILITY: &str = "Durability: ";
+/// Begins a line of a system's method that a report also shows among its warnings.
+pub const CAUTION: &str = "Caution: ";
 
 /// What one report shows. The first system is compared with each of the others.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! What may make a comparison misleading.
 
 use crate::machine::BUSY;
-use crate::measurements::{ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, DURABILITY, Measurements, System};
+use crate::measurements::{ACHIEVED_LOAD, ACHIEVED_PERCENT_MIN, CAUTION, DURABILITY, Measurements, System};
 use crate::panels::names;
 
 fn workload(system: &System) -> impl Iterator<Item = &String> {
-    system.method.iter().filter(|line| !line.starts_with(DURABILITY) && !line.starts_with(BUSY))
+    system.method.iter().filter(|line| ![DURABILITY, BUSY, CAUTION].iter().any(|start| line.starts_with(start)))
 }
 
 fn durability(system: &System) -> Option<&str> {
@@ -87,8 +87,9 @@ pub(crate) fn warnings(measurements: &Measurements) -> Vec<String> {
         .map(|find| find(measurements))
         .concat();
     for (system, name) in measurements.systems.iter().zip(names(measurements)) {
-        warnings
-            .extend(system.method.iter().filter(|line| line.starts_with(BUSY)).map(|line| format!("{name}: {line}")));
+        let lines = system.method.iter();
+        let lines = lines.filter_map(|line| line.strip_prefix(CAUTION).or(line.starts_with(BUSY).then_some(line)));
+        warnings.extend(lines.map(|line| format!("{name}: {line}")));
     }
     // `broker bench` adds whose machine it is.
     let machine = |system: &crate::System| system.machine.replace(" (the client's)", "");

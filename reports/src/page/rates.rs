@@ -7,6 +7,7 @@ use serde::Serialize;
 
 /// Points of a curve; more would not be seen.
 const POINTS: u64 = 200;
+const POINTS_MIN: u64 = 20;
 
 /// Steps between points that people read easily, in milliseconds.
 const STEPS_MS: [u64; 12] = [50, 100, 200, 250, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 600_000];
@@ -35,7 +36,10 @@ struct Bin {
 impl Rates {
     /// None for a run without length. `until` is when the faults are over, in microseconds.
     pub(super) fn of(figures: &Figures, entries: &[Entry], end_ms: u64, until: u64) -> Option<Rates> {
-        let step = STEPS_MS.into_iter().find(|step| end_ms / step <= POINTS).unwrap_or(end_ms / POINTS + 1);
+        // With too few records in a step, a steady rate would look like a comb.
+        let records: u64 = figures.acknowledgements.iter().map(|(_, records)| records).sum();
+        let points = (records / 4).clamp(POINTS_MIN, POINTS);
+        let step = STEPS_MS.into_iter().find(|step| end_ms / step <= points).unwrap_or(end_ms / points + 1);
         let mut bins = vec![Bin::default(); usize::try_from(end_ms / step).ok()? + 1];
         let last = bins.len() - 1;
         let place = |time: Time| usize::try_from(super::micros(time) / 1_000 / step).unwrap_or(last).min(last);

@@ -25,12 +25,13 @@ pub struct Remedy {
     pub replay: Option<String>,
 }
 
-/// The row in which a figure has grown most.
+/// The row and the topic in which a figure has grown most.
 #[derive(Clone, Debug, Serialize)]
 struct Cost {
     figure: Figure,
     row: usize,
     seed: u64,
+    topic: String,
     before: u64,
     after: u64,
 }
@@ -45,13 +46,14 @@ impl Remedy {
         let cost = |(figure, least): (Figure, u64)| {
             // During an incident, the latency only repeats the outage.
             let rows = runs.iter().filter(|(row, ..)| figure != Figure::WriteP99Ms || *row == 1);
-            let costs = rows.filter_map(|(row, before, after)| {
-                let seed = before.seed;
-                let [before, after] = [before, after].map(|run| run.service.totals().get(&figure).copied());
-                Some(Cost { figure, row: *row, seed, before: before?, after: after? })
+            let costs = rows.flat_map(|(row, old, new)| {
+                old.service.topics.iter().filter_map(move |(topic, figures)| {
+                    let (before, after) = (*figures.get(&figure)?, *new.service.topics.get(topic)?.get(&figure)?);
+                    Some(Cost { figure, row: *row, seed: old.seed, topic: topic.clone(), before, after })
+                })
             });
             let worse = costs.filter(|cost| cost.before + least.max(cost.before / 10) <= cost.after);
-            worse.rev().max_by_key(|cost| cost.after - cost.before)
+            worse.min_by_key(|cost| std::cmp::Reverse(cost.after - cost.before))
         };
         self.costs = COSTS.into_iter().filter_map(cost).collect();
     }
@@ -73,9 +75,13 @@ impl Remedy {
         } else if !self.removes_it {
             return format!("No usual remedy removes {harm} in {rows}. These were tried together: {changes}.");
         }
-        let cost = |Cost { figure, row, seed, before, after }: &Cost| {
+        let cost = |Cost { figure, row, seed, topic, before, after }: &Cost| {
             let name = if *figure == Figure::WriteP99Ms { "write " } else { "" };
-            format!("{name}{} instead of {} in row {row} with seed {seed}", figure.phrase(*after), figure.show(*before))
+            format!(
+                "{name}{} instead of {} in {topic} (row {row}, seed {seed})",
+                figure.phrase(*after),
+                figure.show(*before)
+            )
         };
         let costs = match &self.costs[..] {
             [] => "No row that was run with it had a longer outage".into(),

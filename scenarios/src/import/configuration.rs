@@ -42,7 +42,12 @@ pub(super) fn shared(input: &mut Input<'_>) -> ConfigTable {
         }
         let of = |server: &ServerFile<'_>| server.config.get(name).cloned().or_else(|| default(name));
         if let Some(other) = servers.iter().find(|server| of(server) != of(first)) {
-            input.notes.push(format!("CHECK: {name} differs in {}. All nodes get that of {}.", other.name, first.name));
+            // The output of a tool has several brokers.
+            let [one, another] = [first, other].map(|server| match server.id.filter(|_| other.name == first.name) {
+                Some(id) => format!("broker {id} of {}", server.name),
+                None => server.name.into(),
+            });
+            input.notes.push(format!("CHECK: {name} differs in {another}. All nodes get that of {one}."));
         }
         config.insert(name.clone(), first.config[name].clone());
     }

@@ -3,7 +3,7 @@
 
 use super::properties::{self, Entries, variable_name};
 use super::yaml::{self, Node};
-use super::{ImportError, Input, Line, partial};
+use super::{ImportError, Input, Line, partial, spring};
 
 /// Where Bitnami's and Confluent's charts take server properties, as text or as a table.
 const CHART_CONFIGS: [&str; 6] =
@@ -57,8 +57,9 @@ impl<'a> Reader<'a, '_> {
             self.input.notes.push(format!("CHECK: the profile at {file}:{} is left out.", node.line));
             return Ok(());
         }
-        let is_of_a_client =
-            |key: &str| ["spring.kafka.", "kafka.", "mp.messaging."].iter().any(|one| key.starts_with(one));
+        let is_of_a_client = |key: &str| {
+            [spring::PREFIX, spring::BINDER, "kafka.", "mp.messaging."].iter().any(|one| key.starts_with(one))
+        };
         for (key, line, value) in flat.into_iter().filter(|(key, ..)| is_of_a_client(key)) {
             self.of_application.insert(key, (Line(self.file, line), value));
         }

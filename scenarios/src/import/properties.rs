@@ -239,11 +239,19 @@ pub(super) fn entries<'a>(mut line: Line<'a>, text: &str) -> Result<Entries<'a>,
     Ok(entries)
 }
 
-/// A placeholder of a config provider or a template.
-fn is_placeholder(name: &str, Line(file, line): Line<'_>, value: &str, notes: &mut Vec<String>) -> bool {
-    let is_it = value.starts_with('$') || value.contains("${") || value.contains("{{");
-    notes.extend(is_it.then(|| format!("CHECK: {name} is a placeholder at {file}:{line}, and is left out.")));
-    is_it
+/// None for a placeholder of a config provider or a template, unless it has a default, as `${N:2}` of Spring and
+/// `${N:-2}` of Compose have.
+fn resolved<'v>(name: &str, Line(file, line): Line<'_>, value: &'v str, notes: &mut Vec<String>) -> Option<&'v str> {
+    if !(value.starts_with('$') || value.contains("${") || value.contains("{{")) {
+        return Some(value);
+    }
+    let inner = value.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')?.split_once(':'));
+    // Spring's default for `acks` may be -1 itself.
+    let default = inner.map(|(_, text)| text.strip_prefix('-').filter(|_| name != "acks").unwrap_or(text));
+    let default = default.filter(|text| text.parse::<u64>().is_ok() || ["true", "false", "all"].contains(text));
+    let outcome = if default.is_some() { "its default is used" } else { "is left out" };
+    notes.push(format!("CHECK: {name} is a placeholder at {file}:{line}, and {outcome}."));
+    default
 }
 
 fn not_simulated(name: &str, Line(file, line): Line<'_>) -> String {
@@ -258,7 +266,10 @@ fn server<'a>(
 ) -> Result<ServerFile<'a>, ImportError> {
     let is_read = |name: &str| is_in(SERVER_KEYS, name) || is_in("node.id process.roles broker.rack", name);
     entries.retain(|name, (line, value)| {
-        !is_read(name) || !value.is_empty() && !is_placeholder(name, *line, value, notes)
+        if is_read(name) {
+            *value = resolved(name, *line, value, notes).unwrap_or_default().into();
+        }
+        !is_read(name) || !value.is_empty()
     });
     let invalid = |line: &Line<'_>, name: &str| {
         let help = "write it without quotes, a unit or a comment after it; docs/configuration.md has its values";
@@ -363,9 +374,7 @@ fn client_file<'a>(
         };
         // Each instance has its own, so only its presence counts.
         let text = if name == "group.instance.id" { "static" } else { text };
-        if is_placeholder(name, *line, text, notes) {
-            continue;
-        }
+        let Some(text) = resolved(name, *line, text, notes) else { continue };
         if matches!(form, Form::Name) && !is_name(text) {
             return Err(line.error(format!("{name} is not a plain name"), "remove quotes, or a comment after it"));
         }

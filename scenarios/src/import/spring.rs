@@ -14,9 +14,14 @@ const UNITS: [(&str, u64); 7] =
     [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("B", 1), ("KB", 1 << 10), ("MB", 1 << 20)];
 
 pub(super) const PREFIX: &str = "spring.kafka.";
+/// That of Spring Cloud Stream.
+pub(super) const BINDER: &str = "spring.cloud.stream.kafka.binder.";
 
 /// Kafka's name, still with `producer.` or `consumer.`. None if `name` is not Spring's.
 pub(super) fn name(name: &str) -> Option<String> {
+    if name.strip_prefix(BINDER).is_some_and(|key| ["required-acks", "requiredAcks"].contains(&key)) {
+        return Some("producer.acks".into());
+    }
     let mut dotted = String::new();
     for letter in name.strip_prefix(PREFIX)?.chars() {
         match letter {

@@ -48,6 +48,12 @@ fn is_table(words: &[&str]) -> bool {
 }
 
 pub(super) fn read<'a>(file: &'a str, text: &str, input: &mut Input<'a>) -> Result<(), ImportError> {
+    if text.contains("write.caching") || text.contains("redpanda.") {
+        input.notes.push(format!(
+            "CHECK: {file} is from Redpanda, but Kafka is simulated. Redpanda commits on a majority of replicas, and \
+             syncs first unless write.caching is on; for that, add flush_policy = \"commit\" to [cluster]."
+        ));
+    }
     let mut reader = Reader::default();
     (1..).zip(text.lines()).try_for_each(|(number, text)| reader.line(Line(file, number), text, input))?;
     for (is_whole, entries) in reader.brokers {

@@ -52,13 +52,12 @@ impl OfflineCommand {
             OfflineCommand::RecoverQuorum => offline::recover_quorum(config, host, Mode::Apply).await.map(drop),
             OfflineCommand::ResetMetadata => offline::reset_metadata(config, host, Mode::Apply).await.map(drop),
             OfflineCommand::RestoreSetAside => {
-                // An operator goes on with the next entry if one is refused.
-                let mut result = Ok(());
-                for entry in offline::set_aside(config, host).await? {
-                    result =
-                        result.and(offline::restore_set_aside(config, host, &entry.path, Mode::Apply).await.map(drop));
+                // The command refuses the former log of a move, and tells the operator to restore its successor.
+                let entries = offline::set_aside(config, host).await?;
+                for entry in entries.iter().filter(|entry| offline::successor(entry, &entries).is_none()) {
+                    offline::restore_set_aside(config, host, &entry.path, Mode::Apply).await?;
                 }
-                result
+                Ok(())
             }
         }
     }

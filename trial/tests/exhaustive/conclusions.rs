@@ -67,6 +67,10 @@ fn a_record_that_a_share_group_always_releases_is_unprocessed() {
     let text = "topics = [{ name = 'a' }]\nproducers = [{ topic = 'a', rate = '10/s', for = '5s', idempotent = true }]
         workers = [{ group = 'w', topic = 'a', poison_every = 10 }]";
     assert_says(text, &["Group w read 5 records and never processed them"]);
+    assert_says(
+        &text.replace("poison_every = 10", "rejects = '100%'"),
+        &["never processed them: its workers rejected"],
+    );
 }
 
 #[test]
@@ -119,6 +123,37 @@ fn a_deleted_topic_does_not_keep_a_bound_that_nothing_has_measured() {
         changes = [{ at = '10s', remake_topic = 'a' }]\ncluster.duration = '20s'\nexpect.lag_at_most = 10";
     let missed = run(text, 1).run.disappointments();
     assert_eq!(missed, ["expect.lag_at_most cannot be checked, because the topic a was deleted"]);
+}
+
+#[test]
+fn a_bound_fails_if_one_topic_or_group_does_not_measure_it() {
+    let text = "topics = [{ name = 'a' }, { name = 'b' }]\nproducers = [{ topic = 'a' }, { topic = 'b', acks = 0 }]
+        consumers = [{ topics = ['a'] }]\nworkers = [{ group = 'w', topic = 'a' }]\ncluster.duration = '5s'
+        expect = { lag_at_most = 9999, without_writes_at_most = '9s' }";
+    let missed = run(text, 1).run.missed.join("; ");
+    assert!(missed.contains("the clients of w do not") && missed.contains("the clients of b do not"), "{missed}");
+}
+
+#[test]
+fn an_outage_counts_until_the_waiting_producer_crashes() {
+    let with = |first: &str| {
+        let faults = format!("faults = [{first}{{ at = '20s', crash = 'producer 1', for = '900ms' }}]");
+        conclusion(&format!("{ORDERS}cluster = {{ like = 'kafka', duration = '40s' }}\n{faults}"))
+            .amount(HarmKind::WithoutWrites)
+    };
+    assert!((14_000..17_000).contains(&with("{ at = '5s', power_loss = 'leader of a/0', for = '30s' }, ")));
+    assert_eq!(with(""), 0);
+}
+
+#[test]
+fn every_input_of_a_pipeline_has_a_result_or_is_skipped_or_unprocessed() {
+    let text = "topics = [{ name = 'a' }, { name = 'b' }]\nproducers = [{ topic = 'a', rate = '20/s', for = '20s' }]
+        pipelines = [{ name = 'p', from = 'a', to = 'b', works = '4s', for = '8s' }]";
+    let Finished { run, history, .. } = run(text, 1);
+    let Service { topics, groups, .. } = Service::of(&run, &history);
+    let [skipped, unprocessed] = [Figure::Skipped, Figure::Unprocessed].map(|figure| groups["p"][&figure]);
+    assert!(0 < unprocessed);
+    assert_eq!(topics["a"][&Figure::Acknowledged], topics["b"][&Figure::Acknowledged] + skipped + unprocessed);
 }
 
 #[test]

@@ -30,6 +30,18 @@ fn remedies(replacements: &[(&str, &str)]) -> Vec<String> {
     changes
 }
 
+#[test]
+fn a_change_of_another_topic_is_no_remedy() {
+    let topics = "assignment = [[1, 2, 3]], min_insync_replicas = 2 }, { name = 'logs', replicas = 1";
+    let producers = "rate = '5/s' }, { topic = 'logs', rate = '5/s'";
+    let home = tempfile::tempdir().unwrap();
+    let text = SAFE.replace(IN_RACKS.0, IN_RACKS.1).replace(RF_3, topics).replace(RATE, producers);
+    std::fs::write(home.path().join("t.toml"), text.replace("'commit'", "'os'")).unwrap();
+    let sweep = json(home.path(), "sweep t.toml --seeds 1 --jobs 1", 0);
+    let mut remedies = sweep["remedies"].as_array().unwrap().iter().filter(|one| one["harm"] == "lost");
+    assert!(remedies.all(|one| one["changes"] != serde_json::json!(["replicas in different racks"])), "{sweep}");
+}
+
 macro_rules! mistakes {
     ($($name:ident: $replacements:expr => $remedies:expr,)+) => {$(
         #[test]
@@ -58,6 +70,8 @@ mistakes! {
         => ["unclean.leader.election.enable=false"],
     no_sync: [("'commit'", "'os'")] => ["log.flush.interval.messages=1"],
     commit_before_the_work: [("'after'", "'before'")] => ["commits after processing"],
+    one_copy_of_the_offsets: [("controllers = 1", "controllers = 1, config = { 'offsets.topic.replication.factor' = 1 }")]
+        => [],
     // These two lose records only without syncs, and so also when all nodes lose power.
     one_in_sync_replica: [("'commit'", "'os'"), (RF_3, "replicas = 3, min_insync_replicas = 1")]
         => ["log.flush.interval.messages=1", "min.insync.replicas=2"],

@@ -54,7 +54,7 @@ class Charts {
     const ink = (/** @type {string} */ name) => style.getPropertyValue(name);
     const axis = { stroke: ink("--faint"), grid: { stroke: ink("--line"), width: 1 }, ticks: { show: false }, font: "11px system-ui" };
     const value = (/** @type {uPlot} */ _, /** @type {number | null} */ number) => (number === null ? "" : String(number));
-    const series = names.map((label, place) => ({ label, value, stroke: ink(place === 0 ? "--first" : "--second"), width: 1.5, points: { show: false } }));
+    const series = names.map((label, place) => ({ label, value, stroke: ink(place === 0 ? "--first" : "--second"), width: 1.5, points: { show: distribution === 3, size: 4 } }));
     return new uPlot(
       {
         width: Math.max(300, this.home.clientWidth),

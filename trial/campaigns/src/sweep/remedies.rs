@@ -40,6 +40,7 @@ pub(super) const ALL: &[Change] = &[
     change("delivery.timeout.ms=120000", &[Failed], delivery_timeout),
     change("enable.idempotence=true", &[Duplicated], idempotence),
     change("commits after processing", &[Unprocessed], commit_after),
+    change("offsets.topic.replication.factor=3", &[Skipped], offsets_replicas),
     change("auto.offset.reset=earliest", &[Skipped], earliest),
 ];
 
@@ -47,6 +48,8 @@ pub(super) const ALL: &[Change] = &[
 pub(super) struct Changed {
     /// Their places in [`ALL`]. Those that the scenario has already, or cannot have, are left out.
     pub(super) changes: Vec<usize>,
+    /// For each of them, the topics that it is for. Empty if it is for the cluster or for readers.
+    pub(super) topics: Vec<SortedSet<String>>,
     pub(super) settings: Vec<Setting>,
     pub(super) scenario: Spec,
 }
@@ -54,7 +57,8 @@ pub(super) struct Changed {
 /// None if `text` is no scenario.
 pub(super) fn apply(text: &str, changes: &[usize]) -> Option<Changed> {
     let mut text = text.to_owned();
-    let mut changed = Changed { changes: Vec::new(), settings: Vec::new(), scenario: Spec::parse("", &text).ok()? };
+    let (changes_made, topics, settings) = Default::default();
+    let mut changed = Changed { changes: changes_made, topics, settings, scenario: Spec::parse("", &text).ok()? };
     for &place in changes {
         let (fixes, before) = (ALL[place].fixes, changed.settings.len());
         for fix in fixes(&changed.scenario) {
@@ -70,9 +74,24 @@ pub(super) fn apply(text: &str, changes: &[usize]) -> Option<Changed> {
                 (text, changed.scenario) = (new_text, scenario);
             }
         }
-        changed.changes.extend((before < changed.settings.len()).then_some(place));
+        if before < changed.settings.len() {
+            let topics = changed.settings[before..].iter().map(|setting| topic_of(setting, &changed.scenario));
+            changed.topics.push(topics.collect::<Option<_>>().unwrap_or_default());
+            changed.changes.push(place);
+        }
     }
     Some(changed)
+}
+
+fn topic_of(setting: &Setting, scenario: &Spec) -> Option<String> {
+    let text = setting.to_string();
+    let (list, rest) = text.split_once('.')?;
+    let place: usize = rest.split('.').next()?.parse().ok()?;
+    match list {
+        "topics" => Some(scenario.topics.get(place)?.name.clone()),
+        "producers" => Some(scenario.producers.get(place)?.topic.clone()),
+        _ => None,
+    }
 }
 
 /// For each weak table: a key of the scenario, or else Kafka's name for it in `config`.
@@ -99,6 +118,13 @@ fn replicas(scenario: &Spec) -> Vec<Fix> {
         }
     };
     weak.map(fix).collect()
+}
+
+fn offsets_replicas(scenario: &Spec) -> Vec<Fix> {
+    const KEY: &str = "offsets.topic.replication.factor";
+    let is_weak = scenario.cluster.config.get(KEY).is_some_and(|value| ["1", "2"].contains(&&*value.to_string()));
+    let is_possible = REPLICAS <= scenario.cluster.brokers as usize;
+    Vec::from_iter((is_weak && is_possible).then(|| vec![vec![format!("cluster.config.{KEY}={REPLICAS}")]]))
 }
 
 fn racks(scenario: &Spec) -> Vec<Fix> {

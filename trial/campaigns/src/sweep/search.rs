@@ -2,7 +2,7 @@
 
 use miette::Result;
 use reports::HarmKind;
-use reports::internal::{Remedy, SeedResult};
+use reports::internal::{Figure, Remedy, SeedResult};
 
 use super::Plan;
 use super::remedies::{self, ALL};
@@ -26,7 +26,19 @@ impl Plan {
         let Some(harm) = kinds.filter(has_remedies).min() else { return Ok(None) };
         let Some(worst) = runs.iter().rev().max_by_key(|run| run.conclusion.amount(harm)) else { return Ok(None) };
         let candidates = Vec::from_iter((0..ALL.len()).filter(|place| ALL[*place].helps_with.contains(&harm)));
-        let all = remedies::apply(&self.combinations[row].text, &candidates).map_or(Vec::new(), |all| all.changes);
+        // A change of another topic can only hide the harm, by changing where the controller places replicas.
+        let figure = match harm {
+            HarmKind::Failed => Figure::Failed,
+            HarmKind::Duplicated => Figure::Duplicated,
+            _ => Figure::Lost,
+        };
+        let is_harmed = |topic: &String| {
+            runs.iter().any(|run| run.service.topics.get(topic).is_some_and(|all| all.get(&figure) != Some(&0)))
+        };
+        let possible = remedies::apply(&self.combinations[row].text, &candidates);
+        let possible = possible.iter().flat_map(|all| all.changes.iter().zip(&all.topics));
+        let relevant = possible.filter(|(_, topics)| topics.is_empty() || topics.iter().any(is_harmed));
+        let all = Vec::from_iter(relevant.map(|(change, _)| *change));
         let mut found = Found { harm, changes: all.clone(), is_removed: false, seed: worst.seed };
 
         // A seed joins the search only if it refutes the answer for the others.

@@ -103,11 +103,7 @@ pub(crate) fn missed_by_figures(bounds: &Bounds, run: &Run, history: &History) -
             Some(format!("{} (expected: at most {})", figure.phrase(value), figure.show(most)))
         }
         (_, value) => {
-            let why = match service.unmeasured_topic().filter(|_| figure != Figure::Skipped) {
-                Some(topic) => format!("the topic {topic} was deleted"),
-                None if value.is_none() => "no client of this run measures it".into(),
-                None => return None,
-            };
+            let why = service.gap_in(figure).or(value.is_none().then(|| "no client of this run measures it".into()))?;
             Some(format!("expect.{key} cannot be checked, because {why}"))
         }
     };

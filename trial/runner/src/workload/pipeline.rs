@@ -357,7 +357,7 @@ impl PipelineTask {
         let commit = Action::Commit(member.offsets(read));
         member.identity.invoke(host, asked.clone());
         committer.invoke(host, commit.clone());
-        let ended = self.write(host, member, writer, &made, read).await;
+        let ended = self.write(host, member, writer, (batches, &made), read).await;
         match &ended {
             Ended::Committed(places) => {
                 let sends = made.iter().zip(places).map(|(one, offset)| one.sent(*offset)).collect();
@@ -383,9 +383,13 @@ impl PipelineTask {
         host: &H,
         member: &mut Member<H>,
         writer: &mut Writer<H>,
-        made: &[Made],
+        (batches, made): (&[Polled], &[Made]),
         read: &Read,
     ) -> Ended {
+        // Every return before the commit drops it, and so does a crash.
+        let uncommitted = scopeguard::guard((), |()| {
+            batches.iter().for_each(|one| self.context.note_unprocessed(host, &one.partition, one.records.iter()));
+        });
         let topic: Arc<str> = self.plan.to.as_str().into();
         let send = |writer: &mut Writer<H>, one: &Made| writer.send(&topic, Some(one.partition), self.message(one));
         let mut places = Vec::with_capacity(made.len());
@@ -417,6 +421,7 @@ impl PipelineTask {
         if self.changes_its_mind(host) {
             return abort(writer, "the client chose to abort".into()).await;
         }
+        scopeguard::ScopeGuard::into_inner(uncommitted);
         match writer.commit().await {
             Ok(()) => Ended::Committed(places),
             Err(error @ TransactionError::MustAbort) => abort(writer, error.to_string()).await,

@@ -189,7 +189,7 @@ impl<'a, H: ClientHost> Shift<'a, H> {
             }
             let outcome = self.outcome(delivery.record.offset);
             *remaining = &deliveries[index + 1..];
-            if outcome == AcknowledgeType::Release {
+            if outcome != AcknowledgeType::Accept {
                 give_up(delivery);
             }
             self.consumer.acknowledge(delivery, outcome);

@@ -200,7 +200,12 @@ impl Load for Writing {
 
     fn observed(&self, rounds: &[&Counted]) -> Option<String> {
         let missing: u64 = rounds.iter().map(|round| round.missing).sum();
-        (0 < missing).then(|| format!("The figures include {missing} records that did not reach the log."))
+        (0 < missing)
+            .then(|| format!("{}the figures include {missing} records that did not reach the log.", figures::CAUTION))
+    }
+
+    fn acks(&self) -> client::Acks {
+        self.acks.into()
     }
 
     fn rates(&self) -> Vec<Option<u32>> {
@@ -209,7 +214,9 @@ impl Load for Writing {
 
     fn seconds(&self, rate: Option<u32>) -> Option<f64> {
         let by_count = rate.map(|rate| (self.warmup as f64 + self.records as f64) / f64::from(rate));
-        let connecting = if self.end_to_end { POLL.as_secs_f64() } else { 0.0 };
+        // Each new group waits for Kafka's default `group.initial.rebalance.delay.ms`.
+        let joining = 3.0 * f64::from(self.groups.unwrap_or(0));
+        let connecting = if self.end_to_end { POLL.as_secs_f64() + joining } else { 0.0 };
         self.seconds.map(|seconds| 2.0 * f64::from(seconds)).or(by_count).map(|writing| connecting + writing)
     }
 

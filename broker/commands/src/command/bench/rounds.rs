@@ -61,6 +61,11 @@ pub(super) trait Load {
     /// A further sentence of the method, which is known only after the rounds.
     fn observed(&self, rounds: &[&Counted]) -> Option<String>;
 
+    /// What its records wait for.
+    fn acks(&self) -> client::Acks {
+        client::Acks::All
+    }
+
     /// The offered loads, in records per second. None stands for full speed.
     fn rates(&self) -> Vec<Option<u32>> {
         vec![None]
@@ -185,7 +190,7 @@ impl Cluster {
     ) -> Result<Cluster, Failure> {
         let admin = Admin::new(host.clone(), config.clone());
         let topic = find_served_topic(&admin, load.topic()).await?;
-        let durability = super::durability::describe(&admin, &topic, load.topic()).await;
+        let durability = super::durability::describe(&admin, &topic, load.topic(), load.acks()).await;
         let addresses: Vec<String> = config.bootstrap.iter().map(ToString::to_string).collect();
         let replicas = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
         let count = |count: usize, name: &str| format!("{count} {name}{}", if count == 1 { "" } else { "s" });
@@ -205,6 +210,7 @@ impl Cluster {
                     ),
                     durability,
                 ],
+                Vec::from_iter(super::durability::missing_replicas(&topic)),
             ]
             .concat(),
             figures: Vec::new(),
