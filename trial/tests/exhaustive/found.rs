@@ -204,3 +204,8 @@ fn compacted_records_count_as_committed_again_after_a_handover() {
 fn a_follower_may_serve_lost_records_until_it_truncates() {
     assert_passes(include_str!("found/follower-serves-before-it-truncates.toml"));
 }
+
+#[test]
+fn a_deposed_leader_brings_back_what_it_committed_after_an_unclean_election() {
+    assert_passes(include_str!("found/deposed-leader-is-elected-again.toml"));
+}

@@ -539,8 +539,11 @@ impl World {
         let was_committed = |batch: &Batch| {
             // A replica compacts only what it knows to be committed, and the checksum changes.
             let is_among = |offsets: &std::ops::Range<Offset>| offsets.start < batch.end && batch.base < offsets.end;
-            self.losses(partition)
-                .any(|loss| loss.batches.contains(&batch.crc) || batch.is_compacted() && is_among(&loss.offsets))
+            self.losses(partition).any(|loss| {
+                // A deposed leader that was cut off has committed these after the election.
+                let is_late = loss.at < loss.until && batch.end <= replica.given_up_watermark;
+                loss.batches.contains(&batch.crc) || (batch.is_compacted() || is_late) && is_among(&loss.offsets)
+            })
         };
         let has_deleted_them = from < replica.start
             && self.losses(partition).any(|loss| loss.offsets.start <= from && replica.start <= loss.offsets.end);
