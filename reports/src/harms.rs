@@ -72,6 +72,7 @@ fn skipped<'a>(run: &'a Run, service: &'a Service, name: &'a str, reading: &'a R
                 let by = deletion.as_ref().and_then(|(_, by)| by.as_deref()).unwrap_or("retention or a request");
                 format!("{by} deleted {them} first")
             }
+            Skip::OffsetReused => format!("a loss gave {them} offsets that it had read already"),
             Skip::Compacted => format!("compaction removed {them} first"),
             Skip::TopicDeleted if run.reached.contains(&Reach::LeaderChanged) => {
                 "the topic was deleted, unless a change of leader had lost them before".into()
@@ -81,6 +82,9 @@ fn skipped<'a>(run: &'a Run, service: &'a Service, name: &'a str, reading: &'a R
                 "it had no valid position there, and auto.offset.reset=latest starts at the end".into()
             }
             Skip::StartedLater => format!("it started or resumed after {them}"),
+            Skip::StoppedEarlier if run.reached.contains(&Reach::AckedRecordLost) => {
+                format!("it stopped before it got to {them}, or a loss had left its position beyond {them}")
+            }
             Skip::StoppedEarlier => format!("it stopped before it got to {them}"),
         };
         let topics = Vec::from_iter(topics.iter().map(String::as_str)).join(", ");

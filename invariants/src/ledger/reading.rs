@@ -43,6 +43,8 @@ pub enum Skip {
     /// By retention or DeleteRecords.
     Deleted,
     Compacted,
+    /// After a loss it took an offset at which the reader had read another record.
+    OffsetReused,
     TopicDeleted,
     ResetToLatest,
     StartedLater,
@@ -215,6 +217,9 @@ impl Counter<'_> {
         let (key, is_read) =
             (self.table.records.key(records[0].record), |one: &Written| 0 < deliveries[one.record as usize]);
         let (log, has_read_any) = (self.case.logs.of(key), records.iter().any(is_read));
+        let read_offsets: SortedSet<i64> =
+            records.iter().filter(|one| is_read(one)).filter_map(|one| one.offset).collect();
+        let is_uncompacted = self.ledger.only_deleted_below(key, Time::ZERO).is_some();
         let mut next_read = None;
         for one in records.iter().rev() {
             if is_read(one) {
@@ -227,7 +232,10 @@ impl Counter<'_> {
                 let passed = next_read.and_then(|next| first_reads[next.record as usize]);
                 let start = passed.and_then(|at| self.ledger.traced_start(key, at)).unwrap_or(log.start);
                 let reason = match one.offset {
+                    Some(offset) if read_offsets.contains(&offset) => Skip::OffsetReused,
                     Some(offset) if offset < start => Skip::Deleted,
+                    // An unclean election can lower the log start again.
+                    Some(offset) if is_uncompacted && log.start <= offset && log.is_gone(offset) => Skip::Deleted,
                     _ if next_read.is_none() && has_read_any && !reader.resets_to_latest => Skip::StoppedEarlier,
                     Some(offset) if log.start <= offset && log.is_gone(offset) => Skip::Compacted,
                     _ if reader.resets_to_latest && (next_read.is_some() || !has_read_any) => Skip::ResetToLatest,

@@ -292,3 +292,12 @@ fn the_figures_of_generated_runs_agree_with_an_independent_count() {
     }
     assert!(!seen.contains(&0), "the runs never had one of the figures: {seen:?}");
 }
+
+#[test]
+fn compaction_is_not_blamed_in_a_topic_without_it() {
+    let scenario = Spec::parse("test.toml", include_str!("found/deposed-leader-is-elected-again.toml")).unwrap();
+    let Finished { run, history, .. } = Runner::new(&scenario).run(179);
+    let Conclusion { harms, .. } = Conclusion::of(&run, &history);
+    assert!(harms.iter().any(|harm| harm.kind == HarmKind::Skipped), "{harms:?}");
+    assert!(harms.iter().all(|harm| !harm.what.contains("compaction")), "{harms:?}");
+}

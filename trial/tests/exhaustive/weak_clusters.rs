@@ -70,7 +70,7 @@ mistakes! {
         => ["unclean.leader.election.enable=false"],
     no_sync: [("'commit'", "'os'")] => ["log.flush.interval.messages=1"],
     commit_before_the_work: [("'after'", "'before'")] => ["commits after processing"],
-    one_copy_of_the_offsets: [("controllers = 1", "controllers = 1, config = { 'offsets.topic.replication.factor' = 1 }")]
+    one_copy_of_the_offsets: [("flush_policy", "config = { 'offsets.topic.replication.factor' = 1 }, flush_policy")]
         => [],
     // These two lose records only without syncs, and so also when all nodes lose power.
     one_in_sync_replica: [("'commit'", "'os'"), (RF_3, "replicas = 3, min_insync_replicas = 1")]
