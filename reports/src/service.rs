@@ -189,14 +189,13 @@ impl Service {
 
     /// Why the total of a figure leaves something out, if it does.
     pub fn gap_in(&self, figure: Figure) -> Option<String> {
-        let mut written = self.topics.iter().filter(|(_, all)| Some(&0) < all.get(&Figure::Acknowledged));
-        let deleted = written.clone().find(|(_, all)| !all.contains_key(&Figure::Lost));
+        let deleted = self.topics.iter().find(|(_, all)| !all.contains_key(&Figure::Lost));
         if let Some((topic, _)) = deleted.filter(|_| figure != Figure::Skipped) {
             return Some(format!("the topic {topic} was deleted"));
         }
         let lacks_it = |(_, all): &(&String, &Figures)| !all.contains_key(&figure);
         let (name, _) = match figure {
-            Figure::Lost | Figure::Duplicated | Figure::WithoutWritesMs => written.find(lacks_it)?,
+            Figure::Lost | Figure::Duplicated | Figure::WithoutWritesMs => self.topics.iter().find(lacks_it)?,
             _ => self.groups.iter().find(lacks_it)?,
         };
         Some(format!("the clients of {name} do not measure it"))
