@@ -147,10 +147,10 @@ fn without_reads(
     let cause = Disturbance::during(run, Victim::Readers(&reading.clients), period);
     let why = match (open_transaction, &cause, rebalances.iter().find(explains)) {
         _ if outages.get(&Key::from(key.as_str())).is_some_and(is_most) => ", while it took no writes".into(),
-        (Some(client), ..) => format!(", while a transaction of {client} was open"),
-        (None, _, Some(rebalance)) => {
+        (.., Some(rebalance)) => {
             format!("{}, mostly during a rebalance ({})", Disturbance::after(cause.as_ref()), rebalance.reason)
         }
+        (Some(client), ..) => format!(", while a transaction of {client} was open"),
         (None, Some(cause), _) if cause.began_after(period.start) => format!(", partly because of {}", cause.text),
         _ => Disturbance::after(cause.as_ref()),
     };
