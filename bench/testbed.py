@@ -85,9 +85,10 @@ class Testbed:
     def check_brokers(self) -> None:
         """Ends the run if a broker has exited."""
         for node, pid in enumerate(self.system.pids, 1):
-            if os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            if end := os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                how = "with code" if end.si_code == os.CLD_EXITED else "on signal"
                 log = (self.system.directory / f"broker-{node}" / "log.txt").read_text(errors="replace")
-                raise SystemExit(f"error: broker {node} of {self.name} has exited. The end of its log:\n{log[-2000:]}")
+                raise SystemExit(f"error: broker {node} of {self.name} has exited {how} {end.si_status}. The end of its log:\n{log[-2000:]}")
 
     def settle(self) -> None:
         """Waits until deleted topics are off the disk, no page is dirty and the brokers are idle."""
