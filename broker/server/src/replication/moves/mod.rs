@@ -158,6 +158,10 @@ impl<H: Host> ReplicaManager<H> {
                 }
             }
         }
+        // The task may have seen the registration first, found nothing to do, and gone to sleep.
+        if !running.is_empty() || !self.moves.former_logs.lock().is_empty() {
+            self.moves.requested.notify_one();
+        }
     }
 
     fn marked_copy(&self, log_directory: &str, name: &str) -> Option<PartitionId> {
