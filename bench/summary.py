@@ -93,7 +93,8 @@ def chart(results: Results) -> str:
             parts.append(f'<text x="{x}" y="{TOP - 8}" text-anchor="{"start" if tick == AXIS_MIN else "middle"}">{tick}</text>')
         parts += [point(found[row], left, TOP + ROW_HEIGHT * index + 11) for index, row in enumerate(rows) if row in found]
     parts.append(
-        f'<text x="8" y="{bottom + 24}">Right of 1, Trial is better. Lines are 95% confidence intervals; hollow points cannot be told from 1.</text>'
+        f'<text x="8" y="{bottom + 24}">Right of 1, Trial is better. Lines are 95% confidence intervals, cut off at 16; '
+        "hollow points cannot be told from 1.</text>"
     )
     frame = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {bottom + 36}" width="{width}"><style>{STYLE}</style>'
     return "\n".join([frame, '<rect width="100%" height="100%" fill="#fff"/>', *parts, "</svg>\n"])
