@@ -3,7 +3,8 @@ import globals from "globals";
 
 // The page's scripts are one program in one scope: what one file declares, the others use.
 const shared = ["Trace", "Player", "Moment", "Timeline", "Logs", "Charts", "showQueues", "scaleOf", "EventList", "LEFT", "RIGHT", "make", "draw", "seconds", "counted", "colour", "lastUpTo", "batchAt", "openSince", "transactionOf",
-  "Stage", "capital", "button", "lifeAt", "nodeName", "lane", "clientLanes", "drawFlight", "sequence", "moveControls"];
+  "Stage", "capital", "button", "lifeAt", "nodeName", "lane", "clientLanes", "drawFlight", "sequence", "moveControls",
+  "fly", "moveRecords", "clientsAfter", "Picture", "unpack", "startWalk", "setDisabled"];
 
 export default [
   js.configs.recommended,

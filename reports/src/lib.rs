@@ -66,7 +66,7 @@ pub use why::{Explanation, Jump, LaterFaults, Sample};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::page::stage::{METADATA, Message, RECORDS, Wire, plain_fault};
-    pub use crate::page::{GAME_SCRIPT, STAGE_STYLE, run_page_with, stage_data};
+    pub use crate::page::{GAME_SCRIPT, PROGRESS_SCRIPT, STAGE_STYLE, run_page_with, stage_data};
     pub use crate::screen::story;
     pub use crate::service::{Figure, Service};
     pub use crate::sweep::{Cell, Remedy, SeedResult, Sweep};

@@ -60,8 +60,15 @@ macro_rules! stage_script {
     };
 }
 
-/// The stage, and the moves of a lesson.
-pub const GAME_SCRIPT: &str = concat!(stage_script!(), files!("page/script/moves.js", "page/script/game.js"));
+/// The stage, and the walk and the moves of a lesson.
+pub const GAME_SCRIPT: &str = concat!(
+    stage_script!(),
+    files!("page/script/queues.js", "page/script/picture.js", "page/script/walk.js"),
+    files!("page/script/moves.js", "page/script/game.js"),
+);
+
+/// Keeps a learner's progress, and marks it in the index of the course.
+pub const PROGRESS_SCRIPT: &str = files!("page/script/progress.js");
 
 const SCRIPT: &str = concat!(
     files!("page/vendor/uplot.min.js"),

@@ -3,18 +3,18 @@
 //! A lesson is a folder of `scenarios/course`: `lesson.toml` for its words, and `scenario.toml` as a student would
 //! write it. All are carried inside the program. Absent from here: running them.
 
+pub(crate) mod differences;
 pub(crate) mod puzzle;
+pub(crate) mod source;
 pub(crate) mod unit;
-
-use std::ops::Range;
+pub(crate) mod walk;
 
 use serde::Deserialize;
 
-use crate::INVARIANTS;
-use crate::error::{Mistake, ScenarioError};
-use crate::parse::translate;
+use self::source::Source;
+use self::unit::Unit;
+use crate::error::ScenarioError;
 use crate::scenario::Scenario;
-use crate::words::nearest;
 
 /// One lesson, as its folder has it.
 #[derive(Clone, Debug, Deserialize)]
@@ -130,14 +130,10 @@ impl Lesson {
     /// # Errors
     /// The first mistake in either, or in what the scenario becomes by a change.
     pub fn parse(name: &str, text: &str, scenario: &str) -> Result<Lesson, ScenarioError> {
-        let file = format!("{name}/lesson.toml");
-        let mut lesson: Lesson = read(&file, text)?;
-        lesson.name = name.into();
-        lesson.scenario = scenario.into();
-        let read = Scenario::parse(&lesson.file(), scenario)?;
-        if let Some((about, mistake)) = lesson.first_mistake(&read) {
-            return Err(ScenarioError::new(&file, text, place(text, about), mistake));
-        }
+        let source = Source::new(format!("{name}/lesson.toml"), text);
+        let lesson = Lesson { name: name.into(), scenario: scenario.into(), ..source.read()? };
+        Scenario::parse(&lesson.file(), scenario)?;
+        Unit::parse(source, Source::new(lesson.file(), scenario))?;
         for change in &lesson.changes {
             lesson.changed(change)?;
         }
@@ -158,64 +154,6 @@ impl Lesson {
         let scenario = Scenario::parse(&format!("{} with {}", self.file(), change.becomes), &text)?;
         Ok((text, scenario))
     }
-
-    /// What makes no sense, and the text that it is about.
-    fn first_mistake(&self, scenario: &Scenario) -> Option<(&str, Mistake)> {
-        let right = self.choices.iter().filter(|choice| choice.is_right).count();
-        if !(2..=4).contains(&self.choices.len()) || right != 1 {
-            let message = format!("there are {} choices, and {right} are right", self.choices.len());
-            return Some((
-                "[[choices]]",
-                Mistake::new(message, "write 2 to 4 choices, exactly one with is_right = true"),
-            ));
-        }
-        if self.seeds.is_empty() {
-            return Some(("seeds", Mistake::new("the lesson has no seeds", "list at least one: seeds = [1]")));
-        }
-        if self.changes.is_empty() {
-            return Some(("title", Mistake::new("the lesson changes no line", "add a table [[changes]]")));
-        }
-        match (&self.invariant, &self.expectation) {
-            (Some(invariant), None) if !INVARIANTS.contains(&invariant.as_str()) => {
-                let meant = nearest(invariant, INVARIANTS.iter().copied()).unwrap_or(INVARIANTS[0]);
-                let mistake = Mistake::new(
-                    format!("no invariant is called \"{invariant}\""),
-                    format!("did you mean \"{meant}\"?"),
-                );
-                return Some((invariant, mistake));
-            }
-            (None, Some(expectation)) => {
-                let expected = toml::Value::try_from(&scenario.expect).ok();
-                if expected.is_none_or(|expected| expected.get(expectation).is_none()) {
-                    let mistake =
-                        Mistake::new(format!("the scenario does not set {expectation}"), "add it under [expect]");
-                    return Some((expectation, mistake));
-                }
-            }
-            (Some(_), None) => {}
-            (None, None) | (Some(_), Some(_)) => {
-                let message = "a lesson needs either an invariant or an expectation";
-                return Some(("title", Mistake::new(message, "write invariant = …, or expectation = …")));
-            }
-        }
-        let wrong = self.changes.iter().find(|change| self.scenario.matches(&change.line).count() != 1)?;
-        let count = self.scenario.matches(&wrong.line).count();
-        let mistake = Mistake::new(
-            format!("this text occurs {count} times in the scenario"),
-            "use text that occurs exactly once",
-        );
-        Some((&wrong.line, mistake))
-    }
-}
-
-fn read<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> Result<T, ScenarioError> {
-    toml::from_str(text)
-        .map_err(|error| ScenarioError::new(file, text, error.span().unwrap_or(0..0), translate(error.message())))
-}
-
-/// Where a text is in another, or its beginning.
-fn place(text: &str, about: &str) -> Range<usize> {
-    text.find(about).map_or(0..0, |start| start..start + about.len())
 }
 
 macro_rules! lessons {

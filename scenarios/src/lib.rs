@@ -100,8 +100,11 @@ pub mod node {
 /// For the project's other crates. Not covered by `docs/compatibility.md`.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::course::differences::kafka_differences;
     pub use crate::course::puzzle::{Puzzle, puzzles};
+    pub use crate::course::source::Source;
     pub use crate::course::unit::{AnomalyKind, Unit, units};
+    pub use crate::course::walk::{Part, Try, WalkStep};
     pub use crate::expect::Bounds;
     #[cfg(feature = "import")]
     pub use crate::import::{IMPORT_BYTES_MAX, ImportError, import};

@@ -25,9 +25,9 @@ export async function open(name, options = {}) {
 
 export const widths = [1280, 390];
 
-/** Serves a lesson until the test ends, and returns its URL. */
-export async function serve(test, lesson) {
-  const server = spawn(process.env.TRIAL, ["lesson", lesson, "--live", "--port", "0"]);
+/** Serves the course, or one lesson of it, until the test ends, and returns its URL. */
+export async function serve(test, ...lesson) {
+  const server = spawn(process.env.TRIAL, ["lesson", ...lesson, "--live", "--port", "0"]);
   test.after(() => server.kill());
   return /http\S+/.exec(await once(server.stdout, "data"))[0];
 }

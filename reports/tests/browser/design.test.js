@@ -14,12 +14,13 @@ const RESULTS = {
   sweep: "loss-sweep.html",
   bench: "bench/bench.html",
 };
-const OTHERS = { compare: "compare.html", course: "site/index.html" };
+const OTHERS = { compare: "compare.html", course: "site/index.html", walk: "site/lesson-D.html#step-6", lesson: "site/lesson-9.html#all", puzzle: "site/lesson-P1.html" };
 
 for (const [name, path] of Object.entries({ ...RESULTS, ...OTHERS })) {
   for (const [width, colorScheme] of widths.flatMap((width) => ["light", "dark"].map((theme) => [width, theme]))) {
     test(`${name}, ${width} pixels wide and ${colorScheme}: accessible, and its result is on the first screen`, async () => {
       const { page, done } = await open(path, { viewport: { width, height: 900 }, colorScheme });
+      if (path.startsWith("site/lesson")) await page.locator('#game[aria-busy="false"]').waitFor({ state: "attached" });
       if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/${name}-${width}-${colorScheme}.png` });
       assert.ok(await page.evaluate(() => document.body.scrollWidth <= document.documentElement.clientWidth), "too wide");
       if (name in RESULTS) assert.ok((await page.locator(".result .command").boundingBox()).y < 850);

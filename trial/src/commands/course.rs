@@ -1,6 +1,7 @@
 //! What `trial lesson` and `trial site` share: a lesson's scenario is run, with or without its change, and measured.
 
 mod browser;
+mod contents;
 mod html;
 pub(crate) mod lesson;
 pub(crate) mod live;
@@ -18,7 +19,7 @@ use model::sorted::SortedMap;
 use reports::internal::{plain_fault, stage_data};
 use reports::{FindingKind, Run};
 use runner::{Branch, Runner};
-use scenarios::internal::Unit;
+use scenarios::internal::{AnomalyKind, Unit};
 use scenarios::{Counted, LineChange, Spec};
 use trial::{Finished, Options, Records};
 
@@ -61,6 +62,15 @@ impl LessonRun {
         trial::is_green(self.run())
     }
 
+    pub(crate) fn has_violation(&self) -> bool {
+        runner::violated(self.run()).next().is_some()
+    }
+
+    /// The data of its stage.
+    fn stage(&self, wanted: Option<AnomalyKind>) -> serde_json::Value {
+        stage_data(self.run(), &self.finished.history, &self.finished.wire(), wanted)["stage"].take()
+    }
+
     /// The lesson's number, in figures.
     pub(crate) fn number(&self, counted: Counted) -> String {
         match self.which(counted) {
@@ -95,17 +105,23 @@ impl LessonRun {
             lesson.invariant.as_deref() == Some(verdict.promise)
                 && matches!(verdict.outcome, Outcome::Allowed | Outcome::Broken)
         });
+        // A verdict's own detail has the numbers of records, and not their letters.
+        let stage = self.stage(Some(lesson.shows()));
+        let seen = stage["anomaly"]["text"].as_str();
+        if let Some(seen) =
+            seen.filter(|_| !self.has_violation() && run.missed.len() == 1 && lesson.expectation.is_some())
+        {
+            return Some(format!("The cluster works as designed: {seen}."));
+        }
         let detail = violated.map(|verdict| {
-            // The verdict's own detail has the numbers of records, and not their letters.
-            let data = stage_data(run, &self.finished.history, &self.finished.wire(), Some(lesson.shows));
-            let seen = data["stage"]["anomaly"]["text"].as_str().unwrap_or(first_sentence(&verdict.detail));
+            let seen = seen.unwrap_or(first_sentence(&verdict.detail));
             format!("Violated: {}. In this run, {seen}.", reports::title(verdict.promise))
         });
         let told = run.missed.first().cloned().or_else(|| matching.map(|finding| finding.to_string()));
         if lesson.plant.is_some() { detail.or(told) } else { told.or(detail) }
     }
 
-    /// Faults and new leaders, in order.
+    /// Faults, new leaders and removed members, in order.
     pub(crate) fn timeline(&self) -> Vec<TimelineEvent> {
         let run = self.run();
         let (zero, length) = (self.finished.zero(), run.scenario.length());
@@ -145,6 +161,13 @@ impl LessonRun {
                 _ => {}
             }
         }
+        let stage = self.stage(None);
+        let removals = stage["steps"].as_array().into_iter().flatten().filter_map(|step| {
+            let (member, _) = step["text"].as_str()?.split_once(" is no longer a member")?;
+            let at = Duration::from_micros(step["time"].as_u64()?.saturating_sub(stage["workload"][0].as_u64()?));
+            (at <= length).then(|| TimelineEvent { at, what: format!("{member} learns that its group has removed it") })
+        });
+        timeline.extend(removals);
         timeline.sort_by_key(|moment| moment.at);
         timeline
     }

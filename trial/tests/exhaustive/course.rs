@@ -30,12 +30,14 @@ fn assert_green(played: &Played, id: &str) {
 fn each_lesson_shows_its_surprise_and_passes_after_its_change() {
     for lesson in units().unwrap() {
         let (game, id) = (game(&lesson.id), &lesson.id);
-        let Played { run, violated, missed, .. } = play(&game, &[]);
+        let Played { run, violated, missed, is_surprise, .. } = play(&game, &[]);
         match &lesson.invariant {
             Some(key) => assert!(violated.iter().any(|title| title == reports::title(key)), "{id}: {violated:?}"),
             None => assert!(violated.is_empty() && !missed.is_empty(), "{id}: {violated:?}"),
         }
-        assert_eq!(run["stage"]["anomaly"]["kind"], json!(lesson.shows), "{id}");
+        assert_eq!(is_surprise, lesson.expectation.is_some(), "{id}: {missed:?}");
+        assert!(lesson.plant.is_some() || violated.len() <= 1, "{id} blames a correct broker for {violated:?}");
+        assert_eq!(run["stage"]["anomaly"]["kind"], json!(lesson.shows()), "{id}");
         (0..game.fixes.len()).for_each(|fix| assert_green(&play(&game, &[&format!("fix:{fix}")]), id));
     }
 }
@@ -111,6 +113,10 @@ fn the_server_takes_only_moves_and_only_from_its_own_page() {
     let foreign = format!("{own}\r\nOrigin: http://example.org");
     let cases = [
         ("POST /run", own, json!(["calm"]), "200"),
+        ("POST /run/P1", own, json!([]), "200"),
+        ("POST /run/P1", own, json!(["add:partition"]), "400"),
+        ("POST /run/Z", own, json!([]), "404"),
+        ("GET /lesson-2.html", own, json!([]), "200"),
         ("GET /", "example.org", json!([]), "403"),
         ("POST /run", &foreign, json!([]), "403"),
         ("GET /../Cargo.toml", own, json!([]), "404"),
@@ -179,6 +185,77 @@ fn the_course_site_is_complete() {
     for page in ["index.html", "lesson-1.html", "lesson-P1.html"] {
         links_lead_somewhere(&home.path().join("pages").join(page));
     }
+}
+
+#[test]
+fn each_walk_agrees_with_its_runs_and_breaks_the_broker_only_after_a_try() {
+    let home = tempfile::tempdir().unwrap();
+    for lesson in units().unwrap().iter().filter(|lesson| lesson.plant.is_some()) {
+        let output = trial(&["lesson", &lesson.id], home.path());
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        let is_fixed = |moves: &Vec<toml::Spanned<String>>| moves.iter().any(|one| one.get_ref() == "fix:0");
+        let broken = lesson.steps.iter().position(|step| step.moves.as_ref().is_some_and(|moves| !is_fixed(moves)));
+        let tried = lesson.steps.iter().position(|step| !step.tries.is_empty());
+        assert!(lesson.steps[0].moves.is_some() && Some(0) < tried && tried < broken, "{}", lesson.id);
+    }
+}
+
+/// The examples of `docs/teaching.md`, in the folders `mine/acks` and `mine/loss`.
+#[allow(clippy::disallowed_methods, reason = "it is the teacher")]
+fn write_own_course(home: &Path, from: &str, to: &str) {
+    let page = include_str!("../../../docs/teaching.md");
+    let blocks = Vec::from_iter(page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap()));
+    let files = [
+        ("mine/acks/lesson.toml", blocks[..2].concat()),
+        ("mine/acks/scenario.toml", course().unwrap()[0].scenario.clone()),
+        ("mine/loss/puzzle.toml", blocks[2].into()),
+    ];
+    assert!(files.iter().any(|(_, content)| content.contains(from)), "{from}");
+    for (name, content) in files {
+        std::fs::create_dir_all(home.join(name).parent().unwrap()).unwrap();
+        std::fs::write(home.join(name), content.replacen(from, to, 1)).unwrap();
+    }
+}
+
+#[test]
+fn a_teachers_folder_runs_in_the_terminal_and_joins_the_site_with_its_text_as_text() {
+    let home = tempfile::tempdir().unwrap();
+    write_own_course(home.path(), "The controller elects a follower.", "</script><img src=x>");
+    for arguments in [&["lesson", "mine/acks"][..], &["site", "pages", "7", "mine", "--seeds", "1"]] {
+        let output = trial(arguments, home.path());
+        assert!(output.status.success(), "{}", text(&output.stderr));
+    }
+    let read = |name: &str| std::fs::read_to_string(home.path().join("pages").join(name)).unwrap();
+    assert!(["lesson-7.html", "lesson-acks.html", "lesson-loss.html"].iter().all(|to| read("index.html").contains(to)));
+    assert!(read("lesson-acks.html").contains("&lt;img src=x&gt;") && !read("lesson-acks.html").contains("<img"));
+    links_lead_somewhere(&home.path().join("pages/lesson-loss.html"));
+}
+
+#[test]
+fn a_mistake_in_a_teachers_folder_is_shown_at_its_line() {
+    let cases = [
+        ("broker 1 appends A", "broker 1 appends AA", "lesson.toml:16:7: this does not happen"),
+        ("broker 2 appends A", "producer 1 sends A", "lesson.toml:17:12: this has already happened"),
+        ("crash:broker 1@2500ms", "crash:broker 9@2500ms", "lesson.toml:22:10: "),
+        ("\"roles\"", "\"rules\"", "lesson.toml:18:"),
+        ("cut:broker 1@", "cut:broker 3@", "puzzle.toml:8:1: these moves do not violate"),
+        ("producers.0.acks=1", "producers.0.acks=7", "puzzle.toml:5:1: "),
+    ];
+    for (from, to, expected) in cases {
+        let home = tempfile::tempdir().unwrap();
+        write_own_course(home.path(), from, to);
+        let output = trial(&["lesson", "mine", "--live", "--port", "0"], home.path());
+        assert_eq!(output.status.code(), Some(2));
+        assert!(text(&output.stderr).contains(expected), "{}", text(&output.stderr));
+    }
+}
+
+#[test]
+fn a_learner_can_add_a_consumer_and_a_partition() {
+    let played = play(&game("D"), &["calm", "fix:0", "add:partition", "add:consumer@2s"]);
+    assert_green(&played, "D");
+    let has = |words: &str| steps(&played).iter().any(|step| step["text"].as_str().unwrap().contains(words));
+    assert!(has("consumer 2 reads A") && has("to orders/1"));
 }
 
 /// Every link of a page is relative, and there is a file behind it.

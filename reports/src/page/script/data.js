@@ -10,7 +10,7 @@
  * @typedef {{time: number, kind: string, node: number, partition: number | null, text: string, records: [string, number][],
  *   to?: [number, number | null], state?: string}} Step
  * @typedef {{workload: number[], steps: Step[], is_cut: boolean, anomaly: Step | null, groups: Record<string, string>,
- *   keys: Record<string, string>, faults: Record<string, string>}} Script
+ *   keys: Record<string, string>, decisions?: Record<string, string[]>, faults: Record<string, string>}} Script
  * @typedef {{name: string, end: number, focus: number[], nodes: string[], faults: Stretch[], lives: Record<string, Stretch[]>,
  *   partitions: Partition[], marks: Mark[], rates: Rates | null, queues?: Queue[], events: Events, stage: Script, opens_at: number | null}} Run
  */
@@ -95,5 +95,12 @@ function lifeAt(run, node, time) {
   return { state, label: isOver ? "stopped" : label.split(":")[0] };
 }
 
-/** A click on it chooses the target of a move. @param {Run} run @param {number} node */
+/** On a page of the course, a click on it offers moves. @param {Run} run @param {number} node */
 const nodeName = (run, node) => make("span", { class: "node" }, run.nodes[node] ?? "?");
+
+/** Moves an element to its place from that of `source`, or else fades it in. @param {Element} element @param {Element | null | undefined} source @param {number} delay @param {number} duration */
+function fly(element, source, delay, duration) {
+  const [to, from] = [element, source ?? element].map((one) => one.getBoundingClientRect());
+  const translate = `${from.left + (from.width - to.width) / 2 - to.left}px ${from.top + (from.height - to.height) / 2 - to.top}px`;
+  element.animate([{ translate, opacity: 0 }, { translate, opacity: 1, offset: source ? 0.05 : 1 }, { translate: "0 0", opacity: 1 }], { delay, duration, fill: "backwards", easing: "ease-in-out" });
+}

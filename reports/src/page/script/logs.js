@@ -101,7 +101,8 @@ class Logs {
     const [batch, committed] = [batchAt(replica, offset), replica.high];
     const border = offset - unit < committed && committed <= offset ? " high" : "";
     if (offset < replica.start || (unit === 1 && batch && replica.compacted.has(offset))) {
-      return make("td", { class: `deleted${border}`, title: batch ? "compacted" : "deleted" });
+      const key = this.run.stage.keys[this.partition.letters[`${offset} ${batch?.epoch} ${batch?.variant}`]]?.replace("key-", "k");
+      return make("td", { class: `deleted${border}`, title: batch ? "compacted" : "deleted" }, key ? make("small", {}, key) : "");
     }
     if (!batch) return make("td", { class: `none${border}` });
     const writer = this.partition.states.find((state) => state.epoch === batch.epoch && state.leader !== null)?.leader;
@@ -120,10 +121,12 @@ class Logs {
     if (transaction === "open" || transaction === "aborted") parts.push(transaction);
     const told = batch.ends === undefined ? transaction && `in a transaction that is ${transaction}` : `${batch.ends ? "commit" : "abort"} marker`;
     const fate = isLost ? ", acknowledged and lost" : differs ? ", not in the leader's log" : "";
-    const title = `offset ${offset}, written in epoch ${batch.epoch}${told ? `, ${told}` : ""}${fate}`;
+    const [label, decision] = (this.partition.name === "metadata" && unit === 1 && this.run.stage.decisions?.[`${batch.base} ${batch.epoch}`]) || [];
+    if (label) parts.push("decides");
+    const title = `offset ${offset}, written in epoch ${batch.epoch}${told ? `, ${told}` : ""}${fate}${decision ? `: ${decision}` : ""}`;
     const sign = isLost ? "✕" : differs ? "≠" : batch.ends === undefined ? "" : batch.ends ? "✓" : "–";
     const key = this.run.stage.keys[letter]?.replace("key-", "k");
-    return make("td", { class: parts.join(" ") + border, title, "data-record": letter }, letter + sign, make("small", {}, key ?? `e${batch.epoch}`));
+    return make("td", { class: parts.join(" ") + border, title, "data-record": letter }, (label ?? letter) + sign, make("small", {}, key ?? `e${batch.epoch}`));
   }
 
   /** The same in some sentences. @param {Replica[]} replicas @param {Replica | null} leader @param {State | undefined} state @param {number[]} consumers */

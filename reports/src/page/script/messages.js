@@ -40,6 +40,20 @@ function drawFlight(stage) {
   scene.append(layer);
 }
 
+/** The records of an append or a read come from the row of the node that has sent them. @param {Stage} stage */
+function moveRecords(stage) {
+  const { kind, node, partition, records } = stage.steps[stage.place];
+  if (!["append", "read"].includes(kind) || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
+  const sender = stage.steps.slice(0, stage.place).findLast((step) => step.to?.[0] === node && step.partition === partition)?.node ?? -1;
+  for (const [name] of records) {
+    const [cell, source] = [node, sender].map((one) => {
+      const rows = `:is([data-partition="${partition}"] tr, .lane)[data-node="${one}"]`;
+      return [...stage.scene.querySelectorAll(`${rows} [data-record="${CSS.escape(name)}"]`)].at(-1);
+    });
+    if (cell && source) fly(cell, source, 0, stage.pause() * 0.8);
+  }
+}
+
 /** In the markup of the diagram of `trial test`. @param {Stage} stage */
 function sequence({ run, steps, place }) {
   const messages = steps.slice(0, place + 1).filter(({ to }) => to).slice(-SEQUENCE_MAX);

@@ -9,6 +9,28 @@ function offer(list, options) {
   if (options.some(([other]) => other === value)) list.value = value;
 }
 
+/** A control that is disabled passes its focus on. @param {HTMLButtonElement} control @param {boolean} isDisabled @param {HTMLElement} next */
+function setDisabled(control, isDisabled, next) {
+  if (isDisabled && document.activeElement === control) next.focus();
+  control.disabled = isDisabled;
+}
+
+/** A click on a node opens its moves beside it. @param {Stage} stage @param {(name: string) => [string, () => void][]} movesOf */
+function nodeMenu(stage, movesOf) {
+  const menu = make("div", { class: "menu", popover: "auto" });
+  stage.scene.addEventListener("click", ({ target }) => {
+    if (!(target instanceof Element && target.matches(".node"))) return;
+    const [name, { left, bottom }] = [target.textContent ?? "", target.getBoundingClientRect()];
+    const controls = movesOf(name).map(([label, act]) => button(label, act));
+    menu.replaceChildren(make("b", {}, name), ...(controls.length > 0 ? controls : ["No move is possible here."]));
+    Object.assign(menu.style, { left: `${left + scrollX}px`, top: `${bottom + scrollY}px` });
+    menu.showPopover();
+    controls[0]?.focus();
+  });
+  menu.addEventListener("click", () => menu.hidePopover());
+  return menu;
+}
+
 /** Moves at the stage's moment, which only a server can run. @param {Game} game @param {Stage} stage */
 function liveMoves(game, stage) {
   const [node, lasts] = ["Node", "Length of the fault"].map((label) => make("select", { "aria-label": label }));
@@ -24,24 +46,26 @@ function liveMoves(game, stage) {
     const { node, to, time } = stage.steps[stage.place];
     add(`drop:${stage.run.nodes[node]}>${stage.run.nodes[to?.[0] ?? node]}`, "", time);
   }, { title: "Step to a message, or click one. The connections between its two nodes break." });
+  const additions = [button("Add a consumer", () => add("add:consumer")), button("Add a partition", () => game.change([...game.moves, "add:partition"]))];
   const update = () => {
     const isOver = stage.run.stage.workload[1] <= stage.moment.time + 1000;
     offer(node, stage.run.nodes.filter((name) => /^(broker|controller|producer|consumer|pipeline|worker|job) [\d.]+$/.test(name)).map((name) => [name]));
     const isAlone = !stage.run.nodes.some((name) => name !== node.value && /^(broker|controller) /.test(name));
     const impossible = [isAlone && FAULTS.cut, !/^(broker|controller) /.test(node.value) && FAULTS.power_loss];
-    for (const one of faults) one.disabled = isOver || !isUp(node.value) || impossible.includes(one.textContent ?? "");
-    send.disabled = isOver || !producer();
-    drop.disabled = isOver || !stage.steps[stage.place]?.to;
+    for (const one of faults) setDisabled(one, isOver || !isUp(node.value) || impossible.includes(one.textContent ?? ""), node);
+    setDisabled(send, isOver || !producer(), node);
+    setDisabled(drop, isOver || !stage.steps[stage.place]?.to, node);
+    setDisabled(additions[0], isOver || !stage.run.nodes.some((name) => name.startsWith("consumer ")), node);
   };
   stage.moment.follow(update);
   node.addEventListener("change", update);
-  stage.scene.addEventListener("click", ({ target }) => {
-    if (!(target instanceof Element && target.matches(".node"))) return;
-    node.value = target.textContent ?? "";
-    node.focus();
+  const menu = nodeMenu(stage, (name) => {
+    node.value = name;
     update();
+    const possible = [...faults, ...(name.startsWith("producer ") ? [send] : [])].filter((one) => !one.disabled && node.value === name);
+    return possible.map((one) => [one.textContent ?? "", () => one.click()]);
   });
-  return make("div", {}, make("b", {}, "Now:"), node, ...faults, lasts, drop, send);
+  return make("div", {}, make("b", {}, "Now:"), node, ...faults, lasts, drop, send, ...(game.rules.faults === null ? additions : []), menu);
 }
 
 /** A move that is made or not. It replaces its `rivals`. @param {Game} game @param {string} move @param {string} label @param {string[]} rivals */
@@ -70,7 +94,11 @@ function moveControls(game, stage) {
   const switches = make("div", {}, ...fixes.map((label, place) => make("b", {}, checkbox(game, names[place], label, [...names, ...overriding(label)]))));
   if (recorded) {
     const rivals = recorded.depth === 1 ? recorded.offers.map(([move]) => move) : [];
-    return [switches, make("div", {}, ...recorded.offers.map(([move, label]) => checkbox(game, move, label, rivals)))];
+    const boxes = recorded.offers.map(([move, label]) => checkbox(game, move, label, rivals));
+    const menu = nodeMenu(stage, (name) =>
+      recorded.offers.flatMap(([move, label], place) => (move.split(/[:>@]/)[1] === name && !game.moves.includes(move) ? [[label, () => boxes[place].click()]] : [])),
+    );
+    return [switches, make("div", {}, ...boxes, menu)];
   }
   if (faults !== null) return [liveMoves(game, stage), switches];
   switches.append(checkbox(game, "calm", "Leave out the scenario's faults"));

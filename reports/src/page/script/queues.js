@@ -22,8 +22,8 @@ function queueAt(queue, time, chosen) {
   return { start, records };
 }
 
-/** @param {Queue[]} queues @param {Moment} moment */
-function showQueues(queues, moment) {
+/** @param {Queue[]} queues @param {Moment} moment @param {(time: number) => string} clock */
+function showQueues(queues, moment, clock = seconds) {
   const choice = /** @type {HTMLSelectElement} */ (make("select", { "aria-label": "Share group and partition" }));
   choice.append(...queues.map(({ name }, value) => make("option", { value }, name)));
   const from = /** @type {HTMLInputElement} */ (make("input", { type: "number", min: 0, placeholder: "from offset", "aria-label": "First offset" }));
@@ -31,7 +31,7 @@ function showQueues(queues, moment) {
   const update = () => {
     const chosen = from.value === "" ? null : Math.max(0, Math.floor(Number(from.value)));
     const { start, records } = queueAt(queues[Number(choice.value)], moment.time, chosen);
-    summary.textContent = `start offset ${start} at ${seconds(moment.time)}`;
+    summary.textContent = `start offset ${start} at ${clock(moment.time)}`;
     cells.replaceChildren(
       ...records.map(({ offset, state, count, member }) => {
         const title = `offset ${offset}: ${state}${member && ` by member ${member}`}, delivery count ${count}`;

@@ -30,7 +30,9 @@ const LEGEND = [
   ["td.open", "is-open", "in an open transaction"],
   ["td.aborted", "is-aborted", "aborted"],
   ["td.deleted", "is-deleted", "deleted or compacted"],
-  [".marked", "is-marked", "part of what went wrong"],
+  ["td.decides", "", "L2: broker 2 is elected. ISR: an in-sync set changes. Act: a controller becomes active"],
+  [".is-surprise .marked", "is-marked", "what to look at"],
+  [".stage:not(.is-surprise) .marked", "is-marked", "part of what went wrong"],
   [/^[A-Z]/, "", "A, B, …: records, in the order of sending"],
   [/^#/, "", "#0, #1, …: records, in the order of sending"],
   [/′/, "", "′ a pipeline's result for that record"],
@@ -46,7 +48,7 @@ const LEGEND = [
 
 /** The symbols that are on the stage. A cell has the colour of the leader that wrote it. @param {HTMLElement} scene */
 function legendOf(scene) {
-  const texts = [...scene.querySelectorAll("[data-record]")].map((cell) => cell.textContent ?? "");
+  const texts = [...scene.querySelectorAll("[data-record]:not(.decides)")].map((cell) => cell.textContent ?? "");
   return LEGEND.flatMap(([what, sign, text]) => {
     const cells = typeof what === "string" ? [...scene.querySelectorAll(what)] : [];
     if (typeof what === "string" ? cells.length === 0 : !texts.some((own) => what.test(own))) return [];
@@ -84,7 +86,8 @@ class Stage {
     this.toggle = button("Play", () => this.play(!this.timer));
     this.speed = make("select", { "aria-label": "Speed" }, ...[0.5, 1, 2, 4, 16].map((value) => make("option", { value, selected: value === 1 }, `${value}×`)));
     this.choice = make("select", { "aria-label": "Partition" });
-    this.slider = make("input", { type: "range", min: 0, "aria-label": "Step", hidden: isReport });
+    this.slider = make("input", { type: "range", min: 0, "aria-label": "Step", hidden: isReport, list: !isReport && "marks" });
+    this.marks = make("datalist", { id: !isReport && "marks" });
     this.alarm = make("p", { class: "alarm" });
     this.caption = make("p", { class: "caption", "aria-live": "polite" });
     this.faults = make("p", { class: "faults" });
@@ -92,9 +95,9 @@ class Stage {
     this.words = make("p", { class: "telling" });
     this.diagram = make("div");
     const steppers = [button("Rewind", () => this.go(0)), button("‹", () => this.go(this.place - 1), { "aria-label": "Previous step" }), this.toggle];
-    const controls = make("div", { class: "controls" }, ...steppers, button("›", () => this.go(this.place + 1), { "aria-label": "Next step" }), this.speed, this.choice, this.slider);
+    const controls = make("div", { class: "controls" }, ...steppers, button("›", () => this.go(this.place + 1), { "aria-label": "Next step" }), this.speed, this.choice, this.slider, this.marks);
     this.legend = make("ul", { "aria-label": "Legend" });
-    const messages = make("details", { open: innerWidth < 640 }, make("summary", {}, "The latest messages"), this.diagram);
+    const messages = make("details", { open: !isReport || innerWidth < 640 }, make("summary", {}, "The latest messages"), this.diagram);
     home.append(this.alarm, controls, this.caption, this.faults, this.scene, make("div", { class: "legend" }, this.legend), this.words, messages);
     this.slider.addEventListener("input", () => this.go(this.slider.valueAsNumber));
     this.choice.addEventListener("change", () => this.choose());
@@ -115,7 +118,7 @@ class Stage {
     this.choice.replaceChildren(...options);
     this.choice.value = (options.find(({ text }) => text === before) ?? options.find(({ value }) => value.includes(",")) ?? own[0] ?? options[0])?.value ?? "";
     this.alarm.hidden = !anomaly;
-    if (anomaly) this.alarm.replaceChildren(`⚠ At ${this.clock(anomaly.time)}: ${anomaly.text}.`, button("Show it", () => this.open()));
+    if (anomaly) this.alarm.replaceChildren(`At ${this.clock(anomaly.time)}: ${anomaly.text}.`, button("Show it", () => this.open()));
     this.choose();
   }
 
@@ -125,6 +128,8 @@ class Stage {
     this.steps = this.run.stage.steps.filter(({ partition }) => partition === null || this.shown.includes(partition));
     this.times = this.steps.map(({ time }) => time);
     this.slider.max = String(this.steps.length - 1);
+    const isMarked = (/** @type {Step} */ { kind, time }) => ["fault", "elect"].includes(kind) || time === this.run.stage.anomaly?.time;
+    if (!this.isReport) this.marks.replaceChildren(...this.steps.flatMap((step, value) => (isMarked(step) ? [make("option", { value })] : [])));
     this.place = -1;
     this.moment.notify();
   }
@@ -153,6 +158,7 @@ class Stage {
     this.place = Math.max(0, Math.min(place, this.steps.length - 1));
     this.play(isPlaying && this.place < this.steps.length - 1);
     this.moment.goTo(this.times[this.place] ?? 0);
+    if (this.steps[this.place]) moveRecords(this);
   }
 
   pause() {

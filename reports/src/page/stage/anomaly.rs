@@ -87,9 +87,16 @@ impl Sources<'_> {
             losses(&self.run.entries).iter().map(|loss| (loss.partition, loss.epoch.0)).collect();
         self.elections(steps).find_map(|(step, epoch, end)| {
             let earlier = losses.contains(&epoch).then(|| beyond(steps, Kind::Acknowledged, step, end)).flatten();
-            let lost = Some([earlier.unwrap_or_default(), of_stale_leader(steps, step)].concat())
-                .filter(|all| !all.is_empty())?;
-            Some((step, format!("{} leads without {}: acknowledged, and lost", self.node(step), listed(&lost)), lost))
+            let (earlier, later) = (earlier.unwrap_or_default(), of_stale_leader(steps, step));
+            let without = format!("{} leads without {}: acknowledged, and lost", self.node(step), listed(&earlier));
+            let stale = format!("old leader will still acknowledge {}", listed(&later));
+            let text = match (earlier.is_empty(), later.is_empty()) {
+                (true, true) => return None,
+                (false, true) => without,
+                (false, false) => format!("{without}. The {stale}, which the new one never gets"),
+                (true, false) => format!("{} leads, but the {stale}, and that is lost", self.node(step)),
+            };
+            Some((step, text, [earlier, later].concat()))
         })
     }
 
@@ -193,19 +200,21 @@ fn wrong_offset(steps: &[Step]) -> Found<'_> {
     })
 }
 
-/// The middle of the longest wait for an acknowledgement.
+/// The middle of the longest time from one acknowledgement to the next.
 fn outage(steps: &[Step]) -> Found<'_> {
-    let (mut waiting, mut waits) = (None, Vec::new());
+    let (mut waiting, mut previous, mut waits) = (None, None, Vec::new());
     for step in steps {
         match step.kind {
             Kind::Send => _ = waiting.get_or_insert(step),
-            Kind::Acknowledged => waits.extend(waiting.take().map(|send| (step.time - send.time, send))),
+            Kind::Acknowledged => {
+                let since = previous.replace(step.time);
+                waits.extend(waiting.take().map(|send| (step.time - since.unwrap_or(send.time), send)));
+            }
             _ => {}
         }
     }
     let (length, send) = waits.into_iter().max_by_key(|(length, _)| *length)?;
     let step = steps.iter().rfind(|step| step.time <= send.time + length / 2 && step.partition == send.partition)?;
-    let text =
-        format!("after {} is sent, nothing is acknowledged for {:.1} s", listed(&send.records), length as f64 / 1e6);
+    let text = format!("{} waits, and nothing is acknowledged for {:.1} s", listed(&send.records), length as f64 / 1e6);
     Some((step, text, send.records.clone()))
 }

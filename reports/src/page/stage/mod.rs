@@ -3,10 +3,12 @@
 //! ```text
 //! servers   steps from the trace       clients   steps from the history and from the messages
 //! letters   the names of records       anomaly   the step at which the stage opens
+//! decisions what the batches of the metadata log stand for
 //! ```
 
 mod anomaly;
 mod clients;
+mod decisions;
 mod letters;
 mod servers;
 
@@ -116,6 +118,8 @@ pub(super) struct Stage {
     groups: BTreeMap<usize, String>,
     /// The key of each record that has one.
     keys: SortedMap<String, String>,
+    /// For the batches of the metadata log that have one, by "base offset epoch": a short label, and a sentence.
+    decisions: SortedMap<String, [String; 2]>,
     /// In plain words, by the event that began each.
     faults: SortedMap<u64, String>,
 }
@@ -182,6 +186,7 @@ impl Sources<'_> {
             is_cut,
             anomaly,
             groups,
+            decisions: self.decisions(),
             keys: keys.take(STEPS_MAX).collect(),
         }
     }

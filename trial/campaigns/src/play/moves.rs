@@ -3,6 +3,7 @@
 //! ```text
 //! crash:broker 1@2500ms+3s          also power_loss, pause and cut: at 2.5 s of the workload, for 3 s
 //! drop:broker 1>producer 1@2500ms   send:producer 1@2500ms
+//! add:consumer@2500ms               add:partition
 //! set:producers.*.acks=all          fix:0      calm      seed:3
 //! ```
 //! A request consists only of these. None has free text or the name of a file.
@@ -11,7 +12,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use scenarios::Span;
-use toml::{Table, toml};
+use toml::{Table, Value, toml};
 
 /// The settings that a learner can change: a label, the key for `--set`, and its values.
 pub const SETTINGS: [(&str, &str, &[&str]); 5] = [
@@ -44,6 +45,12 @@ pub enum Move {
         node: String,
         at: Span,
     },
+    /// One more like the scenario's last consumer, which starts then.
+    AddConsumer {
+        at: Span,
+    },
+    /// To the first topic, from the start of the run.
+    AddPartition,
     Set(String),
     /// One of the game's fixes.
     Fix(usize),
@@ -71,6 +78,8 @@ fn parse(text: &str) -> Option<Move> {
             SETTINGS.iter().find(|(_, known, values)| *known == key && values.contains(&value))?;
             Move::Set(rest.into())
         }
+        "add" if rest == "partition" => Move::AddPartition,
+        "add" if target == "consumer" => Move::AddConsumer { at: time.parse().ok()? },
         "send" => Move::Send { node: node(target)?, at: time.parse().ok()? },
         "drop" => {
             let (from, to) = target.split_once('>')?;
@@ -97,6 +106,41 @@ impl Move {
         matches!(self, Move::Fault { .. } | Move::Drop { .. })
     }
 
+    /// The node that it is made at.
+    pub(super) fn node(&self) -> Option<&str> {
+        match self {
+            Move::Fault { node, .. } | Move::Send { node, .. } | Move::Drop { from: node, .. } => Some(node),
+            _ => None,
+        }
+    }
+
+    /// Adds its consumer or partition to a scenario. None if the scenario has nothing to copy it from.
+    pub(super) fn add_to(&self, scenario: &mut Table) -> Option<()> {
+        match self {
+            Move::AddConsumer { at } => {
+                let consumers = scenario.get_mut("consumers")?.as_array_mut()?;
+                let mut added = consumers.last()?.as_table()?.clone();
+                added.retain(|key, _| !["sleeps", "count", "during"].contains(&key));
+                added.insert("starts".into(), at.to_string().into());
+                consumers.push(added.into());
+            }
+            Move::AddPartition => {
+                let topic = scenario.get_mut("topics")?.get_mut(0)?.as_table_mut()?;
+                let mut count = topic.get("partitions").map_or(Some(1), Value::as_integer)?;
+                if let Some(Value::Array(assignment)) = topic.get_mut("assignment") {
+                    // The next broker leads it.
+                    let mut replicas = assignment.last()?.as_array().filter(|all| !all.is_empty())?.clone();
+                    replicas.rotate_left(1);
+                    count = i64::try_from(assignment.len()).ok()?;
+                    assignment.push(replicas.into());
+                }
+                topic.insert("partitions".into(), count.saturating_add(1).into());
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
     /// Its entries in `[[faults]]`.
     pub(super) fn tables(&self) -> Vec<Table> {
         let (at, mut tables) = match self.clone() {
@@ -115,7 +159,14 @@ impl Move {
                 (at, vec![hold, toml! { reset = { of = from, to = to } }])
             }
             Move::Send { node, at } => (at, vec![toml! { send = node }]),
-            Move::Set(_) | Move::Fix(_) | Move::Calm | Move::Seed(_) => return Vec::new(),
+            Move::AddConsumer { .. }
+            | Move::AddPartition
+            | Move::Set(_)
+            | Move::Fix(_)
+            | Move::Calm
+            | Move::Seed(_) => {
+                return Vec::new();
+            }
         };
         tables.iter_mut().for_each(|table| _ = table.insert("at".into(), at.to_string().into()));
         tables
@@ -129,6 +180,8 @@ impl fmt::Display for Move {
             Move::Fault { kind: (_, verb), node, at, lasts } => write!(f, "{verb} {node} {} for {lasts}", time(at)),
             Move::Drop { from, to, at } => write!(f, "Drop the messages between {from} and {to} {}", time(at)),
             Move::Send { node, at } => write!(f, "Send a record from {node} {}", time(at)),
+            Move::AddConsumer { at } => write!(f, "Add a consumer {}", time(at)),
+            Move::AddPartition => f.write_str("Add a partition"),
             Move::Set(setting) => write!(
                 f,
                 "Set {}",

@@ -1,114 +1,197 @@
 //! The pages of the course. Each is one file, and has its text without script too.
 
-use campaigns::play::{Game, SETTINGS};
+use campaigns::play::{Game, SETTINGS, Walk};
 use maud::{Markup, PreEscaped, html};
 use page::escape;
-use reports::internal::{GAME_SCRIPT, STAGE_STYLE};
+use reports::internal::{GAME_SCRIPT, PROGRESS_SCRIPT, STAGE_STYLE};
 use scenarios::Spec;
-use scenarios::internal::{Puzzle, Unit, puzzles, units};
+use scenarios::internal::{Puzzle, Unit, kafka_differences};
 
-use super::recorded::Recorded;
+use super::contents::{Course, Page};
+use super::recorded::{Recorded, pack};
 use super::{LessonRun, clock};
 
-/// The heading of each part, and the id and title of its pages.
-type Contents = [(&'static str, Vec<(String, String)>); 3];
-
-/// The other pages of a site.
+/// The place of a page in its course.
 #[derive(Default)]
-pub(super) struct Links {
-    pub(super) has_index: bool,
-    pub(super) next: Option<(String, String)>,
+pub(super) struct Links<'a> {
+    /// The page before it, the page itself and the next one. None for a page that stands alone.
+    around: Option<(Option<&'a Page>, &'a Page, Option<&'a Page>)>,
+    /// No server is behind it.
+    pub(super) is_static: bool,
     pub(super) report: Option<String>,
 }
 
-pub(super) fn contents() -> miette::Result<Contents> {
-    let lessons = units()?.into_iter().map(|lesson| (lesson.id, lesson.title));
-    let (numbered, lettered) = lessons.partition(|(id, _)| id.parse::<u8>().is_ok());
-    let puzzles = puzzles()?.into_iter().map(|(id, puzzle)| (id, puzzle.title)).collect();
-    Ok([("How a replicated log works", lettered), ("What you can rely on", numbered), ("Puzzles", puzzles)])
+impl<'a> Links<'a> {
+    pub(super) fn within(course: &'a Course, place: usize) -> Links<'a> {
+        let previous = place.checked_sub(1).map(|before| &course.pages[before]);
+        Links { around: Some((previous, &course.pages[place], course.pages.get(place + 1))), ..Links::default() }
+    }
 }
 
-pub(super) fn file(id: &str) -> String {
-    format!("lesson-{id}.html")
+/// Where the stage of a page gets its runs.
+pub(super) enum Runs<'a> {
+    /// From this URL. A learner may choose among these seeds.
+    Served(String, &'a [u64]),
+    Recorded(Recorded),
 }
 
-pub(super) fn index(contents: &Contents) -> String {
+pub(super) fn index(course: &Course) -> String {
     let body = html! {
-        p.lead { "Watch the records of a system like Apache Kafka, break it, and find the rule that protects it." }
-        @for (heading, pages) in contents.iter().filter(|(_, pages)| !pages.is_empty()) {
+        p.lead { "Find out what a log is for, how a system like Apache Kafka keeps one safe, and what breaks it." }
+        @if let Some(first) = course.pages.first() {
+            p { a.primary id="resume" href=(first.file()) { "Start: " (first.title()) } }
+        }
+        @for (heading, pages) in course.parts() {
             h2 { (heading) }
-            ol.lessons { @for (id, title) in pages { li { a data-number=(id) href=(file(id)) { (title) } } } }
+            ol.lessons {
+                @for page in pages {
+                    @let number = page.folder.is_none().then_some(&page.id);
+                    li { a data-page=(page.id) data-number=[number] href=(page.file()) { (page.title()) } }
+                }
+            }
         }
         p.small {
-            "The brokers run their production code, on a simulated network and simulated disks. "
-            "Every run was recorded in advance and can be repeated exactly."
+            "Every picture comes from a run of the real broker on a simulated network and simulated disks. "
+            "This browser remembers which pages you have finished."
         }
     };
-    document("", "Lessons on distributed logs", body, &Links::default())
+    document("Lessons on distributed logs", body, &Links::default())
 }
 
-/// What `game.js` fills. Without `recorded` runs it asks its server.
-pub(super) fn stage(game: &Game, seeds: &[u64], recorded: Option<&Recorded>) -> Markup {
+/// What `game.js` fills.
+pub(super) fn stage(game: &Game, runs: &Runs<'_>) -> Markup {
+    let (url, seeds, recorded) = match runs {
+        Runs::Served(url, seeds) => (Some(url), *seeds, None),
+        Runs::Recorded(recorded) => (None, &[][..], Some(recorded)),
+    };
     let fixes = Vec::from_iter(game.fixes.iter().map(|(label, _)| label));
     let (faults, seeds) = (game.faults_max, Vec::from_iter(seeds.iter().filter(|seed| **seed != game.seed)));
     let data = serde_json::json!({
-        "fixes": fixes, "faults": faults, "seeds": seeds, "settings": SETTINGS, "recorded": recorded,
+        "fixes": fixes, "faults": faults, "seeds": seeds, "settings": SETTINGS, "url": url, "recorded": recorded,
     });
     html! {
         div #game {}
         noscript { p { "The stage needs JavaScript." } }
-        script #data type="application/json" { (PreEscaped(data.to_string().replace('<', "\\u003c"))) }
+        (json("data", &data))
         script type="module" { (PreEscaped(GAME_SCRIPT)) }
     }
 }
 
-/// `runs` are the lesson's as it is and with each change, or none.
-pub(super) fn lesson(lesson: &Unit, stage: Markup, runs: &[LessonRun], links: &Links) -> String {
-    let body = html! {
-        (paragraphs(&lesson.question, Some("lead")))
-        section { h2 { "What do you expect?" } div #choices { (choices(lesson)) } }
-        div #after {
-            section { h2 { "What happened" } (stage) }
-            section { h2 { "Why" } (paragraphs(&lesson.explanation, None)) }
-            div.pair { @for one in runs { (run(lesson, one)) } }
-            @for change in &lesson.changes {
-                p { b { "With the change: " } (inline(&change.why)) " " (inline(&change.seen)) }
-            }
-            @if let Some(report) = &links.report { p.small { a href=(report) { "The full report of the first run" } } }
-            section { h2 { "Remember" } (practice(lesson)) }
-            details.scenario { summary { "The scenario" } pre { code { (marked(lesson)) } } }
-        }
-    };
-    document(&lesson.id, &lesson.title, body, links)
+fn json(id: &str, data: &serde_json::Value) -> Markup {
+    html! { script id=(id) type="application/json" { (PreEscaped(data.to_string().replace('<', "\\u003c"))) } }
 }
 
-pub(super) fn puzzle(id: &str, puzzle: &Puzzle, stage: Markup, links: &Links) -> String {
+/// What `walk.js` shows, one sentence at a time.
+fn walk(lesson: &Unit, walk: &Walk) -> miette::Result<Markup> {
+    let mut runs = serde_json::Map::new();
+    for (moves, played) in &walk.runs {
+        runs.insert(moves.clone(), pack(played)?.into());
+    }
+    let reveals = Vec::from_iter(lesson.steps.iter().map(|step| &step.reveals));
+    let asks = lesson.steps.iter().position(|step| step.asks).unwrap_or(lesson.steps.len() - 1);
+    let data = serde_json::json!({
+        "scenes": walk.scenes, "reveals": reveals, "asks": asks, "names": lesson.names, "runs": runs,
+    });
+    Ok(html! {
+        section #walk aria-label="The lesson, step by step" {
+            ol {
+                @for step in &lesson.steps {
+                    li {
+                        p { (inline(&step.says)) }
+                        @for one in &step.tries { p.try data-label=(one.label) { (inline(&one.says)) } }
+                    }
+                }
+            }
+        }
+        section #question { (paragraphs(&lesson.question, None)) div #choices { (choices(lesson)) } }
+        (json("walk-data", &data))
+    })
+}
+
+/// `runs` are the lesson's as it is and with each change, or none.
+pub(super) fn lesson(
+    lesson: &Unit,
+    (steps, stage): (&Walk, Markup),
+    runs: &[LessonRun],
+    links: &Links<'_>,
+) -> miette::Result<String> {
+    let remember = html! { section { h2 { "Remember" } (practice(lesson)) } };
+    let rest = html! {
+        @if let Some(report) = &links.report { p.small { a href=(report) { "The full report of the first run" } } }
+        (differences(&lesson.scenario))
+        details.scenario { summary { "The scenario" } pre { code { (marked(lesson)) } } }
+    };
+    let body = if lesson.steps.is_empty() {
+        html! {
+            (paragraphs(&lesson.question, Some("lead")))
+            section { h2 { "What do you expect?" } div #choices { (choices(lesson)) } }
+            div #after {
+                section { h2 { "What happened" } (stage) }
+                section { h2 { "Why" } (paragraphs(&lesson.explanation, None)) }
+                div.pair { @for one in runs { (run(lesson, one)) } }
+                @for change in &lesson.changes {
+                    p { b { "With the change: " } (inline(&change.why)) " " (inline(&change.seen)) }
+                }
+                (remember)
+                (rest)
+            }
+        }
+    } else {
+        html! {
+            (walk(lesson, steps)?)
+            div #after {
+                (remember)
+                (paragraphs(&lesson.explanation, None))
+                details.scenario id="experiment" { summary { "Experiment: every message of the broken run" } (stage) }
+                (rest)
+            }
+        }
+    };
+    Ok(document(&lesson.title, body, links))
+}
+
+pub(super) fn puzzle(puzzle: &Puzzle, game: &Game, runs: &Runs<'_>, links: &Links<'_>) -> String {
     let body = html! {
         (paragraphs(&puzzle.task, Some("lead")))
         p { "You win if the run violates the invariant " i { (reports::title(&puzzle.goal.invariant)) } "." }
         details { summary { "A hint" } (paragraphs(&puzzle.hint, None)) }
-        (stage)
+        (stage(game, runs))
+        (differences(&game.scenario))
     };
-    document(id, &puzzle.title, body, links)
+    document(&puzzle.title, body, links)
 }
 
 pub(super) fn scenario(scenario: &Spec, stage: Markup) -> String {
-    document("", &scenario.title, html! { p { (scenario.teaches) } (stage) }, &Links::default())
+    document(&scenario.title, html! { p { (scenario.teaches) } (stage) }, &Links::default())
 }
 
-fn document(id: &str, title: &str, body: Markup, links: &Links) -> String {
-    let styles = [page::BASE_STYLE, STAGE_STYLE, include_str!("style.css")];
+fn differences(scenario: &str) -> Markup {
+    let all = Spec::parse("", scenario).map(|spec| kafka_differences(&spec)).unwrap_or_default();
+    html! { @if !all.is_empty() { h2 { "How Apache Kafka differs" } ul { @for one in all { li { (one) } } } } }
+}
+
+fn document(title: &str, body: Markup, links: &Links<'_>) -> String {
+    let styles = [page::BASE_STYLE, STAGE_STYLE, include_str!("style.css"), include_str!("walk.css")];
     let head = html! { link rel="icon" href="data:,"; style { (PreEscaped(styles.concat())) } };
+    let own = links.around.map(|(_, own, _)| own);
     let body = html! {
-        main {
-            @if links.has_index { nav { a href="index.html" { "All lessons" } " " span { "Lesson " (id) } } }
+        main data-page=[own.map(|own| &own.id)] {
+            @if let Some(own) = own {
+                nav aria-label="Course" { a href="index.html" { "All lessons" } " " span { "Lesson " (own.id) } }
+            }
             h1 { (title) }
             (body)
-            @if links.has_index {
-                p.small { "With " code { "trial lesson " (id) " --live" } " you can make any move at any moment." }
+            @if let Some((previous, own, next)) = links.around {
+                @if links.is_static && own.folder.is_none() {
+                    p.small.live { "With " code { "trial lesson " (own.id) " --live" } " you can make any move." }
+                }
+                nav.next aria-label="Neighbours" {
+                    @if let Some(page) = previous { a href=(page.file()) { "Previous: " (page.title()) } }
+                    @if let Some(page) = next { a rel="next" href=(page.file()) { "Next: " (page.title()) } }
+                }
             }
-            @if let Some((id, title)) = &links.next { nav.next { a href=(file(id)) { "Next: " (title) } } }
         }
+        script { (PreEscaped(PROGRESS_SCRIPT)) }
     };
     page::document(title, head, body)
 }
@@ -128,8 +211,12 @@ fn choices(lesson: &Unit) -> Markup {
 }
 
 fn run(lesson: &Unit, played: &LessonRun) -> Markup {
-    let class = if played.is_green() { "kept" } else { "violated" };
-    let verdict = played.finding(lesson).unwrap_or_else(|| "As expected, and every invariant is kept.".to_owned());
+    let class = match (played.is_green(), played.has_violation()) {
+        (true, _) => "kept",
+        (false, true) => "violated",
+        (false, false) => "surprise",
+    };
+    let verdict = played.finding(lesson).unwrap_or_else(|| "Every invariant is kept.".to_owned());
     html! {
         article.run.(class) {
             h3 { @if lesson.plant.is_some() { (sentence(&played.line)) } @else { code { (played.line) } } }

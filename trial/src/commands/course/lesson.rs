@@ -4,13 +4,14 @@ use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use campaigns::play::{Game, Player};
+use campaigns::play::{Game, Player, Walk};
 use clap::Args;
-use miette::miette;
 use scenarios::LineChange;
-use scenarios::internal::{Unit, puzzles, units};
+use scenarios::internal::{Unit, WalkStep, kafka_differences};
 
-use super::html::{self, Links};
+use super::contents::{Content, Course, Page};
+use super::html::{self, Links, Runs};
+use super::live::Served;
 use super::recorded::Recorded;
 use super::{LessonRun, browser, clock, comparison, letters, live, play};
 use crate::commands::{Exit, print, program, write_file, write_report};
@@ -20,14 +21,14 @@ const WIDTH: usize = 92;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The lesson's letter or number, or a puzzle such as P1; without it, the lessons are listed
+    /// A letter or number, a puzzle such as P1, or a folder with your own lessons; without it, the lessons are listed
     #[arg(value_name = "LESSON")]
     number: Option<String>,
     /// The seed [default: the lesson's first]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Serve the lesson to a browser, where you can add faults and change settings
-    #[arg(long, requires = "number")]
+    /// Serve the whole course to a browser, where you can add faults and change settings
+    #[arg(long)]
     live: bool,
     #[command(flatten)]
     serving: live::Serving,
@@ -37,51 +38,58 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn lesson(arguments: &Arguments) -> miette::Result<Exit> {
-    let Some(id) = arguments.number.as_deref().map(id) else { return lessons() };
-    let seeded = |game: Game| Game { seed: arguments.seed.unwrap_or(game.seed), ..game };
-    if let Some(puzzle) = puzzles()?.get(&id) {
-        let game = seeded(Game::of_puzzle(puzzle)?);
-        return arguments
-            .serving
-            .serve(html::puzzle(&id, puzzle, html::stage(&game, &[], None), &Links::default()), game);
+    let mut course = Course::built_in()?;
+    let places = arguments.number.as_deref().map(|name| course.select(name)).transpose()?.unwrap_or_default();
+    let first = places.first().copied().filter(|_| places.len() == 1);
+    let page = first.map(|place| (&course.pages[place], course.pages.get(place + 1)));
+    match page {
+        Some((page @ Page { content: Content::Lesson(lesson), .. }, next)) if !arguments.live => {
+            let next = next.filter(|next| matches!(next.content, Content::Lesson(_)));
+            return teach(lesson, (page, next), arguments);
+        }
+        None if !arguments.live => return list(&course),
+        _ => {}
     }
-    let mut rest = units()?.into_iter().skip_while(|lesson| lesson.id != id);
-    let Some(lesson) = rest.next() else { return Err(unknown(&id)) };
-    let game = seeded(Game::of_lesson(&lesson)?);
-    if arguments.live {
-        let page = html::lesson(&lesson, html::stage(&game, &lesson.seeds, None), &[], &Links::default());
-        return arguments.serving.serve(page, game);
+    // A teacher learns of a mistake now, and not from a learner.
+    let mut player = Player::default();
+    for page in course.pages.iter().filter(|page| page.folder.is_some()) {
+        match &page.content {
+            Content::Lesson(lesson) => _ = Walk::of(lesson, &mut player)?,
+            Content::Puzzle(puzzle) => player.check_puzzle(puzzle)?,
+        }
     }
-    teach(&lesson, &game, rest.next().as_ref(), arguments)
-}
-
-/// As a user may write it.
-pub(super) fn id(text: &str) -> String {
-    text.parse::<usize>().map_or_else(|_| text.to_uppercase(), |number| number.to_string())
-}
-
-pub(super) fn unknown(id: &str) -> miette::Report {
-    titles().map_or_else(|error| error, |titles| miette!(help = titles, "there is no lesson {id}"))
+    drop(player);
+    arguments.serving.serve(Served::Course { course, first, seed: arguments.seed })
 }
 
 /// `trial lessons`.
 pub(crate) fn lessons() -> miette::Result<Exit> {
-    let program = program();
-    print(&format!("{}\n\nstart      {program} lesson A --live, or {program} lesson 1 if you know Kafka\n", titles()?));
+    list(&Course::built_in()?)
+}
+
+fn list(course: &Course) -> miette::Result<Exit> {
+    let (program, titles) = (program(), course.titles());
+    print(&format!("{titles}\n\nstart      {program} lesson --live, or {program} lesson 1 if you know Kafka\n"));
     print(&format!("scenarios  {program} scenarios [WORDS] lists the catalogue, by theme\n"));
     Ok(Exit::AsExpected)
 }
 
-fn titles() -> miette::Result<String> {
-    let parts = html::contents()?.map(|(heading, pages)| {
-        pages.iter().fold(heading.to_owned(), |text, (id, title)| format!("{text}\n{id:>4}  {title}"))
-    });
-    Ok(parts.join("\n"))
-}
-
-fn teach(lesson: &Unit, game: &Game, next: Option<&Unit>, arguments: &Arguments) -> miette::Result<Exit> {
-    let (seed, folder) = (game.seed, arguments.out.join(format!("lesson-{}", lesson.id)));
-    print(&format!("Lesson {}: {}\n\n{}\n\n", lesson.id, lesson.title, wrapped(&lesson.question, "")));
+/// `pages` are the lesson's own and the next lesson's.
+fn teach(lesson: &Unit, pages: (&Page, Option<&Page>), arguments: &Arguments) -> miette::Result<Exit> {
+    let (seed, folder) =
+        (arguments.seed.unwrap_or(lesson.seeds[0]), arguments.out.join(format!("lesson-{}", lesson.id)));
+    let (game, mut player) = (Game { seed, ..Game::of_lesson(lesson)? }, Player::default());
+    let walk = Walk::of(lesson, &mut player)?;
+    print(&format!("Lesson {}: {}\n\n", lesson.id, lesson.title));
+    // A step with tries needs the browser.
+    let asked = lesson.steps.iter().position(|step| step.asks).map_or(lesson.steps.len(), |place| place + 1);
+    let (earlier, later) = lesson.steps.split_at(asked);
+    let narrate = |steps: &[WalkStep]| {
+        let told = steps.iter().filter(|step| step.tries.is_empty());
+        String::from_iter(told.map(|step| wrapped(&step.says, "  - ") + "\n"))
+            + if steps.is_empty() { "" } else { "\n" }
+    };
+    print(&format!("{}{}\n\n", narrate(earlier), wrapped(&lesson.question, "")));
     for (letter, choice) in letters().zip(&lesson.choices) {
         print(&format!("  {letter}  {}\n", choice.text));
     }
@@ -102,13 +110,11 @@ fn teach(lesson: &Unit, game: &Game, next: Option<&Unit>, arguments: &Arguments)
         describe(&before, lesson)
     ));
     print(&format!("\n{}\n", answer(lesson, chosen)));
-    print(&format!("\n{}\n", wrapped(&lesson.explanation, "")));
+    print(&format!("\n{}{}\n", narrate(later), wrapped(&lesson.explanation, "")));
     print(&format!("\nreport    {}\n", report.display()));
-    let (page, recorded) = (folder.join("lesson.html"), Recorded::new(&mut Player::default(), game, &[], 0)?);
-    write_file(
-        &page,
-        html::lesson(lesson, html::stage(game, &[], Some(&recorded)), &[], &Links::default()).as_bytes(),
-    )?;
+    let stage = html::stage(&game, &Runs::Recorded(Recorded::new(&mut player, &game, &[], 0)?));
+    let page = folder.join("lesson.html");
+    write_file(&page, html::lesson(lesson, (&walk, stage), &[], &Links::default())?.as_bytes())?;
     print(&format!("stage     {}\n", page.display()));
     if !arguments.serving.no_open && browser::open(&page) {
         print("          opened in your browser\n");
@@ -122,7 +128,7 @@ fn teach(lesson: &Unit, game: &Game, next: Option<&Unit>, arguments: &Arguments)
     for change in &lesson.changes {
         exit = exit.max(change_and_compare(lesson, change, &before, &folder)?);
     }
-    print(&closing(lesson, &own, next));
+    print(&closing(lesson, &before, &own, pages));
     Ok(exit)
 }
 
@@ -204,18 +210,15 @@ fn describe(played: &LessonRun, lesson: &Unit) -> String {
     text.extend(lesson.number.iter().map(|number| format!("{:>8}  {}\n", played.number(number.count), number.what)));
     let _ = writeln!(text, "{:>8}  records acknowledged\n", played.run().stats.acknowledged);
     if let Some(finding) = played.finding(lesson) {
-        let _ = writeln!(text, "{}", wrapped(&finding, "  ! "));
+        let _ = writeln!(text, "{}", wrapped(&finding, if played.has_violation() { "  ! " } else { "  " }));
     }
     text
 }
 
 /// A table of two columns.
 fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Unit) -> String {
-    let (watched, kept, violated) = match &lesson.invariant {
-        Some(invariant) => (reports::title(invariant), "kept", "violated"),
-        None => ("the run", "as expected", "not as expected"),
-    };
-    let verdict = |played: &LessonRun| if played.is_green() { kept } else { violated }.to_owned();
+    let watched = lesson.invariant.as_deref().map_or("every invariant", reports::title);
+    let verdict = |played: &LessonRun| if played.has_violation() { "violated" } else { "kept" }.to_owned();
     let acknowledged = |played: &LessonRun| played.run().stats.acknowledged.to_string();
     let mut rows = vec![
         ("", "before".into(), "after".into()),
@@ -234,7 +237,7 @@ fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Unit) -> String 
 }
 
 /// What to keep in mind, and where to go on.
-fn closing(lesson: &Unit, file: &Path, next: Option<&Unit>) -> String {
+fn closing(lesson: &Unit, played: &LessonRun, file: &Path, (page, next): (&Page, Option<&Page>)) -> String {
     let mut text = format!("\nRemember\n\n{}\n", wrapped(&lesson.guarantee, "  "));
     for advice in &lesson.settings {
         let _ = writeln!(text, "{}", wrapped(&format!("{}: {}", advice.name, advice.text), "  - "));
@@ -242,13 +245,17 @@ fn closing(lesson: &Unit, file: &Path, next: Option<&Unit>) -> String {
     if let (Some(incident), Some(source)) = (&lesson.incident, &lesson.source) {
         let _ = writeln!(text, "\nIn practice\n\n{}\n  ({source})", wrapped(incident, "  "));
     }
+    let differences = kafka_differences(&played.finished.scenario);
+    text.extend((!differences.is_empty()).then_some("\nHow Apache Kafka differs\n\n"));
+    text.extend(differences.iter().map(|one| wrapped(one, "  - ") + "\n"));
     let program = program();
     let report = file.with_extension("");
     let plant = lesson.plant.as_ref().map(|bug| format!(" --plant {bug} --keep-going")).unwrap_or_default();
-    let _ = writeln!(text, "\nyour turn {program} lesson {} --live, or edit {} and run", lesson.id, file.display());
+    let _ =
+        writeln!(text, "\nyour turn {program} lesson {} --live, or edit {} and run", page.argument(), file.display());
     let _ = writeln!(text, "          {program} run {}{plant} --report {}", file.display(), report.display());
     if let Some(next) = next {
-        let _ = writeln!(text, "next      {program} lesson {}    {}", next.id, next.title);
+        let _ = writeln!(text, "next      {program} lesson {}    {}", next.argument(), next.title());
     }
     text
 }

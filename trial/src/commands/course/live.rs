@@ -1,7 +1,9 @@
-//! `trial play` and `trial lesson --live`: one page on loopback, and a run for each of its moves.
+//! `trial play` and `trial lesson --live`: pages on loopback, and a run for each of its moves.
 //!
 //! ```text
-//! GET /          POST /run ["crash:broker 1@2500ms+3s", "fix:0"]
+//! GET /                    POST /run ["crash:broker 1@2500ms+3s", "fix:0"]      the page that the command names
+//! GET /lesson-A.html       POST /run/A                                          any page of the course
+//! GET /index.html
 //! ```
 #![allow(clippy::disallowed_methods, reason = "it serves a browser, outside the simulation")]
 
@@ -10,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use campaigns::play::{Game, Player};
+use campaigns::play::{Game, Player, Walk};
 use clap::Args;
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
@@ -25,7 +27,9 @@ use scenarios::Setting;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 
-use super::{browser, html};
+use super::browser;
+use super::contents::{Content, Course};
+use super::html::{self, Links, Runs};
 use crate::commands::{Exit, parse_bug, print};
 
 /// A fixed one keeps saved URLs valid.
@@ -33,6 +37,7 @@ const PORT: u16 = 9099;
 const REQUEST_BYTES_MAX: usize = 16 << 10;
 /// Of a connection, which carries one request.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(120);
+const NOT_FOUND: &str = "there is no such page; start at /";
 const POLICY: &str = "default-src 'unsafe-inline' data:; connect-src 'self'; frame-ancestors 'none'";
 
 #[derive(Args)]
@@ -71,20 +76,75 @@ pub(crate) fn play(arguments: &Arguments) -> miette::Result<Exit> {
     let fixes = Vec::from_iter(plant.map(|bug| (format!("Remove the bug {}", bug.name()), scenario.clone())));
     let seed = arguments.seed.or(spec.seed).unwrap_or(crate::commands::run::SEED_DEFAULT);
     let game = Game { scenario, seed, plant, fixes, ..Game::default() };
-    arguments.serving.serve(html::scenario(&spec, html::stage(&game, &[], None)), game)
+    let page = html::scenario(&spec, html::stage(&game, &Runs::Served("run".into(), &[])));
+    arguments.serving.serve(Served::Scenario { page, game })
+}
+
+pub(super) enum Served {
+    Scenario {
+        page: String,
+        game: Game,
+    },
+    Course {
+        course: Course,
+        /// The place of the page at `/`, or none for the index.
+        first: Option<usize>,
+        /// Replaces the seed of that page.
+        seed: Option<u64>,
+    },
+}
+
+impl Served {
+    /// None if there is no page with that path.
+    fn page(&self, path: &str, player: &mut Player) -> Option<miette::Result<String>> {
+        let (course, first) = match self {
+            Served::Scenario { page, .. } => return (path == "/").then(|| Ok(page.clone())),
+            Served::Course { course, first, .. } => (course, first),
+        };
+        let place = match (path, first) {
+            ("/index.html", _) | ("/", None) => return Some(Ok(html::index(course))),
+            ("/", Some(first)) => *first,
+            _ => course.pages.iter().position(|page| path.strip_prefix('/') == Some(page.file().as_str()))?,
+        };
+        let (page, links) = (&course.pages[place], Links::within(course, place));
+        let url = format!("run/{}", page.id);
+        Some(self.game(&format!("/{url}"))?.and_then(|game| match &page.content {
+            Content::Puzzle(puzzle) => Ok(html::puzzle(puzzle, &game, &Runs::Served(url, &[]), &links)),
+            Content::Lesson(lesson) => {
+                let stage = html::stage(&game, &Runs::Served(url, &lesson.seeds));
+                html::lesson(lesson, (&Walk::of(lesson, player)?, stage), &[], &links)
+            }
+        }))
+    }
+
+    /// None if no game takes its moves at that path.
+    fn game(&self, path: &str) -> Option<miette::Result<Game>> {
+        let (course, first, seed) = match self {
+            Served::Scenario { game, .. } => return (path == "/run").then(|| Ok(game.clone())),
+            Served::Course { course, first, seed } => (course, *first, *seed),
+        };
+        let place = match path.strip_prefix("/run")? {
+            "" => first?,
+            rest => course.pages.iter().position(|page| rest.strip_prefix('/') == Some(page.id.as_str()))?,
+        };
+        let game = match &course.pages[place].content {
+            Content::Lesson(lesson) => Game::of_lesson(lesson),
+            Content::Puzzle(puzzle) => Game::of_puzzle(puzzle),
+        };
+        Some(game.map(|game| Game { seed: seed.filter(|_| first == Some(place)).unwrap_or(game.seed), ..game }))
+    }
 }
 
 struct Server {
     port: u16,
-    page: String,
-    game: Game,
+    served: Served,
     /// One run at a time.
     player: Arc<Mutex<Player>>,
 }
 
 impl Serving {
     /// Until the process is ended.
-    pub(super) fn serve(&self, page: String, game: Game) -> miette::Result<Exit> {
+    pub(super) fn serve(&self, served: Served) -> miette::Result<Exit> {
         tokio::runtime::Builder::new_current_thread().enable_all().build().into_diagnostic()?.block_on(async {
             let listener = match TcpListener::bind((Ipv4Addr::LOCALHOST, self.port.unwrap_or(PORT))).await {
                 Err(_) if self.port.is_none() => TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await,
@@ -97,7 +157,7 @@ impl Serving {
             if !self.no_open {
                 browser::open(Path::new(&format!("http://{address}/")));
             }
-            let server = Arc::new(Server { port: address.port(), page, game, player: Arc::default() });
+            let server = Arc::new(Server { port: address.port(), served, player: Arc::default() });
             loop {
                 match listener.accept().await {
                     Ok((stream, _)) => _ = tokio::spawn(server.clone().handle(stream)),
@@ -136,19 +196,30 @@ impl Server {
         if !self.is_own(&head.headers) {
             return Err((403, format!("other hosts and origins are refused; open http://127.0.0.1:{}/", self.port)));
         }
-        match (head.method.as_str(), head.uri.path()) {
-            ("GET", "/") => return Ok(("text/html; charset=utf-8", self.page.clone())),
-            ("POST", "/run") => {}
-            _ => return Err((404, "there is only the page at /".into())),
-        }
-        let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(|error| (413, error.to_string()))?;
-        let moves: Vec<String> = serde_json::from_slice(&body.to_bytes())
-            .map_err(|error| (400, format!("expected a list of moves: {error}")))?;
+        let path = head.uri.path().to_owned();
+        let (kind, moves) = match head.method.as_str() {
+            "GET" => ("text/html; charset=utf-8", None),
+            "POST" if path.starts_with("/run") => ("application/json", Some(moves(body).await?)),
+            _ => return Err((404, NOT_FOUND.into())),
+        };
         let mut player = self.player.clone().lock_owned().await;
-        match tokio::task::spawn_blocking(move || player.play(&self.game, &moves)).await {
-            Ok(Ok(played)) => Ok(("application/json", serde_json::json!(played).to_string())),
-            Ok(Err(error)) => Err((400, error.help().map_or(error.to_string(), |help| format!("{error}; {help}")))),
+        let work = move || {
+            let Some(moves) = moves else { return self.served.page(&path, &mut player) };
+            let played = self.served.game(&path)?.and_then(|game| player.play(&game, &moves));
+            Some(played.map(|played| serde_json::json!(played).to_string()))
+        };
+        match tokio::task::spawn_blocking(work).await {
+            Ok(Some(Ok(body))) => Ok((kind, body)),
+            Ok(Some(Err(error))) => {
+                Err((400, error.help().map_or(error.to_string(), |help| format!("{error}; {help}"))))
+            }
+            Ok(None) => Err((404, NOT_FOUND.into())),
             Err(error) => Err((500, error.to_string())),
         }
     }
+}
+
+async fn moves(body: Incoming) -> Result<Vec<String>, (u16, String)> {
+    let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(|error| (413, error.to_string()))?;
+    serde_json::from_slice(&body.to_bytes()).map_err(|error| (400, format!("expected a list of moves: {error}")))
 }

@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use campaigns::play::{Game, Move, Player};
+use campaigns::play::{Game, Move, Played, Player};
 use miette::IntoDiagnostic;
 use model::sorted::SortedMap;
 use serde::Serialize;
@@ -14,7 +14,7 @@ pub(super) struct Recorded {
     offers: Vec<(String, String)>,
     /// How many of them can be combined.
     depth: usize,
-    /// By their sorted moves, with commas between: JSON, in gzip and base64.
+    /// By their sorted moves, with commas between.
     runs: SortedMap<String, String>,
 }
 
@@ -31,13 +31,16 @@ impl Recorded {
             for mut moves in combinations.clone() {
                 moves.extend(fix.clone());
                 moves.sort();
-                let (json, mut packed) = (serde_json::json!(player.play(game, &moves)?).to_string(), Vec::new());
-                flate2::read::GzEncoder::new(json.as_bytes(), Default::default())
-                    .read_to_end(&mut packed)
-                    .into_diagnostic()?;
-                recorded.runs.insert(moves.join(","), BASE64_STANDARD.encode(packed));
+                recorded.runs.insert(moves.join(","), pack(&player.play(game, &moves)?)?);
             }
         }
         Ok(recorded)
     }
+}
+
+/// JSON, in gzip and base64.
+pub(super) fn pack(played: &Played) -> miette::Result<String> {
+    let (json, mut packed) = (serde_json::json!(played).to_string(), Vec::new());
+    flate2::read::GzEncoder::new(json.as_bytes(), Default::default()).read_to_end(&mut packed).into_diagnostic()?;
+    Ok(BASE64_STANDARD.encode(packed))
 }

@@ -7,15 +7,16 @@
 
 use std::path::PathBuf;
 
-use campaigns::play::{Game, Player};
+use campaigns::play::{Game, Player, Walk};
 use clap::Args;
 use parking_lot::Mutex;
 use scenarios::Spec;
-use scenarios::internal::{Unit, puzzles, units};
+use scenarios::internal::Unit;
 
-use super::html::{self, Links};
+use super::contents::{Content, Course};
+use super::html::{self, Links, Runs};
+use super::play;
 use super::recorded::Recorded;
-use super::{lesson, play};
 use crate::commands::{Exit, print, print_stderr, write_file};
 
 /// Of the moves on offer in a lesson: after its first records, and before its own faults.
@@ -26,7 +27,7 @@ pub(crate) struct Arguments {
     /// The folder for the site
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Only these lessons and puzzles, such as A 1 P1 [default: all]
+    /// Lessons and puzzles such as A 1 P1, folders with your own, or `all` for the built-in ones [default: all]
     #[arg(value_name = "LESSON")]
     lessons: Vec<String>,
     /// The maximum number of seeds per lesson
@@ -35,46 +36,49 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
-    let (mut contents, wanted) = (html::contents()?, Vec::from_iter(arguments.lessons.iter().map(|id| lesson::id(id))));
-    contents.iter_mut().for_each(|(_, pages)| pages.retain(|(id, _)| wanted.is_empty() || wanted.contains(id)));
-    let pages = Vec::from_iter(contents.iter().flat_map(|(_, pages)| pages));
-    if let Some(id) = wanted.iter().find(|id| pages.iter().all(|(known, _)| known != *id)) {
-        return Err(lesson::unknown(id));
+    let mut course = Course::built_in()?;
+    let mut wanted = Vec::new();
+    for argument in &arguments.lessons {
+        wanted.extend(course.select(argument)?);
     }
-    let index = arguments.folder.join("index.html");
-    write_file(&index, html::index(&contents).as_bytes())?;
-    let (places, results) = (Mutex::new(0..pages.len()), Mutex::new(Vec::new()));
+    let mut places = 0..;
+    course.pages.retain(|_| places.next().is_some_and(|place| wanted.is_empty() || wanted.contains(&place)));
+    let (places, results) = (Mutex::new(0..course.pages.len()), Mutex::new(Vec::new()));
     let work = || {
         let mut player = Player::default();
         for place in std::iter::from_fn(|| places.lock().next()) {
-            let ((id, title), next) = (pages[place], pages.get(place + 1).copied().cloned());
-            print_stderr(&format!("lesson {id}: {title}"));
-            let result = arguments.write_page(&mut player, id, Links { has_index: true, next, report: None });
+            let result = arguments.write_page(&mut player, &course, place);
             results.lock().push(result);
         }
     };
     std::thread::scope(|scope| (0..campaigns::workers::cores()).for_each(|_| _ = scope.spawn(work)));
     let exits: Vec<Exit> = results.into_inner().into_iter().collect::<miette::Result<_>>()?;
-    print(&format!("{} lessons: open {}, or publish the folder as it is\n", pages.len(), index.display()));
+    let index = arguments.folder.join("index.html");
+    write_file(&index, html::index(&course).as_bytes())?;
+    print(&format!("{} lessons: open {}, or publish the folder as it is\n", course.pages.len(), index.display()));
     Ok(exits.into_iter().max().unwrap_or(Exit::AsExpected))
 }
 
 impl Arguments {
-    fn write_page(&self, player: &mut Player, id: &str, links: Links) -> miette::Result<Exit> {
-        let (page, exit) = match units()?.iter().find(|lesson| lesson.id == id) {
-            Some(lesson) => self.lesson(player, lesson, links)?,
-            None => {
-                let puzzle = &puzzles()?[id];
+    fn write_page(&self, player: &mut Player, course: &Course, place: usize) -> miette::Result<Exit> {
+        let (page, mut links) = (&course.pages[place], Links::within(course, place));
+        links.is_static = true;
+        print_stderr(&format!("lesson {}: {}", page.id, page.title()));
+        let (html, exit) = match &page.content {
+            Content::Lesson(lesson) => self.lesson(player, lesson, links)?,
+            Content::Puzzle(puzzle) => {
+                player.check_puzzle(puzzle)?;
                 let (game, mut offers) = (Game::of_puzzle(puzzle)?, [&puzzle.solution[..], &puzzle.others].concat());
                 offers.sort();
-                let recorded = Recorded::new(player, &game, &offers, puzzle.goal.faults)?;
-                (html::puzzle(id, puzzle, html::stage(&game, &[], Some(&recorded)), &links), Exit::AsExpected)
+                offers.dedup();
+                let runs = Runs::Recorded(Recorded::new(player, &game, &offers, puzzle.goal.faults)?);
+                (html::puzzle(puzzle, &game, &runs, &links), Exit::AsExpected)
             }
         };
-        write_file(&self.folder.join(html::file(id)), page.as_bytes()).map(|()| exit)
+        write_file(&self.folder.join(page.file()), html.as_bytes()).map(|()| exit)
     }
 
-    fn lesson(&self, player: &mut Player, lesson: &Unit, links: Links) -> miette::Result<(String, Exit)> {
+    fn lesson(&self, player: &mut Player, lesson: &Unit, mut links: Links<'_>) -> miette::Result<(String, Exit)> {
         let (game, id) = (Game::of_lesson(lesson)?, &lesson.id);
         let changes = std::iter::once(None).chain(lesson.changes.iter().map(Some));
         let runs = changes.map(|change| play(lesson, change, game.seed, &format!("lesson-{id}.toml")));
@@ -89,8 +93,9 @@ impl Arguments {
         }
         let seeds = lesson.seeds.iter().take(self.seeds.map_or(usize::MAX, |seeds| seeds as usize)).skip(1);
         let offers = Vec::from_iter(offers(&first.scenario).chain(seeds.map(|seed| format!("seed:{seed}"))));
-        let stage = html::stage(&game, &[], Some(&Recorded::new(player, &game, &offers, 1)?));
-        Ok((html::lesson(lesson, stage, &runs, &Links { report: Some(report), ..links }), exit))
+        let stage = html::stage(&game, &Runs::Recorded(Recorded::new(player, &game, &offers, 1)?));
+        links.report = Some(report);
+        Ok((html::lesson(lesson, (&Walk::of(lesson, player)?, stage), &runs, &links)?, exit))
     }
 }
 
@@ -99,9 +104,9 @@ fn offers(scenario: &Spec) -> impl Iterator<Item = String> {
     let others = [
         (1 < brokers, format!("cut:broker 1@{MOMENT}+3s")),
         (!scenario.consumers.is_empty(), format!("pause:consumer 1@{MOMENT}+3s")),
-        (true, format!("send:producer 1@{MOMENT}")),
+        (!scenario.producers.is_empty(), format!("send:producer 1@{MOMENT}")),
         (!scenario.faults.is_empty(), "calm".into()),
     ];
-    let crashes = (1..=brokers).map(|id| format!("crash:broker {id}@{MOMENT}+3s"));
+    let crashes = (1..=brokers.min(3)).map(|id| format!("crash:broker {id}@{MOMENT}+3s"));
     crashes.chain(others.into_iter().filter_map(|(applies, offer)| applies.then_some(offer)))
 }
