@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use serde::de::DeserializeOwned;
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::error::{Mistake, ScenarioError};
@@ -12,18 +13,24 @@ use crate::parse::{locate, parse_tree, refusal};
 pub struct Document<'a> {
     name: &'a str,
     text: &'a str,
+    /// Keys from anywhere in the text, which stand in for its top level.
+    table: Option<Spanned<DeTable<'a>>>,
 }
 
 impl<'a> Document<'a> {
     /// `name` is for messages.
     pub fn new(name: &'a str, text: &'a str) -> Document<'a> {
-        Document { name, text }
+        Document { name, text, table: None }
+    }
+
+    pub(crate) fn of_table(name: &'a str, text: &'a str, table: Spanned<DeTable<'a>>) -> Document<'a> {
+        Document { name, text, table: Some(table) }
     }
 
     /// # Errors
     /// The first mistake of syntax, of a key or of a type.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, ScenarioError> {
-        let read = T::deserialize(toml::de::Deserializer::from(parse_tree(self.name, self.text)?));
+        let read = T::deserialize(toml::de::Deserializer::from(self.tree()?));
         read.map_err(|error| refusal(self.name, self.text, error.span().unwrap_or(0..0), error.message()))
     }
 
@@ -33,7 +40,7 @@ impl<'a> Document<'a> {
 
     /// A mistake in the value of a top-level key.
     pub fn mistake_in(&self, key: &str, message: &str, help: &str) -> ScenarioError {
-        let span = DeTable::parse(self.text).map_or(0..0, |tree| locate(tree.get_ref(), &[key.into()]));
+        let span = self.tree().map_or(0..0, |tree| locate(tree.get_ref(), &[key.into()]));
         self.mistake(span, message, help)
     }
 
@@ -42,5 +49,9 @@ impl<'a> Document<'a> {
         let list = self.text.get(span.clone()).and_then(|text| DeValue::parse(text).ok());
         let item = list.and_then(|list| Some(list.get_ref().as_array()?.get(index)?.span()));
         item.map_or(span.clone(), |item| span.start + item.start..span.start + item.end)
+    }
+
+    fn tree(&self) -> Result<Spanned<DeTable<'a>>, ScenarioError> {
+        self.table.clone().map_or_else(|| parse_tree(self.name, self.text), Ok)
     }
 }

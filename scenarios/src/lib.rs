@@ -7,7 +7,8 @@
 //! `course()` are the lessons: scenarios with a question, an explanation and a line to change.
 //!
 //! A scenario describes a cluster, its clients, its faults and its expectations. The runner chooses values from its
-//! ranges and resolves its selectors. This crate runs nothing, and uses no clock, file or broker.
+//! ranges and resolves its selectors. This crate runs nothing, and uses no clock or broker. The only files that it reads
+//! are those of a teacher's folder.
 
 #![warn(missing_docs)]
 
@@ -26,6 +27,7 @@ mod group;
 #[cfg(feature = "import")]
 mod import;
 mod invariants;
+mod lab;
 mod like;
 mod log_dir_moves;
 mod nested;
@@ -109,6 +111,7 @@ pub mod internal {
     #[cfg(feature = "import")]
     pub use crate::import::{IMPORT_BYTES_MAX, ImportError, import};
     pub use crate::invariants::{INVARIANT_TABLE, InvariantRow};
+    pub use crate::lab::{Files, Lab, LabError, RunsOn, Stage, labs};
     pub use crate::properties::Properties;
     pub use crate::random::variation::{vary, with_default_intervals};
     pub use crate::settings::{default_values, node_configs, topics_with};
