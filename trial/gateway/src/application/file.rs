@@ -123,7 +123,11 @@ impl Options {
     /// # Errors
     /// As [`Options::read`].
     pub fn parse(name: &str, text: &str, directory: &Path) -> Result<Options, ScenarioError> {
-        let reader = Reader(Document::new(name, text));
+        Options::from_document(Document::new(name, text), directory)
+    }
+
+    pub(super) fn from_document(document: Document<'_>, directory: &Path) -> Result<Options, ScenarioError> {
+        let reader = Reader(document);
         let (file, default): (File, _) = (reader.0.read()?, Options::default());
         let in_directory = |name: String| match directory.join(&name) {
             path if path.exists() => path.display().to_string(),

@@ -11,6 +11,7 @@
 //! diverted               the connections to other services that the tracer has found
 //! time, repeat           which of the two a seed gets, and whether it repeats
 //! explore                one fault at each request of a processing cycle
+//! lab                    the options and the limits of a lab's stage
 //! shrink, results        the smallest failing run, and what is printed and saved
 //! status, untested       what a run waits for, and what a pass has not tried
 //! ```
@@ -24,6 +25,7 @@ mod explore;
 mod feeds;
 mod file;
 mod ineffective;
+mod lab;
 mod log_times;
 mod machine;
 mod options;

@@ -109,6 +109,8 @@ pub struct Options {
     pub(super) directory: Option<PathBuf>,
     /// The file that these options began as, with what it says.
     pub(super) file: Option<(PathBuf, Box<Options>)>,
+    /// Only a test that grades a stage of a lab has one.
+    pub(super) stage_time_limit: Option<Duration>,
 }
 
 /// One program of the application.
@@ -183,6 +185,7 @@ impl Default for Options {
             program: "trial".into(),
             directory: None,
             file: None,
+            stage_time_limit: None,
         }
     }
 }

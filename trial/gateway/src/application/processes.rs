@@ -11,6 +11,7 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use model::sorted::SortedMap;
 use rustix::process::Signal as UnixSignal;
 
+use super::lab::Limits;
 use super::log_times::LogTimes;
 use super::machine::Machine;
 use super::owners::Owners;
@@ -31,6 +32,7 @@ const EXITS_AFTER_HEALING_MAX: u32 = 2;
 
 pub(super) struct Application<'a, 'b> {
     pub(super) support: &'a mut Support<'b>,
+    pub(super) limits: Option<Limits>,
     copies: Vec<Copy<'a>>,
     /// It is fed, so its work is not done when it exits.
     is_service: bool,
@@ -50,6 +52,8 @@ pub(super) struct Application<'a, 'b> {
 pub(super) struct Report {
     /// The application failed without a fault to explain it.
     pub(super) failure: Option<String>,
+    /// That failure is an exceeded limit, or an interruption.
+    pub(super) was_stopped: bool,
     pub(super) notes: Vec<String>,
     pub(super) log_times: LogTimes,
     /// None in real time.
@@ -120,6 +124,7 @@ impl<'a, 'b> Application<'a, 'b> {
         let log_times = LogTimes::new(copies.iter().map(|copy| copy.log.clone()));
         Application {
             support,
+            limits: None,
             copies,
             is_service,
             is_batch: options.is_batch,
@@ -219,6 +224,10 @@ impl<'a, 'b> Application<'a, 'b> {
     /// Does what is due, and notices the processes that have ended.
     pub(super) fn tend(&mut self, machine: &mut dyn Machine) -> miette::Result<()> {
         self.report.log_times.sample(machine.now());
+        if let Some(limits) = self.limits.as_ref().filter(|_| self.report.failure.is_none()) {
+            self.report.failure = self.copies.iter().find_map(|copy| Some(copy.with_log(&limits.exceeded(&copy.log)?)));
+            self.report.was_stopped = self.report.failure.is_some();
+        }
         self.support.tend(machine)?;
         let awake = if self.is_tended() { self.copies.len() } else { 0 };
         (0..awake).try_for_each(|index| self.tend_copy(index, machine))?;
@@ -304,7 +313,11 @@ impl Copy<'_> {
     }
 
     fn failure(&self, status: ExitStatus, when: &str) -> String {
+        self.with_log(&format!("the application ended with {status} {when}"))
+    }
+
+    fn with_log(&self, failure: &str) -> String {
         let lines: String = last_lines(&self.log).iter().map(|line| format!("\n    {line}")).collect();
-        format!("the application ended with {status} {when}; the end of {}:{lines}", self.log.display())
+        format!("{failure}; the end of {}:{lines}", self.log.display())
     }
 }

@@ -91,7 +91,7 @@ impl Runner<'_> {
     pub(super) fn check_repetition(&self, mut run: Run, plan: &Plan) -> miette::Result<Run> {
         let Some(costs) = run.costs.take().filter(|_| self.check_interruption().is_ok()) else { return Ok(run) };
         let Some(saved) = self.saved_for(run.seed) else {
-            let is_wanted = run.has_failed() && !self.options.keeps_going;
+            let is_wanted = run.has_failed() && !self.options.keeps_going && self.options.stage_time_limit.is_none();
             let is_slow = REAL_PACE_MAX < run.paced;
             if self.options.runs_twice || is_wanted && !is_slow {
                 (self.say)(Message::Progress(&format!("seed {} {}; running it again", run.seed, run.outcome())));

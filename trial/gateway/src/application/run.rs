@@ -11,6 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use audit::{Checks, json_lines};
 use miette::{IntoDiagnostic, WrapErr, miette};
 
+use super::lab::Limits;
 use super::machine::run_in_real_time;
 use super::processes::{Application, Report};
 use super::repeat::Given;
@@ -97,8 +98,9 @@ impl Runner<'_> {
         self.unless_interrupted(support.init(self.is_interrupted))?;
         let (environment, setup) =
             (support.environment.clone(), options.setup.as_deref().filter(|_| !support.has_servers()));
-        let application =
+        let mut application =
             Application::new((options, &mut support), |index| wiring.of_copy(&base, index), folder, status);
+        application.limits = Limits::of(options, plan);
         status.waits_for(CONNECTING);
         let set_up = || {
             status.waits_for("the setup command");
@@ -147,10 +149,11 @@ impl Runner<'_> {
             runner::files::write_file(&folder.join(INTERRUPTED), b"")?;
             let (status, folder) = (status.text(), folder.display());
             report.failure = Some(format!("the test was interrupted, {status}; its log and recording are in {folder}"));
-            // Work that is still under way would look lost.
-            if let Some(audit) = &mut judged.audit {
-                (audit.findings, audit.notes) = (Vec::new(), Vec::new());
-            }
+            report.was_stopped = true;
+        }
+        // Work that is still under way would look lost.
+        if let Some(audit) = judged.audit.as_mut().filter(|_| report.was_stopped) {
+            (audit.findings, audit.notes) = (Vec::new(), Vec::new());
         }
         // What it has left undone follows from its failure.
         if let Some((audit, failure)) = judged.audit.as_mut().zip(report.failure.as_ref()) {

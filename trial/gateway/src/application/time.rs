@@ -78,7 +78,9 @@ impl Runner<'_> {
         if let Some(service) = run.outside_services.first().filter(|_| run.has_failed()) {
             run.add_note(&format!("{service} does not share the clock: waits for input did not pass for it"));
         }
-        let Some(reason) = doubt_about(&run) else { return Ok(run) };
+        // A student would wait for minutes, to learn nothing new.
+        let is_wanted = self.options.stage_time_limit.is_none() || run.denied_at_start.is_some();
+        let Some(reason) = doubt_about(&run).filter(|_| is_wanted) else { return Ok(run) };
         (self.say)(Message::Warning(&format!("seed {} runs again in real time, because {reason}", run.seed)));
         let mut real = self.run_in_real_time(run.seed, plan, &run.sibling_folder("real"), baselines)?;
         if self.check_interruption().is_err() {
