@@ -9,6 +9,7 @@
 //! new/        set up a Rust crate: new, init
 //! conform/    compare a broker with Apache Kafka
 //! course/     the lessons: lesson, play, site
+//! lab/        the exercises: list, start, grade
 //! bench/      the speed of the simulator
 //! ```
 
@@ -18,6 +19,7 @@ pub(crate) mod catalogue;
 pub(crate) mod conform;
 pub(crate) mod course;
 pub(crate) mod import;
+pub(crate) mod lab;
 pub(crate) mod new;
 pub(crate) mod real;
 pub(crate) mod run;

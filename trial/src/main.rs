@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run, serve, test};
+use self::commands::{Exit, bench, campaign, catalogue, conform, course, lab, new, run, serve, test};
 
 /// Runs a replicated log on simulated machines, injects faults, and checks that its invariants hold.
 ///
@@ -67,6 +67,8 @@ enum Command {
     /// List the lessons
     #[command(hide = true)]
     Lessons,
+    /// Write your own producer, consumer or replicated log, and have it graded under faults
+    Lab(lab::Arguments),
     /// Watch a scenario in a browser, and add faults by a click
     Play(course::live::Arguments),
     /// Write the lessons as a static web site
@@ -94,7 +96,7 @@ const TASKS: &[(&str, &[&str])] = &[
     ("Search for failures", &["fuzz", "explore", "hunt"]),
     ("Understand a failure", &["why", "shrink", "inspect", "compare"]),
     ("Check other brokers", &["conform", "check"]),
-    ("Learn", &["lesson", "play", "site"]),
+    ("Learn", &["lesson", "lab", "play", "site"]),
     ("Set up your tools", &["schema", "completions"]),
 ];
 
@@ -150,6 +152,7 @@ fn main() -> ExitCode {
         Some(Command::Init(arguments)) => new::init::init(arguments),
         Some(Command::Lesson(arguments)) => course::lesson::lesson(arguments),
         Some(Command::Lessons) => course::lesson::lessons(),
+        Some(Command::Lab(arguments)) => lab::lab(arguments),
         Some(Command::Play(arguments)) => course::live::play(arguments),
         Some(Command::Site(arguments)) => course::site::site(arguments),
         Some(Command::Scenarios(arguments)) => catalogue::scenarios(arguments),

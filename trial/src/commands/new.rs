@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use clap::Args;
 use miette::miette;
 
-use self::source::Source;
+pub(super) use self::source::Source;
+pub(super) use self::templates::complete_starter;
 use super::{Exit, print, write_file};
 
 /// The crates that both templates depend on.

@@ -190,7 +190,7 @@ pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
 }
 
 /// A name without a folder was found on the PATH, and stays.
-fn program_from_any_folder() -> String {
+pub(super) fn program_from_any_folder() -> String {
     let called = program();
     let path = match called.contains('/') {
         true => std::path::absolute(&called).ok(),

@@ -11,7 +11,7 @@ const HERE: &str = env!("CARGO_MANIFEST_DIR");
 const PACKAGE: &str = env!("CARGO_PKG_NAME");
 
 #[derive(Args)]
-pub(super) struct Source {
+pub(crate) struct Source {
     /// Where the crate `trial` comes from: a folder, or the URL of a git repository [default: the checkout that this
     /// program was built from]
     #[arg(long, value_name = "FOLDER|URL")]

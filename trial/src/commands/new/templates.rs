@@ -1,6 +1,8 @@
 //! The files of a new crate. Those in `template` link to examples, since a package cannot include files from outside
 //! its folder.
 
+use miette::miette;
+
 use super::manifest;
 use super::source::{Crate, Source};
 
@@ -85,10 +87,7 @@ pub(super) fn service(name: &str, source: &Source) -> miette::Result<Files> {
 
 /// A service that runs inside the simulation.
 pub(super) fn simulation(name: &str, source: &Source) -> miette::Result<Files> {
-    let trial = source.dependency(Crate::Campaigns)?;
-    let own = OPTIMIZED_OWN.split(' ').map(|name| source.package(name));
-    let optimized = own.chain(OPTIMIZED_OTHER.split(' ').map(String::from));
-    let optimized: String = optimized.map(|name| format!("{name} = {{ opt-level = 1 }}\n")).collect();
+    let (trial, profile) = (source.dependency(Crate::Campaigns)?, profile(source));
     let manifest = format!(
         "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\npublish = false\n\n\
          [dev-dependencies]\n\
@@ -96,7 +95,7 @@ pub(super) fn simulation(name: &str, source: &Source) -> miette::Result<Files> {
          trial = {trial}\n\
          serde = {{ version = \"1\", features = [\"derive\"] }}\n\
          tokio = {{ version = \"1\", features = [\"io-util\", \"macros\", \"rt\", \"sync\", \"time\"] }}\n\n\
-         {PROFILE}{optimized}\n[workspace]\n"
+         {profile}\n[workspace]\n"
     );
     Ok(vec![
         ("Cargo.toml", manifest),
@@ -107,4 +106,28 @@ pub(super) fn simulation(name: &str, source: &Source) -> miette::Result<Files> {
         ("scenarios/outbox.toml", include_str!("../../../template/outbox.toml").into()),
         ("tests/outbox.rs", include_str!("../../../template/outbox.rs").into()),
     ])
+}
+
+/// Adds what a crate needs for the simulation to the starter of a lab.
+pub(crate) fn complete_starter(files: &mut scenarios::internal::Files, source: &Source) -> miette::Result<()> {
+    // Cargo leaves a folder with a Cargo.toml out of a package, so a built-in lab needs the other name.
+    let manifest = files.remove("Cargo.toml.in").or_else(|| files.remove("Cargo.toml"));
+    let manifest = manifest.ok_or_else(|| miette!("the lab's starter has no Cargo.toml"))?;
+    let trial = source.dependency(Crate::Campaigns)?.to_string();
+    let mut manifest = String::from_utf8_lossy(&manifest).replace("{dependency}", &trial);
+    for (header, addition) in [("[profile.dev.package", profile(source)), ("[workspace]", "[workspace]\n".into())] {
+        if !manifest.contains(header) {
+            manifest.extend(["\n", addition.as_str()]);
+        }
+    }
+    files.insert("Cargo.toml".into(), manifest.into_bytes());
+    files.insert(".cargo/config.toml".into(), CONFIG.into());
+    Ok(())
+}
+
+fn profile(source: &Source) -> String {
+    let own = OPTIMIZED_OWN.split(' ').map(|name| source.package(name));
+    let optimized = own.chain(OPTIMIZED_OTHER.split(' ').map(String::from));
+    let optimized: String = optimized.map(|name| format!("{name} = {{ opt-level = 1 }}\n")).collect();
+    format!("{PROFILE}{optimized}")
 }
