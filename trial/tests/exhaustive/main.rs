@@ -15,6 +15,7 @@ mod excuses;
 mod file_sequences;
 mod found;
 mod judging;
+mod lab;
 mod ledger;
 mod liveness;
 mod misuse;
