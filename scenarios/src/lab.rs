@@ -258,7 +258,8 @@ fn test_tables<'a, 'text>(
     stage: usize,
 ) -> impl Iterator<Item = (Vec<Step>, &'a DeTable<'text>)> {
     let own = tree.get("stages").and_then(|stages| stages.get_ref().get(stage)?.get_ref().get("test"));
-    let both = [(vec![Step::from("test")], tree.get("test")), (vec!["stages".into(), stage.into(), "test".into()], own)];
+    let both =
+        [(vec![Step::from("test")], tree.get("test")), (vec!["stages".into(), stage.into(), "test".into()], own)];
     both.into_iter().filter_map(|(path, value)| Some((path, value?.get_ref().as_table()?)))
 }
 

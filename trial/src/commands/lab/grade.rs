@@ -1,6 +1,5 @@
 //! `trial lab grade`: builds a student's program, and runs the stages of its lab until one fails.
 
-
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Instant;

@@ -143,4 +143,3 @@ impl Graded<'_> {
         Some(lines.iter().map(|line| line.trim_end().replace(char::is_control, " ") + "\n").collect())
     }
 }
-
