@@ -65,6 +65,7 @@ pub use why::{Explanation, Jump, LaterFaults, Sample};
 /// For the project's other crates.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::page::lab::{LabChange, LabEvent, lab_page, record_name};
     pub use crate::page::stage::{METADATA, Message, RECORDS, Wire, plain_fault};
     pub use crate::page::{GAME_SCRIPT, PROGRESS_SCRIPT, STAGE_STYLE, run_page_with, stage_data};
     pub use crate::screen::story;

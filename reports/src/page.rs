@@ -5,12 +5,13 @@
 //!                             rates.rs  how clients fared   causes.rs  what led to what
 //!                             readers.rs  how far they read
 //! stage/     the run as steps, which lessons show too
-//! comparison.rs  two runs side by side
+//! comparison.rs  two runs side by side      lab.rs     the stage of a failed lab
 //! script/    draws it, each part in a file      vendor/    uPlot, for curves
 //! ```
 
 mod causes;
 mod comparison;
+pub(crate) mod lab;
 mod lanes;
 mod logs;
 mod rates;
@@ -69,6 +70,8 @@ pub const GAME_SCRIPT: &str = concat!(
 
 /// Keeps a learner's progress, and marks it in the index of the course.
 pub const PROGRESS_SCRIPT: &str = files!("page/script/progress.js");
+
+const LAB_SCRIPT: &str = concat!(stage_script!(), files!("page/script/lab.js"));
 
 const SCRIPT: &str = concat!(
     files!("page/vendor/uplot.min.js"),

@@ -30,7 +30,7 @@ pub use audit;
 pub use campaigns::{
     ApplicationResult, Bug, Context, Emitted, Explore, FailedRun, Failure, Marks, Observed, Offset, Seen, ShrinkLimits,
     Shrunk, Simulation, Time, Timestamp, assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with,
-    client, evidence, machine, results, scenarios, shrink_spec, sometimes,
+    client, evidence, lab, machine, results, scenarios, shrink_spec, sometimes,
 };
 pub use gateway::{application, assert_application, real, serve, with_cluster, with_recorded_cluster};
 pub use released::*;

@@ -168,7 +168,7 @@ pub(crate) fn folder_of(run: &reports::Run) -> PathBuf {
     runs_folder().join(test).join(format!("{name}-{}", run.seed))
 }
 
-fn runs_folder() -> PathBuf {
+pub(crate) fn runs_folder() -> PathBuf {
     std::env::var_os("TRIAL_RUNS").map(PathBuf::from).unwrap_or_else(|| {
         // Cargo runs a test from TARGET/PROFILE/deps.
         let program = std::env::current_exe().unwrap_or_default();

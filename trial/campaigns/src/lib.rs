@@ -21,6 +21,7 @@ pub mod files;
 pub mod fuzz;
 #[doc(hidden)]
 pub mod hunt;
+pub mod lab;
 #[doc(hidden)]
 pub mod play;
 #[doc(hidden)]

@@ -16,6 +16,7 @@ mod file_sequences;
 mod found;
 mod judging;
 mod lab;
+mod labs_in_rust;
 mod ledger;
 mod liveness;
 mod misuse;

@@ -328,6 +328,11 @@ impl Simulation {
         report_if_slow(first_seed, || sim::as_preparation(first_seed, run))
     }
 
+    /// For a caller that judges the run itself, and so needs neither a second run nor a report.
+    pub(crate) fn run_once(&self, seed: u64) -> Finished {
+        self.searched(seed).run(&Branch::default())
+    }
+
     fn searched(&self, seed: u64) -> Replay {
         self.replay_of(without_expectations(self.scenario.clone()), seed)
     }
