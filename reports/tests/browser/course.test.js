@@ -130,7 +130,7 @@ for (const width of widths) {
 
 for (const width of widths) {
   test(`each lesson's first picture marks its anomaly, and its fix removes it, ${width} pixels wide`, async () => {
-    const lessons = readdirSync(`${folder}/site`).filter((name) => /^lesson-[^P]/.test(name));
+    const lessons = readdirSync(`${folder}/site`).filter((name) => /^lesson-[^PL]/.test(name));
     assert.equal(lessons.length, 23);
     for (const name of lessons) {
       const { page, done } = await open(`site/${name}#all`, { viewport: { width, height: 900 }, reducedMotion: "reduce" });

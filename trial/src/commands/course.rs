@@ -5,6 +5,7 @@ mod contents;
 mod html;
 pub(crate) mod lesson;
 pub(crate) mod live;
+mod markdown;
 mod recorded;
 pub(crate) mod site;
 

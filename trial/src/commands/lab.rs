@@ -83,11 +83,15 @@ fn find(name: &str, base: &Path) -> miette::Result<(Lab, String)> {
             (Lab::load(&folder)?, absolute.display().to_string())
         }
     };
-    // A mistake in the last stage must not wait for the first student who gets there.
+    Ok((checked(lab)?, reference))
+}
+
+/// Reads the test of each stage. A mistake in the last one must not wait for the first student who gets there.
+pub(super) fn checked(lab: Lab) -> miette::Result<Lab> {
     if lab.runs_on == RunsOn::Test {
-        (0..lab.stages.len()).try_for_each(|index| on_test::options(&lab, index, base, &[]).map(drop))?;
+        (0..lab.stages.len()).try_for_each(|index| on_test::options(&lab, index, Path::new(""), &[]).map(drop))?;
     }
-    Ok((lab, reference))
+    Ok(lab)
 }
 
 fn time_limit(stage: &Stage) -> Duration {

@@ -232,6 +232,20 @@ fn a_teachers_folder_runs_in_the_terminal_and_joins_the_site_with_its_text_as_te
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "it is the teacher")]
+fn a_lab_joins_the_site_without_its_solutions() {
+    let (home, lab) = (tempfile::tempdir().unwrap(), concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/labs/05-log"));
+    let output = trial(&["site", "pages", "L1", lab], home.path());
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    let read = |name: &str| std::fs::read_to_string(home.path().join("pages").join(name)).unwrap();
+    assert!(["lesson-L1.html", "lesson-05-log.html"].iter().all(|to| read("index.html").contains(to)));
+    assert!(read("lesson-L1.html").contains("trial lab start 1 my-solution --language go"));
+    let own = read("lesson-05-log.html");
+    assert!(own.contains("trial lab start ./05-log my-solution") && !own.contains("impl Log for FileLog"));
+    links_lead_somewhere(&home.path().join("pages/lesson-L1.html"));
+}
+
+#[test]
 fn a_mistake_in_a_teachers_folder_is_shown_at_its_line() {
     let cases = [
         ("broker 1 appends A", "broker 1 appends AA", "lesson.toml:16:7: this does not happen"),

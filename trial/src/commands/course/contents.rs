@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use miette::{IntoDiagnostic, WrapErr, bail, miette};
-use scenarios::internal::{Puzzle, Source, Unit, puzzles, units};
+use scenarios::internal::{Lab, Puzzle, Source, Unit, labs, puzzles, units};
 
-use crate::commands::{read_scenario, read_text};
+use crate::commands::{lab, read_scenario, read_text};
 
+const LAB: &str = "lab.toml";
 const LESSON: &str = "lesson.toml";
 const PUZZLE: &str = "puzzle.toml";
 const SCENARIO: &str = "scenario.toml";
@@ -14,6 +15,7 @@ const SCENARIO: &str = "scenario.toml";
 pub(super) enum Content {
     Lesson(Box<Unit>),
     Puzzle(Box<Puzzle>),
+    Lab(Box<Lab>),
 }
 
 pub(super) struct Page {
@@ -31,6 +33,7 @@ impl Page {
         match &self.content {
             Content::Lesson(lesson) => &lesson.title,
             Content::Puzzle(puzzle) => &puzzle.title,
+            Content::Lab(lab) => &lab.title,
         }
     }
 
@@ -57,7 +60,11 @@ impl Course {
             page(lesson.id.clone(), part, Content::Lesson(Box::new(lesson)))
         });
         let puzzles = puzzles()?.into_iter().map(|(id, puzzle)| page(id, "Puzzles", Content::Puzzle(Box::new(puzzle))));
-        Ok(Course { pages: lessons.chain(puzzles).collect() })
+        let labs = labs()?
+            .into_iter()
+            .zip(1..)
+            .map(|(lab, number)| page(format!("L{number}"), "Labs", Content::Lab(Box::new(lab))));
+        Ok(Course { pages: lessons.chain(puzzles).chain(labs).collect() })
     }
 
     /// The places of the pages that an argument names: a page of the course, or else a folder, whose pages are added.
@@ -71,7 +78,7 @@ impl Course {
         let (path, first) = (Path::new(argument), self.pages.len());
         let folder = match path.parent() {
             _ if path.is_dir() => path,
-            Some(parent) if path.is_file() && (path.ends_with(LESSON) || path.ends_with(PUZZLE)) => {
+            Some(parent) if path.is_file() && [LESSON, PUZZLE, LAB].iter().any(|name| path.ends_with(name)) => {
                 if parent.as_os_str().is_empty() { Path::new(".") } else { parent }
             }
             _ => bail!(help = self.titles(), "there is no lesson {argument}, and no folder with that name"),
@@ -116,7 +123,7 @@ fn read_folder(folder: &Path) -> miette::Result<Vec<Page>> {
     }
     if pages.is_empty() {
         let help = format!("a lesson's folder has {LESSON} and {SCENARIO}; see docs/teaching.md");
-        bail!(help = help, "{} has no {LESSON} and no {PUZZLE}, and neither have its folders", folder.display());
+        bail!(help = help, "{} has no {LESSON}, {PUZZLE} or {LAB}, and neither have its folders", folder.display());
     }
     Ok(pages)
 }
@@ -131,18 +138,18 @@ fn read_page(folder: &Path, part: &str) -> miette::Result<Option<Page>> {
         let source = read(SCENARIO)?;
         read_scenario(&source.name).map(|_| source)
     };
-    if !has(LESSON) && !has(PUZZLE) {
-        return Ok(None);
-    }
+    let found = Vec::from_iter([LESSON, PUZZLE, LAB].into_iter().filter(|name| has(name)));
     let id = name_of(folder)?.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
-    let content = match (has(LESSON), has(PUZZLE)) {
-        (true, true) => bail!(help = "give each a folder", "{} has both {LESSON} and {PUZZLE}", folder.display()),
-        (true, false) => {
+    let content = match found[..] {
+        [] => return Ok(None),
+        [one, other, ..] => bail!(help = "give each a folder", "{} has both {one} and {other}", folder.display()),
+        [LAB] => Content::Lab(Box::new(lab::checked(Lab::load(folder)?)?)),
+        [LESSON] => {
             let mut lesson = Unit::parse(read(LESSON)?, scenario()?)?;
             lesson.id.clone_from(&id);
             Content::Lesson(Box::new(lesson))
         }
-        (false, _) => {
+        [_] => {
             let own = has(SCENARIO).then(scenario).transpose()?;
             Content::Puzzle(Box::new(Puzzle::parse(read(PUZZLE)?, own.map(|source| source.text))?))
         }

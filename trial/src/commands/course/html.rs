@@ -5,11 +5,11 @@ use maud::{Markup, PreEscaped, html};
 use page::escape;
 use reports::internal::{GAME_SCRIPT, PROGRESS_SCRIPT, STAGE_STYLE};
 use scenarios::Spec;
-use scenarios::internal::{Puzzle, Unit, kafka_differences};
+use scenarios::internal::{Lab, Puzzle, Unit, kafka_differences};
 
-use super::contents::{Course, Page};
+use super::contents::{Content, Course, Page};
 use super::recorded::{Recorded, pack};
-use super::{LessonRun, clock};
+use super::{LessonRun, clock, markdown};
 
 /// The place of a page in its course.
 #[derive(Default)]
@@ -161,6 +161,29 @@ pub(super) fn puzzle(puzzle: &Puzzle, game: &Game, runs: &Runs<'_>, links: &Link
     document(&puzzle.title, body, links)
 }
 
+pub(super) fn lab(lab: &Lab, page: &Page, links: &Links<'_>) -> String {
+    let name = lab
+        .number()
+        .filter(|_| page.folder.is_none())
+        .map_or(trial::quoted(format!("./{}", lab.id)), |number| number.to_string());
+    let body = html! {
+        p.lead { "In a lab you write a program on your own computer, and " code { "trial" } " grades it under faults." }
+        @if page.folder.is_some() { p { "Get the folder " code { (lab.id) } " from your teacher." } }
+        pre tabindex="0" { code {
+            @for language in lab.languages() { "trial lab start " (name) " my-solution --language " (language) "\n" }
+        } }
+        div.instructions { (markdown::render(&lab.instructions)) }
+        h2 { "Hints" }
+        @for stage in lab.stages.iter().filter(|stage| !stage.hints.is_empty()) {
+            details {
+                summary { code { (stage.name) } ": " (inline(&stage.goal)) }
+                ul { @for hint in &stage.hints { li { (inline(hint)) } } }
+            }
+        }
+    };
+    document(&lab.title, body, links)
+}
+
 pub(super) fn scenario(scenario: &Spec, stage: Markup) -> String {
     document(&scenario.title, html! { p { (scenario.teaches) } (stage) }, &Links::default())
 }
@@ -177,12 +200,17 @@ fn document(title: &str, body: Markup, links: &Links<'_>) -> String {
     let body = html! {
         main data-page=[own.map(|own| &own.id)] {
             @if let Some(own) = own {
-                nav aria-label="Course" { a href="index.html" { "All lessons" } " " span { "Lesson " (own.id) } }
+                @let kind = match own.content {
+                    Content::Lesson(_) => "Lesson",
+                    Content::Puzzle(_) => "Puzzle",
+                    Content::Lab(_) => "Lab",
+                };
+                nav aria-label="Course" { a href="index.html" { "All lessons" } " " span { (kind) " " (own.id) } }
             }
             h1 { (title) }
             (body)
             @if let Some((previous, own, next)) = links.around {
-                @if links.is_static && own.folder.is_none() {
+                @if links.is_static && own.folder.is_none() && !matches!(own.content, Content::Lab(_)) {
                     p.small.live { "With " code { "trial lesson " (own.id) " --live" } " you can make any move." }
                 }
                 nav.next aria-label="Neighbours" {

@@ -21,7 +21,7 @@ const WIDTH: usize = 92;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A letter or number, a puzzle such as P1, or a folder with your own lessons; without it, the lessons are listed
+    /// A letter or number, a puzzle such as P1, a lab such as L1, or a folder with your own; without it, the lessons are listed
     #[arg(value_name = "LESSON")]
     number: Option<String>,
     /// The seed [default: the lesson's first]
@@ -47,6 +47,10 @@ pub(crate) fn lesson(arguments: &Arguments) -> miette::Result<Exit> {
             let next = next.filter(|next| matches!(next.content, Content::Lesson(_)));
             return teach(lesson, (page, next), arguments);
         }
+        Some((Page { content: Content::Lab(lab), .. }, _)) if !arguments.live => {
+            print(&format!("{}\n`{} lab` says how to begin.\n", lab.instructions, program()));
+            return Ok(Exit::AsExpected);
+        }
         None if !arguments.live => return list(&course),
         _ => {}
     }
@@ -56,6 +60,7 @@ pub(crate) fn lesson(arguments: &Arguments) -> miette::Result<Exit> {
         match &page.content {
             Content::Lesson(lesson) => _ = Walk::of(lesson, &mut player)?,
             Content::Puzzle(puzzle) => player.check_puzzle(puzzle)?,
+            Content::Lab(_) => {}
         }
     }
     drop(player);

@@ -108,13 +108,15 @@ impl Served {
         };
         let (page, links) = (&course.pages[place], Links::within(course, place));
         let url = format!("run/{}", page.id);
-        Some(self.game(&format!("/{url}"))?.and_then(|game| match &page.content {
-            Content::Puzzle(puzzle) => Ok(html::puzzle(puzzle, &game, &Runs::Served(url, &[]), &links)),
-            Content::Lesson(lesson) => {
+        let game = self.game(&format!("/{url}"));
+        Some(match &page.content {
+            Content::Lab(lab) => Ok(html::lab(lab, page, &links)),
+            Content::Puzzle(puzzle) => game?.map(|game| html::puzzle(puzzle, &game, &Runs::Served(url, &[]), &links)),
+            Content::Lesson(lesson) => game?.and_then(|game| {
                 let stage = html::stage(&game, &Runs::Served(url, &lesson.seeds));
                 html::lesson(lesson, (&Walk::of(lesson, player)?, stage), &[], &links)
-            }
-        }))
+            }),
+        })
     }
 
     /// None if no game takes its moves at that path.
@@ -130,6 +132,7 @@ impl Served {
         let game = match &course.pages[place].content {
             Content::Lesson(lesson) => Game::of_lesson(lesson),
             Content::Puzzle(puzzle) => Game::of_puzzle(puzzle),
+            Content::Lab(_) => return None,
         };
         Some(game.map(|game| Game { seed: seed.filter(|_| first == Some(place)).unwrap_or(game.seed), ..game }))
     }

@@ -27,7 +27,7 @@ pub(crate) struct Arguments {
     /// The folder for the site
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Lessons and puzzles such as A 1 P1, folders with your own, or `all` for the built-in ones [default: all]
+    /// Lessons, puzzles and labs such as A 1 P1 L1, folders with your own, or `all` for the built-in ones [default: all]
     #[arg(value_name = "LESSON")]
     lessons: Vec<String>,
     /// The maximum number of seeds per lesson
@@ -55,7 +55,7 @@ pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
     let exits: Vec<Exit> = results.into_inner().into_iter().collect::<miette::Result<_>>()?;
     let index = arguments.folder.join("index.html");
     write_file(&index, html::index(&course).as_bytes())?;
-    print(&format!("{} lessons: open {}, or publish the folder as it is\n", course.pages.len(), index.display()));
+    print(&format!("{} pages: open {}, or publish the folder as it is\n", course.pages.len(), index.display()));
     Ok(exits.into_iter().max().unwrap_or(Exit::AsExpected))
 }
 
@@ -66,6 +66,7 @@ impl Arguments {
         print_stderr(&format!("lesson {}: {}", page.id, page.title()));
         let (html, exit) = match &page.content {
             Content::Lesson(lesson) => self.lesson(player, lesson, links)?,
+            Content::Lab(lab) => (html::lab(lab, page, &links), Exit::AsExpected),
             Content::Puzzle(puzzle) => {
                 player.check_puzzle(puzzle)?;
                 let (game, mut offers) = (Game::of_puzzle(puzzle)?, [&puzzle.solution[..], &puzzle.others].concat());
