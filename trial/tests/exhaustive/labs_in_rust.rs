@@ -105,7 +105,7 @@ fn wrong_logs_fail() {
 fn wrong_followers_fail() {
     use follower::wrong::*;
     assert_fails(Lab::follower::<Wrong<ACKNOWLEDGES_AT_ONCE>>(), "commit", "acknowledges A, which the in-sync");
-    assert_fails(Lab::follower::<Wrong<FASTEST_FOLLOWER>>(), "commit", "does not have");
+    assert_fails(Lab::follower::<Wrong<FASTEST_FOLLOWER>>(), "network", "does not have");
     assert_fails(Lab::follower::<Wrong<COUNTS_WHAT_IT_SENT>>(), "commit", "does not have");
     assert_fails(Lab::follower::<Wrong<APPENDS_EVERY_RESPONSE>>(), "network", "but its offset is");
     assert_fails(Lab::follower::<Wrong<HIGH_WATERMARK_GOES_BACK>>(), "network", "must never go back");
@@ -116,11 +116,15 @@ fn wrong_followers_fail() {
 #[test]
 fn wrong_failovers_fail() {
     use failover::wrong::*;
+    assert_fails(Lab::failover::<Wrong<TRUNCATES_TO_HIGH_WATERMARK>>(), "handover", "removes the committed record");
     assert_fails(Lab::failover::<Wrong<WAITS_FOR_ALL>>(), "failover", "the high watermark of broker");
     assert_fails(Lab::failover::<Wrong<COMPARES_LENGTHS>>(), "truncation", "does not have");
     assert_fails(Lab::failover::<Wrong<COUNTS_DIVERGED_FETCH>>(), "truncation", "does not have");
     assert_fails(Lab::failover::<Wrong<OBEYS_OLD_RESPONSE>>(), "all-faults", "removes the committed record");
     assert_fails(Lab::failover::<Wrong<KEEPS_FETCH_OFFSETS>>(), "all-faults", "does not have");
+    assert_fails(Lab::failover::<Wrong<SERVES_OLD_FETCH>>(), "all-faults", "does not have");
+    assert_fails(Lab::failover::<Wrong<ACCEPTS_OLD_RESPONSE>>(), "all-faults", "removes the committed record");
+    assert_fails(Lab::failover::<Wrong<NO_CHECKS>>(), "all-faults", "removes the committed record");
 }
 
 /// It does nothing, or panics when it gets a record.
@@ -170,37 +174,4 @@ fn a_solution_that_does_nothing_passes_no_stage() {
 fn a_panic_is_reported_with_its_place() {
     assert_fails(Lab::log::<Idle<true>>(), "append", "the code panicked at trial/tests/exhaustive/labs_in_rust.rs");
     assert_fails(Lab::follower::<Idle<true>>(), "copy", "a mistake");
-}
-
-#[test]
-fn zz_rates() {
-    let Ok(n) = std::env::var("RATES") else { return };
-    let n: u64 = n.parse().unwrap();
-    let only = std::env::var("ONLY").unwrap_or_default();
-    macro_rules! all { ($f:ident $m:ident: $($x:ident)*) => { vec![
-        (concat!(stringify!($m), " reference"), all!(@r $f $m)),
-        $((concat!(stringify!($m), " ", stringify!($x)), Lab::$f::<$m::wrong::Wrong<{ $m::wrong::$x }>>())),*] };
-        (@r log $m:ident) => { Lab::log::<log::reference::FileLog>() };
-        (@r $f:ident $m:ident) => { Lab::$f::<$m::reference::MyReplica>() }; }
-    let mut labs =
-        all!(log log: NO_RECOVERY NO_SYNC NO_CHECKSUM ACCEPTS_ZEROS KEEPS_TORN_RECORD NO_SYNC_IN_OPEN REWRITES_IN_OPEN);
-    labs.extend(all!(follower follower: ACKNOWLEDGES_AT_ONCE FASTEST_FOLLOWER COUNTS_WHAT_IT_SENT APPENDS_EVERY_RESPONSE HIGH_WATERMARK_GOES_BACK COMMITS_AT_START FORGETS_ITS_OFFSET));
-    labs.extend(all!(failover failover: WAITS_FOR_ALL TRUNCATES_TO_HIGH_WATERMARK COMPARES_LENGTHS COUNTS_DIVERGED_FETCH OBEYS_OLD_RESPONSE KEEPS_FETCH_OFFSETS NO_FENCING SERVES_OLD_FETCH ACCEPTS_OLD_RESPONSE NO_CHECKS));
-    for (name, lab) in labs.iter().filter(|(name, _)| only.split(',').any(|only| name.contains(only))) {
-        for stage in lab.stages().iter().filter(|s| std::env::var("STAGE").map_or(true, |w| w == **s)) {
-            let t = std::time::Instant::now();
-            let failures: Vec<Failure> = (1..=n).filter_map(|seed| lab.grade(stage, seed).err()).collect();
-            println!(
-                "{name} {stage}: {}/{n} in {:.1?} {}",
-                failures.len(),
-                t.elapsed(),
-                failures.first().map_or(String::new(), |f| format!("seed {} {}", f.seed, f.sentence))
-            );
-            if let Some(f) = failures.first() {
-                let base = format!("/tmp/labs-rust/out/{}-{stage}", name.replace(' ', "-"));
-                std::fs::write(format!("{base}.html"), &f.page).unwrap();
-                std::fs::write(format!("{base}.txt"), format!("{}\n{}\n", f.run.join("\n"), f.sentence)).unwrap();
-            }
-        }
-    }
 }

@@ -16,14 +16,12 @@ pub const COUNTS_DIVERGED_FETCH: u8 = 3;
 pub const OBEYS_OLD_RESPONSE: u8 = 4;
 /// A leader trusts the fetch offsets from its earlier epoch.
 pub const KEEPS_FETCH_OFFSETS: u8 = 5;
-/// A broker checks the sender's role and its own, but not the epoch.
-pub const NO_FENCING: u8 = 6;
-/// The same, but only for fetches.
-pub const SERVES_OLD_FETCH: u8 = 7;
-/// The same, but only for responses.
-pub const ACCEPTS_OLD_RESPONSE: u8 = 8;
+/// A leader does not check the epoch of a fetch.
+pub const SERVES_OLD_FETCH: u8 = 6;
+/// A follower checks that a response is from its leader, but not its epoch.
+pub const ACCEPTS_OLD_RESPONSE: u8 = 7;
 /// A broker checks neither roles nor epochs.
-pub const NO_CHECKS: u8 = 9;
+pub const NO_CHECKS: u8 = 8;
 
 pub struct Wrong<const MISTAKE: u8> {
     fetched: [usize; 4],
@@ -57,9 +55,8 @@ impl<const MISTAKE: u8> Replica for Wrong<MISTAKE> {
 
     fn on_message(&mut self, broker: &mut Broker<Message>, from: BrokerId, message: Message) {
         let (own, own_end) = (broker.epoch(), end_of(broker.log()));
-        let serves = MISTAKE == NO_CHECKS || matches!(MISTAKE, NO_FENCING | SERVES_OLD_FETCH) && broker.is_leader();
-        let accepts =
-            MISTAKE == NO_CHECKS || matches!(MISTAKE, NO_FENCING | ACCEPTS_OLD_RESPONSE) && from == broker.leader();
+        let serves = MISTAKE == NO_CHECKS || MISTAKE == SERVES_OLD_FETCH && broker.is_leader();
+        let accepts = MISTAKE == NO_CHECKS || MISTAKE == ACCEPTS_OLD_RESPONSE && from == broker.leader();
         match message {
             Message::Fetch { epoch, end } if epoch == own || serves => self.on_fetch(broker, from, end),
             Message::Records { epoch, end, records, high_watermark } if (epoch == own || accepts) && end == own_end => {

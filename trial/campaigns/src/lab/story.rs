@@ -115,7 +115,8 @@ where
     // A scenario needs a broker and a topic. The labs use neither.
     let text = format!(
         "title = 'A lab'\ncluster = {{ brokers = 1, duration = '{duration_s}s' }}\nquiet.within = '5s'\n\
-         topics = [{{ name = 'unused' }}]\napplications = [{{ name = 'lab' }}]\nfaults = [{}]",
+         topics = [{{ name = 'unused', replicas = 1, min_insync_replicas = 1 }}]\n\
+         applications = [{{ name = 'lab' }}]\nfaults = [{}]",
         faults.join(", ")
     );
     let scenario = Spec::parse("lab.toml", &text).unwrap_or_else(|error| panic!("invalid scenario of a lab: {error}"));

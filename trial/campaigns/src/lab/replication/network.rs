@@ -1,4 +1,5 @@
-//! The messages between the brokers. One that repeats its predecessor is shown only if it changes something.
+//! The messages between the brokers. One that repeats its predecessor is shown only if it changes something, or
+//! arrives late in another epoch: that may change only the replica's memory, which the lab cannot see.
 
 use reports::internal::LabChange;
 
@@ -27,6 +28,8 @@ struct Envelope {
     number: usize,
     arrives_ms: u64,
     is_late: bool,
+    /// Of the sender.
+    epoch: u32,
     /// Its send in the story.
     event: Option<usize>,
 }
@@ -58,7 +61,8 @@ impl Cluster {
         }
         *last = this;
         if !is_lost {
-            let envelope = Envelope { from, to, number, arrives_ms, is_late: delay_ms.is_some(), event };
+            let epoch = self.node(from).view.epoch;
+            let envelope = Envelope { from, to, number, arrives_ms, is_late: delay_ms.is_some(), epoch, event };
             let again = |repeat_ms| Envelope { arrives_ms: arrives_ms + repeat_ms, is_late: true, ..envelope };
             self.network.in_flight.extend([envelope].into_iter().chain(repeat_ms.map(again)));
         }
@@ -67,7 +71,7 @@ impl Cluster {
     pub(super) fn deliver(&mut self, replicas: Replicas<'_>) {
         let now_ms = self.story.now_ms;
         let due: Vec<_> = self.network.in_flight.extract_if(.., |envelope| envelope.arrives_ms <= now_ms).collect();
-        for envelope @ Envelope { from, to, number, is_late, event, .. } in due {
+        for envelope @ Envelope { from, to, number, is_late, epoch, event, .. } in due {
             if !self.node(to).is_up {
                 self.lose(envelope);
                 continue;
@@ -77,7 +81,8 @@ impl Cluster {
             });
             let (arrival, changes) = (text.and_then(|text| self.story.note(to, LabChange::Other, text)), self.changes);
             self.call(replicas, to, Input::Message { from, number });
-            let matters = changes != self.changes || self.story.broken_rule().is_some();
+            let is_outdated = is_late && epoch != self.node(to).view.epoch;
+            let matters = is_outdated || changes != self.changes || self.story.broken_rule().is_some();
             let is_send_shown = self.story.event(event).is_some_and(|(_, is_shown)| {
                 *is_shown |= matters;
                 *is_shown

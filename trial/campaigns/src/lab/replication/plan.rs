@@ -9,6 +9,9 @@ pub(super) const STEP_MS: u64 = 10;
 /// The length of a fault that does not end.
 pub(super) const FOR_GOOD_MS: u64 = 1_000_000_000;
 
+const BURSTS: u64 = 100;
+const BURST_MS: u64 = 1_500;
+
 pub(in crate::lab) struct Stage {
     pub(in crate::lab) name: &'static str,
     /// False if only the logs are checked.
@@ -92,8 +95,13 @@ impl Stage {
     /// Sorted by time.
     pub(super) fn plan(&self, seed: u64) -> Vec<Step> {
         let random = &mut Streams::new(seed).stream(self.name);
-        let time = |random: &mut Stream, from_ms, end_ms| random.between(from_ms..end_ms) / STEP_MS * STEP_MS;
-        let choice = |random: &mut Stream| random.below(6) as usize;
+        let has_bursts = self.elections == Elections::AnyTime && random.chance(0.5);
+        let mut plan = if has_bursts { bursts(random) } else { self.spread(random) };
+        plan.sort_by_key(|(time_ms, _)| *time_ms);
+        plan
+    }
+
+    fn spread(&self, random: &mut Stream) -> Vec<Step> {
         let length_ms = if self.faults.is_empty() { 3_000 } else { 20_000 };
         let mut plan = Vec::new();
         for _ in 0..length_ms / 200 {
@@ -117,7 +125,56 @@ impl Stage {
             let fault = Action::Fault { choice: 0, kind: PowerLoss, lasts_ms: FOR_GOOD_MS, delay_ms: 0 };
             plan.push((time(random, 500, length_ms), fault));
         }
-        plan.sort_by_key(|(time_ms, _)| *time_ms);
         plan
     }
+}
+
+/// An old message does harm only if the log still ends as it did when the message was sent. So each burst has one
+/// record, quick elections and late messages, and then a quiet time in which those arrive.
+fn bursts(random: &mut Stream) -> Vec<Step> {
+    let burst = |number| {
+        let start_ms = number * BURST_MS + time(random, 0, 100);
+        let steps = if random.chance(0.2) { leader_returns(random) } else { three_elections(random) };
+        steps.into_iter().map(move |(time_ms, action)| (start_ms + time_ms, action))
+    };
+    (0..BURSTS).flat_map(burst).collect()
+}
+
+fn three_elections(random: &mut Stream) -> Vec<Step> {
+    let (mut steps, mut now_ms) = (vec![(0, Action::Produce { choice: choice(random) })], 0);
+    for (from_ms, end_ms) in [(20, 130), (100, 300), (100, 300)] {
+        now_ms += time(random, from_ms, end_ms);
+        steps.push((now_ms, Action::Elect { choice: choice(random) }));
+        let (choice, lasts_ms) = (choice(random) % 3, time(random, 100, 400));
+        let fault = fault(random, choice, &[Delay, Delay, Delay, Repeat, Loss, Loss], lasts_ms);
+        steps.push((now_ms - time(random, 0, 30), fault));
+    }
+    steps
+}
+
+/// One follower gets the record, and truncates it under the other one. Then the first leader is elected again, and
+/// must not rely on what that follower had shown before.
+fn leader_returns(random: &mut Stream) -> Vec<Step> {
+    let lacking = 1 + choice(random) % 2;
+    vec![
+        (0, fault(random, lacking, &[Loss], 250)),
+        (0, Action::Produce { choice: 0 }),
+        (time(random, 110, 240), fault(random, 0, &[Delay, Delay, Loss], 300)),
+        (240, Action::Elect { choice: 0 }),
+        (time(random, 380, 440), Action::Elect { choice: 1 }),
+        (450, fault(random, 3 - lacking, &[Loss, CutOff], 700)),
+    ]
+}
+
+fn fault(random: &mut Stream, choice: usize, kinds: &[FaultKind], lasts_ms: u64) -> Action {
+    let kind = kinds[random.below(kinds.len() as u64) as usize];
+    Action::Fault { choice, kind, lasts_ms, delay_ms: time(random, 200, 900) }
+}
+
+fn time(random: &mut Stream, from_ms: u64, end_ms: u64) -> u64 {
+    random.between(from_ms..end_ms) / STEP_MS * STEP_MS
+}
+
+fn choice(random: &mut Stream) -> usize {
+    random.below(6) as usize
 }

@@ -33,11 +33,11 @@ impl Replica for MyReplica {
 
     fn on_message(&mut self, broker: &mut Broker<Message>, from: BrokerId, message: Message) {
         match message {
-            Message::Fetch { offset: _ } => {
+            Message::Fetch { offset: _offset } => {
                 // Stage `copy`: respond with the records from that offset on.
                 broker.send(from, Message::Records { records: Vec::new() });
             }
-            Message::Records { records: _ } => {
+            Message::Records { records: _records } => {
                 // Stage `copy`: append them.
             }
         }
