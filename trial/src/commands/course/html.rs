@@ -205,7 +205,10 @@ fn document(title: &str, body: Markup, links: &Links<'_>) -> String {
                     Content::Puzzle(_) => "Puzzle",
                     Content::Lab(_) => "Lab",
                 };
-                nav aria-label="Course" { a href="index.html" { "All lessons" } " " span { (kind) " " (own.id) } }
+                @let number = own.id.strip_prefix('L').filter(|_| kind == "Lab" && own.folder.is_none());
+                nav aria-label="Course" {
+                    a href="index.html" { "All lessons" } " " span { (kind) " " (number.unwrap_or(&own.id)) }
+                }
             }
             h1 { (title) }
             (body)
