@@ -55,9 +55,9 @@ function moveRecords(stage) {
 }
 
 /** In the markup of the diagram of `trial test`. @param {Stage} stage */
-function sequence({ run, steps, place }) {
+function sequence({ run, steps, place, isReport }) {
   const messages = steps.slice(0, place + 1).filter(({ to }) => to).slice(-SEQUENCE_MAX);
-  if (messages.length === 0) return make("p", {}, steps.some(({ to }) => to) ? "None so far." : "This page has none. trial run --report records them.");
+  if (messages.length === 0) return make("p", {}, isReport && !steps.some(({ to }) => to) ? "This page has none. trial run --report records them." : "None so far.");
   const rank = (/** @type {number} */ node) => (/^producer/.test(run.nodes[node]) ? 0 : /^(broker|controller)/.test(run.nodes[node]) ? 1 : 2);
   const nodes = [...new Set(messages.flatMap(({ node, to }) => [node, to?.[0] ?? node]))].sort((one, other) => rank(one) - rank(other) || one - other);
   const arrows = messages.map((message) => {
