@@ -1,7 +1,6 @@
 // The picture of a walk: a box for each node with its records, and only the parts that the lesson has explained so far.
 
 const TILES_MAX = 12;
-const DECISIONS_MAX = 3;
 /** For one hop of a record or a message. */
 const HOP_MS = 650;
 
@@ -155,7 +154,7 @@ class Picture {
       const [label, text] = view.run.stage.decisions?.[`${base} ${epoch}`] ?? ["ISR"];
       return label === "ISR" ? [] : [tile(text ?? "", `${node} ${base} ${epoch}`, ["decision"])];
     });
-    const box = this.makeBox(view, node, replica.role === "leads" ? "active" : "voter", tiles(decisions.slice(-DECISIONS_MAX)));
+    const box = this.makeBox(view, node, replica.role === "leads" ? "active" : "voter", tiles(decisions));
     box.classList.toggle("leads", replica.role === "leads");
     return box;
   }
