@@ -93,11 +93,15 @@ fn each_starter_fails_its_first_stage() {
 fn wrong_logs_fail() {
     use log::wrong::*;
     assert_fails(Lab::log::<Wrong<NO_RECOVERY>>(), "restart", "returns None, but record A was acknowledged");
+    assert_fails(Lab::log::<Wrong<DROPS_LONGEST_RECORD>>(), "restart", "returns None");
+    assert_fails(Lab::log::<Wrong<DROPS_ZEROS>>(), "restart", "returns None");
     assert_fails(Lab::log::<Wrong<NO_SYNC>>(), "sync", "was acknowledged");
     assert_fails(Lab::log::<Wrong<NO_CHECKSUM>>(), "torn", "bytes that are not a record");
     assert_fails(Lab::log::<Wrong<ACCEPTS_ZEROS>>(), "torn", "returns 0 bytes");
     assert_fails(Lab::log::<Wrong<KEEPS_TORN_RECORD>>(), "torn", "was acknowledged");
     assert_fails(Lab::log::<Wrong<REWRITES_IN_OPEN>>(), "torn", "returns None");
+    assert_fails(Lab::log::<Wrong<EXPECTS_WHOLE_HEADER>>(), "torn", "half a header");
+    assert_fails(Lab::log::<Wrong<SKIPS_LAST_BYTE>>(), "torn", "bytes that are not a record");
     assert_fails(Lab::log::<Wrong<NO_SYNC_IN_OPEN>>(), "all-faults", "was read");
 }
 

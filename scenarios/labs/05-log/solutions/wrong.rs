@@ -16,6 +16,14 @@ pub const KEEPS_TORN_RECORD: u8 = 4;
 pub const NO_SYNC_IN_OPEN: u8 = 5;
 /// To remove a torn record, it empties the file and writes the others again.
 pub const REWRITES_IN_OPEN: u8 = 6;
+/// Its test for a plausible length is off by one.
+pub const DROPS_LONGEST_RECORD: u8 = 7;
+/// It takes a record of zeros for a lost sector.
+pub const DROPS_ZEROS: u8 = 8;
+/// It panics if the file ends inside a header.
+pub const EXPECTS_WHOLE_HEADER: u8 = 9;
+/// Its checksum leaves out the last byte.
+pub const SKIPS_LAST_BYTE: u8 = 10;
 
 pub struct Wrong<const MISTAKE: u8> {
     file: File,
@@ -43,7 +51,7 @@ impl<const MISTAKE: u8> Log for Wrong<MISTAKE> {
     }
 
     async fn append(&mut self, record: &[u8]) -> usize {
-        let header = [record.len() as u32, checksum(record)].map(u32::to_le_bytes);
+        let header = [record.len() as u32, Self::checksum(record)].map(u32::to_le_bytes);
         self.file.write_at(self.file.length(), &[header.as_flattened(), record].concat()).await;
         if MISTAKE != NO_SYNC {
             self.file.sync().await;
@@ -58,11 +66,22 @@ impl<const MISTAKE: u8> Log for Wrong<MISTAKE> {
 }
 
 impl<const MISTAKE: u8> Wrong<MISTAKE> {
+    fn checksum(record: &[u8]) -> u32 {
+        checksum(&record[..record.len().saturating_sub(usize::from(MISTAKE == SKIPS_LAST_BYTE))])
+    }
+
     fn parse(bytes: &[u8]) -> Option<&[u8]> {
+        assert!(MISTAKE != EXPECTS_WHOLE_HEADER || !(1..8).contains(&bytes.len()), "half a header");
         let (length, rest) = bytes.split_first_chunk()?;
         let (expected, rest) = rest.split_first_chunk()?;
         let record = rest.get(..u32::from_le_bytes(*length) as usize)?;
-        let is_intact = MISTAKE == NO_CHECKSUM || checksum(record) == u32::from_le_bytes(*expected);
-        (is_intact && (MISTAKE == ACCEPTS_ZEROS || !record.is_empty())).then_some(record)
+        let is_intact = MISTAKE == NO_CHECKSUM || Self::checksum(record) == u32::from_le_bytes(*expected);
+        let is_plausible = match MISTAKE {
+            ACCEPTS_ZEROS => true,
+            DROPS_LONGEST_RECORD => (1..1_500).contains(&record.len()),
+            DROPS_ZEROS => record.iter().any(|byte| *byte != 0),
+            _ => !record.is_empty(),
+        };
+        (is_intact && is_plausible).then_some(record)
     }
 }

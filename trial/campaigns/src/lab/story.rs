@@ -69,7 +69,8 @@ impl Story {
             let subject = if cause.starts_with(sim::PANICKED) { "the code" } else { "the lab" };
             self.fail("panic", node, None, format!("{subject} {}", cause.replace('\n', " ")));
         } else if !self.is_complete {
-            self.fail("incomplete", node, None, "the code waits for something that never happens".into());
+            let sentence = "a call never returns: it has an endless loop, or waits for something that never happens";
+            self.fail("incomplete", node, None, sentence.into());
         }
         self
     }

@@ -59,8 +59,9 @@ impl File {
     /// Waits until the earlier writes and the length are safe from a power loss.
     pub async fn sync(&self) {
         self.begin_change(0).await;
+        let length = self.length();
         succeed(self.file.sync().await);
-        self.run().note_sync();
+        self.run().note_sync(length);
     }
 
     /// Creates the file durably in the first life, and damages it if the plan says so.
@@ -68,6 +69,11 @@ impl File {
         let file = context.disk().open(NAME).or_else(|_| context.disk().create(NAME))?;
         context.disk().sync_directory("").await?;
         let file = File { file, context, run };
+        let cut = file.run().cut_length();
+        if let Some(length) = cut.filter(|length| *length < file.length()) {
+            file.file.set_length(length as u64)?;
+            file.file.sync().await?;
+        }
         let damage = file.run().damage(&file.bytes());
         if let Some((position, byte)) = damage {
             file.file.write_at(position as u64, &[byte])?;

@@ -1,8 +1,8 @@
 //! Lab 5: the student's log in one file, on a simulated disk.
 //!
 //! Fault model. The process crashes, or the machine loses power, between two calls or before any write or sync inside
-//! one. A crash keeps every write, and a power loss any of the sectors that are not synced. While the power is off, a
-//! bit of the last record may flip. No call of the disk fails.
+//! one. A crash keeps every write, and a power loss any of the sectors that are not synced, and any length between the
+//! synced and the new one. While the power is off, a bit of the last record may flip. No call of the disk fails.
 //!
 //! Each life of the process begins in a second of its own. It runs up to the point that the plan has chosen and waits
 //! there, until the scenario's fault at the end of that second ends it.

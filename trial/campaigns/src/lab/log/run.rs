@@ -9,6 +9,8 @@ use super::plan::{Step, Stop};
 use crate::lab::story::{PRODUCER, Story};
 
 pub(super) const BROKER: usize = 1;
+/// A shorter record may equal a part of a header by chance.
+const FOUND_LENGTH_MIN: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Run {
@@ -29,6 +31,10 @@ pub(super) struct Run {
     changes_left: Option<u64>,
     /// How the last life has ended, and its file at that moment.
     stopped: Option<(Stop, Vec<u8>)>,
+    /// The length that a power loss cannot shorten.
+    synced_length: usize,
+    /// The length to which the last power loss shortens the file.
+    cut_length: Option<usize>,
     has_opened: bool,
     /// The end of the log on the stage.
     drawn: usize,
@@ -45,11 +51,22 @@ impl Run {
         self.story.now_ms = now.since(*self.started.get_or_insert(now)).as_millis() as u64;
     }
 
-    /// The position and the new value of a byte to damage. Only a record that is stored as it is can be found.
+    /// The simulated disk tears a file only between sectors, but a file system may leave any length.
+    pub(super) fn cut_length(&mut self) -> Option<usize> {
+        self.cut_length.take()
+    }
+
+    /// The position and the new value of a byte to damage: the first or the last one of a record, or one in between.
+    /// Only a record that is stored as it is, and whose bytes are nowhere else, can be found.
     pub(super) fn damage(&mut self, file: &[u8]) -> Option<(usize, u8)> {
         let (Some((Stop::Damage, _)), Some(&(number, _))) = (&self.stopped, self.kept.last()) else { return None };
         let record = &self.records[number];
-        let position = file.windows(record.len()).position(|bytes| bytes == record)? + record.len() / 3;
+        let mut starts = (0..).zip(file.windows(record.len())).filter(|(_, bytes)| bytes == record);
+        let (Some((start, _)), None, true) = (starts.next(), starts.next(), FOUND_LENGTH_MIN <= record.len()) else {
+            return None;
+        };
+        let [place, choice] = [record[0], record[1]].map(usize::from);
+        let position = start + [0, record.len() * place / 256, record.len() - 1][choice % 3];
         self.kept.pop();
         self.doubtful.push(number);
         self.say(format!("a bit flips at position {position}, inside record {}", record_name(number)));
@@ -58,6 +75,9 @@ impl Run {
 
     /// False if the run has failed.
     pub(super) fn begin_open(&mut self, file: &[u8]) -> bool {
+        if let Some((Stop::PowerLoss | Stop::Damage, _)) = self.stopped {
+            self.synced_length = file.len();
+        }
         match self.stopped.take() {
             Some((Stop::PowerLoss, before)) => self.say(losses(&before, file)),
             None if self.has_opened => {
@@ -121,8 +141,10 @@ impl Run {
 
     /// True if the next offset should be read too.
     pub(super) fn check_read(&mut self, offset: usize, bytes: Option<Vec<u8>>) -> bool {
-        let found = bytes.as_ref().and_then(|bytes| self.records.iter().position(|record| record == bytes));
         let expected = self.kept.get(offset).copied();
+        // Two records may be equal, so those that may be here come first.
+        let numbers = expected.iter().map(|(number, _)| *number).chain(self.doubtful.iter().copied());
+        let found = numbers.chain(0..self.records.len()).find(|number| bytes.as_ref() == self.records.get(*number));
         let returned = match (&bytes, found) {
             (_, Some(_)) if found == expected.map(|(record, _)| record) => return true,
             (_, Some(record)) => format!("read({offset}) returns {}", record_name(record)),
@@ -172,7 +194,8 @@ impl Run {
         self.say(format!("the log sets the length of the file to {length}"));
     }
 
-    pub(super) fn note_sync(&mut self) {
+    pub(super) fn note_sync(&mut self, length: usize) {
+        self.synced_length = length;
         self.story.note(BROKER, LabChange::Synced { end: self.drawn }, "the log syncs the file".into());
     }
 
@@ -182,8 +205,9 @@ impl Run {
 
     pub(super) fn stop(&mut self, file: Vec<u8>) {
         // The student's code may wait for two changes at once.
-        let (None, Some(&Step::Stop { how, .. })) = (&self.stopped, self.steps.front()) else { return };
+        let (None, Some(&Step::Stop { how, cut, .. })) = (&self.stopped, self.steps.front()) else { return };
         self.steps.pop_front();
+        self.cut_length = cut.filter(|_| how == Stop::PowerLoss).map(|kept| self.synced_length + kept);
         let (label, text) =
             if how == Stop::Crash { ("crashed", "the process crashes") } else { ("no power", "the power fails") };
         let during = self.call.take().map(|call| format!(" during {call}")).unwrap_or_default();
