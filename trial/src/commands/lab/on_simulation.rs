@@ -33,9 +33,11 @@ struct ReportedFailure {
 
 /// Returns the command of the test program. Cargo is not needed to run it, so a stage does not wait for Cargo's lock.
 pub(super) fn build(grader: &Grader<'_>) -> miette::Result<Result<Vec<String>, Failure>> {
-    (grader.say)("building; the first time takes minutes, because the simulator is compiled too");
+    let is_first = !grader.folder.join("runs/lab/.build").exists();
     let (mut cargo, log) = (Command::new("cargo"), grader.empty_folder(".build")?.join("build.log"));
-    cargo.args(["test", "--quiet", "--test", "grade", "--no-run", "--message-format=json-render-diagnostics"]);
+    let first = format!("building, which takes minutes the first time; {} shows the progress", log.display());
+    (grader.say)(if is_first { &first } else { "building" });
+    cargo.args(["test", "--test", "grade", "--no-run", "--message-format=json-render-diagnostics"]);
     if let Some(how) = grader.running.command(cargo, &log, BUILD_TIME_MAX)? {
         return Ok(Err(Failure::of_build(&how, &log)));
     }

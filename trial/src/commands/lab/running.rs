@@ -89,8 +89,10 @@ pub(super) fn last_lines(log: &Path) -> Vec<String> {
         file.take(TAIL_BYTES).read_to_end(&mut bytes)
     });
     let text = String::from_utf8_lossy(&bytes);
-    // Cargo's messages for programs share the log of a build.
-    let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("{\"reason\":")).collect();
+    // Cargo's progress and its messages for programs share the log of a build.
+    let is_cargos =
+        |line: &str| ["{\"reason\":", "   Compiling ", "  Downloaded "].iter().any(|start| line.starts_with(start));
+    let lines: Vec<&str> = text.lines().filter(|line| !is_cargos(line)).collect();
     let last = &lines[lines.len().saturating_sub(LINES_SHOWN)..];
     last.iter().map(|line| line.chars().take(LINE_CHARS_MAX).collect()).collect()
 }
