@@ -5,7 +5,7 @@ fail() { echo "$1" && exit 1; }
 accepted=$(($(values shop | wc -l)))
 [ $accepted -gt 0 ] || fail "no order got status 200: the shop does not listen on PORT, does not respond, or refuses every order"
 last=$(values shop | sed 's/.*number[^0-9]*//; s/[^0-9].*//' | sort -n | tail -n 1)
-[ "$1" != all ] || [ $accepted -gt "$last" ] || fail "the shop refused $((last + 1 - accepted)) orders, although nothing had failed"
+[ "$1" != all ] || [ $accepted -ge "$last" ] || fail "the shop accepted only $accepted of $last orders, although nothing had failed"
 # A shop that refuses every order after its first error would lose none.
 [ $accepted -ge 30 ] || fail "the shop accepted only $accepted orders, and then none; it must work again after a fault"
 

@@ -13,7 +13,7 @@ def store(order: bytes) -> bool:
     errors: list[KafkaError | None] = []
     producer.produce("orders", order, on_delivery=lambda error, _: errors.append(error))
     producer.flush()
-    return errors == [None]
+    return errors[0] is None
 
 
 class Shop(BaseHTTPRequestHandler):
