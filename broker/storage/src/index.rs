@@ -4,15 +4,20 @@
 //! of the newest entries is in memory, and the rest are read from the file on demand.
 
 use std::io;
+use std::sync::Arc;
 
 use host::{Disk, File};
 use model::{BatchHeader, Bug, Offset, Planted, Timestamp};
 
 use crate::LogConfig;
 use crate::index_file::{BLOCK_PLACES, IndexFile};
+use crate::index_windows::{WINDOW_BLOCKS, Windows};
+use crate::recent::RecentBatches;
 
 /// Size of an entry in Kafka's offset index, for `segment.index.bytes`.
 const COUNTED_BYTES: u64 = 8;
+/// What clients read of a partition in one fetch, by default.
+const READ_BYTES: u64 = 1 << 20;
 
 /// An index entry: the start of a batch, or the end of the segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +36,7 @@ pub(crate) struct Index<F> {
     file: Option<IndexFile<F>>,
     /// Number of file blocks that hold the entries before `newest`.
     blocks: u32,
+    windows: Windows,
     /// The entries after those blocks.
     newest: Vec<Place>,
     /// How many of `newest` are also in the file.
@@ -53,6 +59,7 @@ impl<F: File> Index<F> {
             planted: config.planted,
             file: None,
             blocks: 0,
+            windows: Windows::default(),
             newest: Vec::new(),
             written: 0,
             count: 0,
@@ -156,7 +163,23 @@ impl<F: File> Index<F> {
     /// The last entry that satisfies `is_before`, which must hold for a prefix of the entries.
     fn last_while(&self, is_before: impl Fn(&Place) -> bool) -> Option<Place> {
         let last = |places: &[Place]| places.partition_point(&is_before).checked_sub(1).map(|last| places[last]);
-        last(&self.newest).or_else(|| last(&self.file.as_ref()?.find(self.blocks, &is_before)?.1))
+        last(&self.newest)
+            .or_else(|| self.windows.last_while(self.blocks, &is_before))
+            .or_else(|| last(&self.file.as_ref()?.find(self.blocks, &is_before)?.1))
+    }
+
+    /// Brings the entries for a read from `offset`, and for the next ones, into `recent`.
+    pub(crate) fn prepare_read(&self, recent: &Arc<RecentBatches>, offset: Offset) {
+        let is_before = |place: &Place| place.offset <= offset;
+        let Some(file) = self.file.as_ref().filter(|_| !self.newest.first().is_some_and(is_before)) else { return };
+        let known = self.windows.last_while(self.blocks, is_before).and_then(|start| {
+            self.windows.last_while(self.blocks, |place| place.position <= start.position + READ_BYTES)
+        });
+        if known.is_none()
+            && let Some((end_block, places)) = file.find_several(self.blocks, WINDOW_BLOCKS, is_before)
+        {
+            self.windows.add(recent, &places, end_block);
+        }
     }
 
     /// True if the entries in memory fill a whole number of blocks.
@@ -207,6 +230,7 @@ impl<F: File> Index<F> {
 
     /// Keeps the leading entries that satisfy `is_kept`, and loads their last block.
     fn keep_while(&mut self, is_kept: impl Fn(&Place) -> bool) -> io::Result<()> {
+        self.windows = Windows::default();
         if !self.newest.first().is_some_and(&is_kept)
             && let Some(file) = &self.file
         {

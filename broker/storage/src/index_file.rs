@@ -27,7 +27,7 @@ use crate::recovery::numbered;
 /// Bytes of all blocks but the last one.
 pub(crate) const BLOCK_BYTES: usize = 4096;
 const HEADER_BYTES: usize = 16;
-const PLACE_BYTES: usize = 16;
+pub(crate) const PLACE_BYTES: usize = 16;
 /// Entries in each block but the last.
 pub(crate) const BLOCK_PLACES: usize = (BLOCK_BYTES - HEADER_BYTES) / PLACE_BYTES;
 
@@ -97,12 +97,30 @@ impl<F: File> IndexFile<F> {
         let file = (self.open)().inspect_err(
             |error| tracing::warn!(base = %self.base, %error, "cannot open the index; scanning the segment instead"),
         );
-        let file = file.ok()?;
+        self.find_in(&file.ok()?, blocks, is_before)
+    }
+
+    /// As [`IndexFile::find`], with the entries of up to `count` consecutive blocks. The number is that of the next.
+    pub(crate) fn find_several(
+        &self,
+        blocks: u32,
+        count: u32,
+        is_before: impl Fn(&Place) -> bool,
+    ) -> Option<(u32, Vec<Place>)> {
+        let file = (self.open)().ok()?;
+        let (first, mut places) = self.find_in(&file, blocks, is_before)?;
+        let following: Vec<_> =
+            (first + 1..blocks.min(first + count)).map_while(|next| self.read(&file, next)).collect();
+        places.extend(following.iter().flatten());
+        Some((first + 1 + following.len() as u32, places))
+    }
+
+    fn find_in(&self, file: &F, blocks: u32, is_before: impl Fn(&Place) -> bool) -> Option<(u32, Vec<Place>)> {
         let (mut low, mut high, mut found) = (0, blocks, None);
         while low < high {
             let middle = low + (high - low) / 2;
             // Fall back to the nearest earlier intact block.
-            let whole = (low..=middle).rev().find_map(|number| Some((number, self.read(&file, number)?)));
+            let whole = (low..=middle).rev().find_map(|number| Some((number, self.read(file, number)?)));
             match whole {
                 Some((number, places)) if is_before(&places[0]) => {
                     found = Some((number, places));
@@ -158,12 +176,19 @@ fn encode(places: &[Place], base: Offset) -> Vec<u8> {
     let mut content = Vec::with_capacity(BLOCK_BYTES);
     content.extend((places.len() as u32).to_be_bytes());
     content.extend(base.0.to_be_bytes());
-    for place in places {
-        content.extend(((place.offset.0 - base.0) as u32).to_be_bytes());
-        content.extend((place.position as u32).to_be_bytes());
-        content.extend(place.latest.0.to_be_bytes());
-    }
+    places.iter().for_each(|place| content.extend(encode_place(place, base)));
     checkpoint::seal(&content)
+}
+
+pub(crate) fn encode_place(place: &Place, base: Offset) -> [u8; PLACE_BYTES] {
+    let [offset, position] = [(place.offset.0 - base.0) as u32, place.position as u32].map(u128::from);
+    (offset << 96 | position << 64 | u128::from(place.latest.0 as u64)).to_be_bytes()
+}
+
+pub(crate) fn decode_place(bytes: &[u8; PLACE_BYTES], base: Offset) -> Place {
+    let number = u128::from_be_bytes(*bytes);
+    let (offset, position) = ((number >> 96) as u32, (number >> 64) as u32);
+    Place { offset: base.plus(offset.into()), position: position.into(), latest: Timestamp(number as i64) }
 }
 
 /// Decodes a block of the segment at `base`. `None` if it is damaged; never an empty list.
@@ -174,13 +199,7 @@ pub(crate) fn decode(bytes: &[u8], base: Offset) -> Option<Vec<Place>> {
     if count == 0 || header[4..] != base.0.to_be_bytes() {
         return None;
     }
-    let number = |bytes: &[u8]| bytes.iter().fold(0, |value, &byte| value << 8 | u64::from(byte));
-    let places = places.chunks_exact(PLACE_BYTES).map(|place| Place {
-        offset: base.plus(number(&place[..4]) as i64),
-        position: number(&place[4..8]),
-        latest: Timestamp(number(&place[8..]) as i64),
-    });
-    Some(places.collect())
+    Some(places.as_chunks().0.iter().map(|place| decode_place(place, base)).collect())
 }
 
 #[cfg(test)]

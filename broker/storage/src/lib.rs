@@ -52,6 +52,7 @@ mod files;
 pub mod holes;
 mod index;
 mod index_file;
+mod index_windows;
 pub mod inspect;
 pub mod journal;
 mod limited;

@@ -20,6 +20,7 @@ impl<D: Disk> Log<D> {
         below: Offset,
         limits: ReadLimits,
     ) -> Result<Records, StorageError> {
+        self.prepare_read(from);
         let in_file = || match self.segment_to_read(from, below)? {
             Some(segment) => segment.range(from, below, (1, limits.bytes_max)),
             None => Ok(None),
@@ -40,12 +41,35 @@ impl<D: Disk> Log<D> {
         below: Offset,
         limits: ReadLimits,
     ) -> Result<Records, StorageError> {
-        let below = self.readable_below(from, below)?;
-        let in_file = || self.records_in_file(from, below, limits.bytes_max);
-        let records = within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)?;
+        let records = self.unchecked_records(from, below, limits)?;
         let Records::InFile(range) = records else { return Ok(records) };
         let first = self.first_with_records(from, below)?.map_or(from, |first| first.max(from));
         self.checked(range, first).map(Records::InFile)
+    }
+
+    /// As [`Log::read_records_within`], for a caller that runs the [`Log::range_check`] of the result. It does not read
+    /// the headers of a file range, which might wait for the disk under the log's lock.
+    ///
+    /// # Errors
+    /// As for [`Log::read`].
+    pub fn read_records_to_check(
+        &self,
+        from: Offset,
+        below: Offset,
+        limits: ReadLimits,
+    ) -> Result<Records, StorageError> {
+        if self.verifies_ranges {
+            self.read_records_within(from, below, limits)
+        } else {
+            self.unchecked_records(from, below, limits)
+        }
+    }
+
+    fn unchecked_records(&self, from: Offset, below: Offset, limits: ReadLimits) -> Result<Records, StorageError> {
+        let below = self.readable_below(from, below)?;
+        self.prepare_read(from);
+        let in_file = || self.records_in_file(from, below, limits.bytes_max);
+        within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)
     }
 
     /// The offsets of the batches that [`Log::read_records`] returned for `from..below`; the log has not changed since.
@@ -105,6 +129,12 @@ impl<D: Disk> Log<D> {
             ended.marker < end && batches.any(|header| header.producer_id == ended.producer.0)
         };
         self.producers.transactions().aborted_in(from, end).find(is_lost).map(|ended| ended.marker)
+    }
+
+    fn prepare_read(&self, from: Offset) {
+        if let (Some(recent), Ok(Some(segment))) = (&self.recent, self.segment_to_read(from, self.end())) {
+            segment.prepare_read(recent, from);
+        }
     }
 
     /// The consecutive batches with records from the first one at or after `from`.

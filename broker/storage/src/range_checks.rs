@@ -15,7 +15,7 @@ use model::{BatchHeader, Epochs, Offset, batches};
 use crate::walk::{HEADER_CHUNK, WHOLE_CHUNK, Walk};
 use crate::{Log, Records, StorageError};
 
-/// Consumers that read side by side repeat an offset too, and pay for one check in this many reads.
+/// Followers that read side by side repeat an offset too, and pay for one check in this many reads.
 const READS_PER_CHECK: u32 = 8;
 /// Other readers come between the fetches of one that is stuck.
 const OFFSETS_MAX: usize = 64;
@@ -75,7 +75,7 @@ impl RangeCheck {
 }
 
 impl<D: Disk> Log<D> {
-    /// The check for `records`, if they are a file range that [`Log::read_records_within`] returned for `from`.
+    /// The check for `records`, if they are a file range that [`Log::read_records_to_check`] returned for `from`.
     ///
     /// # Errors
     /// As for [`Log::read`].

@@ -164,6 +164,13 @@ impl<F: File> Segment<F> {
         self.find(self.index.before(offset), Check::Ends, |header| offset <= header.last_offset())
     }
 
+    /// Makes the lookups of a read from `offset` cheap.
+    pub(crate) fn prepare_read(&self, recent: &Arc<RecentBatches>, offset: Offset) {
+        if self.locate_recent(offset).is_none() {
+            self.index.prepare_read(recent, offset);
+        }
+    }
+
     /// As `locate`, but returns an index into `tail` (its length if no batch matches). `None` if `tail` starts too
     /// late.
     fn locate_recent(&self, offset: Offset) -> Option<usize> {

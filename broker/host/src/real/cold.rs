@@ -1,13 +1,15 @@
 //! Parts of files that are not in memory, as those that a consumer reads who is far behind. The disk's threads read
 //! them before they are sent: `sendfile` would keep the thread waiting that sends, and with it all whom that serves.
 
+use std::ffi::c_long;
 use std::fs::File;
 use std::io::IoSliceMut;
 use std::ops::Range;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::sendfile;
 use rustix::io::{Errno, ReadWriteFlags, preadv2};
 use tokio::sync::oneshot;
 
@@ -28,16 +30,30 @@ pub(super) async fn bring(file: &Arc<File>, from: u64, to: u64, threads: &DiskTh
 /// Has the disk read the next window while the consumer is busy with `sent`, if that has entered a new one.
 pub(super) fn read_ahead(file: &Arc<File>, sent: Range<u64>, threads: &DiskThreads) {
     let from = (sent.end / WINDOW + 1) * WINDOW;
-    if sent.start / WINDOW == sent.end / WINDOW || read_cached(file, from + WINDOW - 1, &mut [0]) != Err(Errno::AGAIN) {
+    if sent.start / WINDOW == sent.end / WINDOW {
         return;
     }
-    let file = file.clone();
-    threads.spawn(async move {
-        // The kernel limits what one call reads.
-        for position in (from..from + WINDOW).step_by(STRETCH as usize) {
-            let _only_a_hint = fadvise(&file, position, STRETCH.try_into().ok(), Advice::WillNeed);
-        }
-    });
+    let to = file.metadata().map_or(0, |metadata| metadata.len()).min(from + WINDOW);
+    if from < to && has_page(file, to - 1) != Some(true) {
+        let file = file.clone();
+        threads.spawn_read_ahead(move || read_through(&file, from, to));
+    }
+}
+
+/// Whether the page cache has this byte. `None` before Linux 6.5, or where a filter forbids cachestat(2).
+///
+/// [`is_in_memory`] would start to read a missing page, which doubles the CPU time of the read-ahead around it.
+#[allow(unsafe_code, reason = "rustix has no cachestat")]
+fn has_page(file: &File, position: u64) -> Option<bool> {
+    /// The same on all architectures that this is built for.
+    const CACHESTAT: c_long = 451;
+    unsafe extern "C" {
+        fn syscall(number: c_long, ...) -> c_long;
+    }
+    let (range, mut pages, flags): ([u64; 2], [u64; 5], c_long) = ([position, 1], [0; 5], 0);
+    // SAFETY: the arrays have the layouts of `struct cachestat_range` and `struct cachestat`, and outlive the call.
+    let result = unsafe { syscall(CACHESTAT, c_long::from(file.as_raw_fd()), &raw const range, &raw mut pages, flags) };
+    (result == 0).then_some(0 < pages[0])
 }
 
 async fn load(file: &Arc<File>, from: u64, to: u64, threads: &DiskThreads) {
@@ -63,7 +79,15 @@ fn is_in_memory(file: &File, position: u64) -> bool {
 }
 
 /// Reads the range into the page cache. Errors are ignored here, because sending the bytes reports them.
+///
+/// Sending it to `/dev/null` copies nothing. It also costs less CPU time than `POSIX_FADV_WILLNEED`, with which the
+/// kernel reads into single pages.
+#[allow(clippy::disallowed_methods, reason = "the Host is where files are touched")]
 fn read_through(file: &File, mut from: u64, to: u64) {
+    if let Ok(nowhere) = File::options().write(true).open("/dev/null") {
+        let length = (to - from) as usize;
+        let _rest_is_read_below = sendfile(nowhere, file, Some(&mut from), length);
+    }
     let mut buffer = vec![0; 64 << 10];
     while from < to {
         let want = buffer.len().min((to - from) as usize);
@@ -76,6 +100,8 @@ fn read_through(file: &File, mut from: u64, to: u64) {
 
 #[cfg(test)]
 mod tests {
+    use rustix::fs::{Advice, fadvise};
+
     use super::*;
 
     #[tokio::test]
@@ -88,5 +114,7 @@ mod tests {
         fadvise(&file, 0, None, Advice::DontNeed).unwrap();
         load(&file, 100, 1 << 20, &threads).await;
         assert!((0..1 << 20).step_by(4096).all(|position| is_in_memory(&file, position)));
+        assert_ne!(has_page(&file, 500_000), Some(false));
+        assert_ne!(has_page(&file, 2 << 20), Some(true));
     }
 }

@@ -48,6 +48,9 @@ struct Threads {
     calls: Calls,
     /// Syncs, and other calls that can take seconds on a healthy disk.
     long_calls: Arc<Calls>,
+    /// Leaves half of the threads to other work, however many consumers catch up.
+    #[cfg(target_os = "linux")]
+    read_aheads: Arc<tokio::sync::Semaphore>,
     journal: WriteAhead,
     serving: Syncer,
     aside: Syncer,
@@ -70,7 +73,8 @@ impl DiskThreads {
         let syncer = || Syncer::start(File::open(directory)?, long_calls.clone());
         Ok(DiskThreads(Arc::new(Threads {
             runtime: Some(runtime),
-
+            #[cfg(target_os = "linux")]
+            read_aheads: Arc::new(tokio::sync::Semaphore::new(WORKERS / 2)),
             calls: Calls::default(),
             journal: WriteAhead::start(long_calls.clone())?,
             serving: syncer()?,
@@ -84,6 +88,16 @@ impl DiskThreads {
         if let Some(runtime) = &self.0.runtime {
             runtime.spawn(future);
         }
+    }
+
+    /// Runs a read that nobody waits for.
+    #[cfg(target_os = "linux")]
+    pub(super) fn spawn_read_ahead(&self, read: impl FnOnce() + Send + 'static) {
+        let turns = self.0.read_aheads.clone();
+        self.spawn(async move {
+            let _turn = turns.acquire().await;
+            read();
+        });
     }
 
     /// See [`Calls::run`].

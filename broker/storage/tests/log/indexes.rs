@@ -1,9 +1,11 @@
 //! Index files: what is in them, when they are made, and that a wrong one changes nothing.
 
+use std::sync::Arc;
+
 use futures_util::FutureExt;
 use model::{Bug, Offset, Planted, Timestamp};
 use storage::inspect::{Content, LogFile, content};
-use storage::{Log, LogConfig};
+use storage::{Log, LogConfig, ReadLimits, RecentBatches, Records};
 
 use crate::batch::{NO_PRODUCER, Recipe, batch};
 use crate::disk::MemoryDisk;
@@ -70,6 +72,33 @@ fn lookups_find_the_entries_in_an_index_file() {
     look_at(&log);
     drop(log);
     look_at(&try_open(&disk, config).unwrap().0);
+}
+
+#[test]
+fn readers_that_continue_seldom_read_the_index_file_and_get_the_same_batches() {
+    let disk = MemoryDisk::default();
+    let (mut log, _) = try_open(&disk, LogConfig::default()).unwrap();
+    (0..3_000).for_each(|offset| log.append(&batch(offset, 1, 1, 5_000)).unwrap());
+    let limits = ReadLimits { bytes_max: 1, memory_bytes_max: 1 << 20 };
+    // Two readers take turns. Returns the bytes that were read from the disk for each batch.
+    let read_all = |log: &Log<MemoryDisk>| {
+        let (before, half) = (disk.read(), log.end().0 / 2);
+        for offset in (0..half).flat_map(|offset| [offset, half + offset]).map(Offset) {
+            let Ok(Records::InMemory(read)) = log.read_records_within(offset, log.end(), limits) else { panic!() };
+            assert_eq!(model::BatchHeader::parse(&read).unwrap().base_offset, offset);
+        }
+        (disk.read() - before) / log.end().0 as usize
+    };
+    let without_cache = read_all(&log);
+    // The first is too small for a window.
+    log.keep_in(Arc::new(RecentBatches::new(1_000)));
+    read_all(&log);
+    log.keep_in(Arc::new(RecentBatches::new(1 << 20)));
+    let with_cache = read_all(&log);
+    assert!(with_cache < 16_000 && 30_000 < without_cache, "{with_cache} and {without_cache}");
+    log.truncate_to(Offset(700)).unwrap();
+    (700..2_000).for_each(|offset| log.append(&batch(offset, 2, 1, 4_500)).unwrap());
+    read_all(&log);
 }
 
 /// Puts the index files of the first release, in Kafka's formats, in the place of those that are there.

@@ -102,9 +102,16 @@ impl<H: Host> Partition<H> {
 
     /// Reads under the lock, and verifies a file range outside it, so that producers do not wait for that.
     fn verified(&self, read: impl Fn(&mut State<H>) -> Result<Read, PartitionError>) -> Result<Read, PartitionError> {
-        let mut found = read(&mut self.lock())?;
-        if found.check.take().is_none_or(RangeCheck::passes) {
-            return Ok(found);
+        let first = read(&mut self.lock());
+        match first {
+            Ok(mut found) => {
+                if found.check.take().is_none_or(RangeCheck::passes) {
+                    return Ok(found);
+                }
+            }
+            // The batches before a damaged header may be intact.
+            Err(PartitionError::Storage(StorageError::Corrupt { .. })) => {}
+            Err(error) => return Err(error),
         }
         model::reached!("a file range for a consumer was damaged");
         let mut state = self.lock();
@@ -160,7 +167,7 @@ impl<H: Host> Partition<H> {
         let is_there = offset < below && 0 < limits.bytes_max;
         let (records, aborted) = match isolation {
             _ if !is_there => Default::default(),
-            Isolation::ReadUncommitted => (state.log.read_records_within(offset, local_end, limits)?, Vec::new()),
+            Isolation::ReadUncommitted => (state.log.read_records_to_check(offset, local_end, limits)?, Vec::new()),
             Isolation::ReadCommitted => self.read_with_aborted(&state.log, offset..local_end, limits)?,
         };
         let backlog = if is_there { backlog(&state.log, &records, offset, below)? } else { Backlog::None };

@@ -175,11 +175,11 @@ impl<H: Host> Partition<H> {
         limits: ReadLimits,
     ) -> Result<(Records, Vec<(ProducerId, Offset)>), StorageError> {
         let read = |below| {
-            let mut records = log.read_records_within(range.start, below, limits)?;
+            let mut records = log.read_records_to_check(range.start, below, limits)?;
             if let Some(marker) = log.first_lost_marker(&records)
                 && !model::planted!(self.host.planted(), "lost-marker-commits")
             {
-                records = log.read_records_within(range.start, marker, limits)?;
+                records = log.read_records_to_check(range.start, marker, limits)?;
             }
             self.aborted_in(log, &records, range.start..below).map(|aborted| (records, aborted))
         };
