@@ -72,7 +72,9 @@ pub(super) struct ClientFile<'a> {
 /// Whether the text is YAML or JSON, and no list of properties.
 pub(super) fn is_structured(text: &str) -> bool {
     config::properties(text).into_iter().any(|(position, name, value)| {
-        name.starts_with(['{', '[']) || value.is_empty() && text[position..].starts_with(&format!("{name}:"))
+        // A property may be written with a colon too, but its name has dots.
+        let opens_mapping = value.is_empty() || value.starts_with('{') && !name.contains('.');
+        name.starts_with(['{', '[']) || opens_mapping && text[position..].starts_with(&format!("{name}:"))
     })
 }
 
