@@ -122,7 +122,11 @@ impl Run {
                 run.extend(finding.known_bug.iter().map(|bug| format!("a bug of the client library: {bug}")));
                 &finding.what
             }
-            (None, None) => self.incomplete.first().map_or("the test was incomplete", |text| without_flags(text)),
+            // A guarantee that had no records to check follows from any other gap.
+            (None, None) => {
+                let cause = self.incomplete.iter().min_by_key(|text| text.contains("was not checked"));
+                cause.map_or("the test was incomplete", |text| without_flags(text))
+            }
         };
         let folder = Path::new(&self.folder);
         Failure {
