@@ -7,8 +7,8 @@
 //! `course()` are the lessons: scenarios with a question, an explanation and a line to change.
 //!
 //! A scenario describes a cluster, its clients, its faults and its expectations. The runner chooses values from its
-//! ranges and resolves its selectors. This crate runs nothing, and uses no clock or broker. The only files that it reads
-//! are those of a teacher's folder.
+//! ranges and resolves its selectors. This crate runs nothing, and uses no clock or broker. The only files that it
+//! reads are those of a teacher's folder.
 
 #![warn(missing_docs)]
 

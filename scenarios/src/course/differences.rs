@@ -23,7 +23,8 @@ pub fn kafka_differences(scenario: &Scenario) -> Vec<String> {
         ),
         (
             has_group && config.groups.consumer_session_timeout < usual.groups.consumer_session_timeout,
-            "Groups have shorter timeouts here. With Kafka's defaults, a group notices a dead member after 45 s.".into(),
+            "Groups have shorter timeouts here. With Kafka's defaults, a group notices a dead member after 45 s."
+                .into(),
         ),
         (
             config.flush_policy == FlushPolicy::Commit,

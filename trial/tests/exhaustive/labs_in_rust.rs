@@ -101,7 +101,7 @@ fn wrong_logs_fail() {
     assert_fails(Lab::log::<Wrong<KEEPS_TORN_RECORD>>(), "torn", "was acknowledged");
     assert_fails(Lab::log::<Wrong<REWRITES_IN_OPEN>>(), "torn", "returns None");
     assert_fails(Lab::log::<Wrong<EXPECTS_WHOLE_HEADER>>(), "torn", "half a header");
-    assert_fails(Lab::log::<Wrong<SKIPS_LAST_BYTE>>(), "torn", "bytes that are not a record");
+    assert_fails(Lab::log::<Wrong<SKIPS_LAST_BYTE>>(), "all-faults", "bytes that are not a record");
     assert_fails(Lab::log::<Wrong<NO_SYNC_IN_OPEN>>(), "all-faults", "was read");
 }
 

@@ -95,7 +95,7 @@ fn readers_that_continue_seldom_read_the_index_file_and_get_the_same_batches() {
     read_all(&log);
     log.keep_in(Arc::new(RecentBatches::new(1 << 20)));
     let with_cache = read_all(&log);
-    assert!(with_cache < 16_000 && 30_000 < without_cache, "{with_cache} and {without_cache}");
+    assert!(3 * with_cache < without_cache, "{with_cache} and {without_cache}");
     log.truncate_to(Offset(700)).unwrap();
     (700..2_000).for_each(|offset| log.append(&batch(offset, 2, 1, 4_500)).unwrap());
     read_all(&log);

@@ -21,7 +21,8 @@ const WIDTH: usize = 92;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A letter or number, a puzzle such as P1, a lab such as L1, or a folder with your own; without it, the lessons are listed
+    /// A letter or number, a puzzle such as P1, a lab such as L1, or a folder with your own; without it, the lessons
+    /// are listed
     #[arg(value_name = "LESSON")]
     number: Option<String>,
     /// The seed [default: the lesson's first]

@@ -27,7 +27,8 @@ pub(crate) struct Arguments {
     /// The folder for the site
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Lessons, puzzles and labs such as A 1 P1 L1, folders with your own, or `all` for the built-in ones [default: all]
+    /// Lessons, puzzles and labs such as A 1 P1 L1, folders with your own, or `all` for the built-in ones
+    /// [default: all]
     #[arg(value_name = "LESSON")]
     lessons: Vec<String>,
     /// The maximum number of seeds per lesson
