@@ -144,6 +144,18 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// operations and uncached reads. [`on_disk`] also returns the result.
     fn spawn_on_disk(&self, path: &str, future: impl Future<Output = ()> + Send + 'static);
 
+    /// Announces that the calling task will write to files until it next waits, so that the host can prepare once for
+    /// all those calls. It does not wait itself. The task must await it directly, not in a `FuturesUnordered`.
+    fn begin_burst(&self) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+
+    /// Runs `action` when the calling task's burst ends, which a stalled disk can delay for ever. Outside a burst it
+    /// drops the action and returns false. That is always so in a trial, where no task runs until the caller waits.
+    fn after_burst(&self, _action: impl FnOnce() + 'static) -> bool {
+        false
+    }
+
     /// 64 random bits: the only source of randomness.
     fn entropy(&self) -> u64;
 

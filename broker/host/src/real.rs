@@ -9,9 +9,11 @@
 //!  open_files.rs  how many there may be              usage.rs         memory, files and time of this process
 //!  witness.rs     what the broker says of itself, for logs    entropy.rs  random numbers
 //!  encrypted.rs   the halves of a TLS connection    blocking.rs      calls that may wait for a disk
+//!  burst.rs       many such calls in a row
 //! ```
 
 mod blocking;
+mod burst;
 #[cfg(target_os = "linux")]
 mod cold;
 mod disk;
@@ -42,6 +44,7 @@ use tokio::runtime::Handle;
 pub use disk::{RealDisk, RealFile};
 pub use network::{RealConnection, RealListener, RealReader, RealWriter};
 
+use self::burst::Bursts;
 pub(crate) use self::disk_threads::DiskThreads;
 use self::witness::TopicNames;
 pub use crate::file_range::FileRange;
@@ -59,6 +62,7 @@ type LoadTls = fn(&TlsSettings) -> Result<Arc<dyn Tls>, String>;
 pub struct RealHost {
     disk: RealDisk,
     runtime: Handle,
+    bursts: Bursts,
     origin: Instant,
     /// For the log.
     topics: Arc<TopicNames>,
@@ -91,6 +95,7 @@ impl RealHost {
         open_files::raise_limit();
         Ok(RealHost {
             disk: disk()?,
+            bursts: Bursts::new(&runtime),
             runtime,
             origin: Instant::now(),
             topics: Arc::default(),
@@ -196,7 +201,15 @@ impl Host for RealHost {
     }
 
     fn spawn_detached(&self, future: impl Future<Output = ()> + Send + 'static) {
-        self.runtime.spawn(future);
+        self.runtime.spawn(self.bursts.run(future));
+    }
+
+    fn begin_burst(&self) -> impl Future<Output = ()> + Send {
+        burst::begin()
+    }
+
+    fn after_burst(&self, action: impl FnOnce() + 'static) -> bool {
+        burst::defer(action)
     }
 
     fn spawn_on_disk(&self, path: &str, future: impl Future<Output = ()> + Send + 'static) {
@@ -277,6 +290,7 @@ mod tests {
         // And whatever a later change may do to this room: it names no way to make a set that is not empty.
         let room = concat!(
             include_str!("real.rs"),
+            include_str!("real/burst.rs"),
             include_str!("real/cold.rs"),
             include_str!("real/disk.rs"),
             include_str!("real/disk_threads.rs"),

@@ -74,6 +74,11 @@ pub(crate) async fn run<H: Host>(
                         syncs.push(sync(replicas.host.clone(), id, syncing));
                     }
                 }
+                Some(BackgroundTask::BurstEnded(id)) => {
+                    if let Some(syncing) = replicas.partition(id).and_then(|log| log.begin_sync_after_burst()) {
+                        syncs.push(sync(replicas.host.clone(), id, syncing));
+                    }
+                }
                 Some(BackgroundTask::Sync(id, syncing)) => syncs.push(sync(replicas.host.clone(), id, syncing)),
                 Some(BackgroundTask::LeadershipChanged(id)) => on_leadership_change(id),
                 Some(BackgroundTask::AlterInSync(id, proposal)) => {

@@ -23,8 +23,8 @@ use crate::StorageError;
 const GROWTH_BYTES_MAX: u64 = 1 << 20;
 
 /// An entry that shares its sync with no other saves only the cost of a file that grew. A disk writes about this much
-/// in that time.
-const SINGLE_ENTRY_BYTES_MAX: u64 = 64 << 10;
+/// in that time. It includes the five batches of 16 KiB that a producer has in flight by default.
+const SINGLE_ENTRY_BYTES_MAX: u64 = 96 << 10;
 
 struct Writer<'a, D: Disk> {
     journal: &'a Journal<D>,

@@ -184,7 +184,7 @@ fn a_segment_is_written_back_once_a_mebibyte_of_it_is_only_in_the_journal() {
 #[test]
 fn a_large_append_is_written_once() {
     // The limit is higher for an append that shares its sync with another.
-    for (sizes, copies) in [(&[70_000][..], 1), (&[70_000, 70_000], 2), (&[300_000, 300_000], 1)] {
+    for (sizes, copies) in [(&[82_000][..], 2), (&[100_000], 1), (&[100_000, 100_000], 2), (&[300_000, 300_000], 1)] {
         let mut node = Node::in_use(16 << 20);
         let written = node.disk.written();
         sizes.iter().enumerate().for_each(|(index, &size)| node.append(index, 1, size).unwrap());

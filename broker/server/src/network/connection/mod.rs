@@ -204,6 +204,9 @@ pub(super) async fn serve<H: Host>(
                 in_flight.start_after_next(dispatcher, activity, accepted, received, &mut link.inbox)?;
             } else {
                 let is_large = YIELD_BYTES_MIN <= received.frame.bytes.len();
+                if accepted.header.api_key == ApiKey::Produce as i16 {
+                    host.begin_burst().await;
+                }
                 in_flight.start(dispatcher, activity, accepted, received);
                 if is_large {
                     host::yield_now().await;

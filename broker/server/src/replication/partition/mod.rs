@@ -106,6 +106,8 @@ pub(crate) type Syncing = Pin<Box<dyn Future<Output = Result<SyncedTo, StorageEr
 pub(crate) enum BackgroundTask {
     /// A sync that is to begin: it takes all that is appended until then.
     BeginSync(PartitionId),
+    /// The same after a [burst](Host::begin_burst) of appends.
+    BurstEnded(PartitionId),
     /// A sync that was begun.
     Sync(PartitionId, Syncing),
     MoveStart(PartitionId, StartStep),

@@ -15,9 +15,19 @@ impl<H: Host> Partition<H> {
     /// Has a sync begin as soon as the task that appends has nothing more to do: then it takes all of that.
     pub(super) fn sync_if_needed(&self, state: &mut MutexGuard<'_, State<H>>) {
         if state.sync == SyncStage::Idle && self.is_sync_due(&state.log) {
-            state.sync = SyncStage::Awaited;
-            self.background.send(self.directory(), BackgroundTask::BeginSync(self.id));
+            // The stage stays idle during a burst, so that a burst which stalls keeps no other task from syncing.
+            let (background, directory, id) = (self.background.clone(), self.directory(), self.id);
+            if !self.host.after_burst(move || background.send(directory, BackgroundTask::BurstEnded(id))) {
+                state.sync = SyncStage::Awaited;
+                self.background.send(directory, BackgroundTask::BeginSync(id));
+            }
         }
+    }
+
+    /// Begins the sync of a [`BackgroundTask::BurstEnded`], if it is still needed.
+    pub(crate) fn begin_sync_after_burst(&self) -> Option<Syncing> {
+        let mut state = self.lock();
+        if state.is_removed { None } else { self.begin_sync(&mut state) }
     }
 
     /// Begins the sync of a [`BackgroundTask::BeginSync`], if it is still needed.
