@@ -9,6 +9,7 @@ import select
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from client import TIMEOUT_SECONDS, Client, Failed
@@ -69,6 +70,16 @@ def broker_bench(client: Client, topic: str, row: Row, seconds: int) -> Transfer
             figures = json.loads(output.splitlines()[-1])
             records += figures["records"] + figures["warmup_records"]
     return Transfer.of(records / (time.monotonic() - began), records)
+
+
+def consume(client: Client, topic: str, consumers: int) -> Transfer:
+    """The rate is the sum of all consumers, until the last one has finished."""
+    began = time.monotonic()
+    with ThreadPoolExecutor(consumers) as pool:
+        reads = list(pool.map(lambda _: client.bench("consume", topic), range(consumers)))
+    total = sum(read["bytes"] for read in reads)
+    rate = reads[0]["bytes_per_second"] if consumers == 1 else total / (time.monotonic() - began)
+    return Transfer(rate / 1e6, total / 1e9)
 
 
 def rdkafka_performance(program: pathlib.Path, bootstrap: str, topic: str, row: Row, seconds: int) -> Transfer:

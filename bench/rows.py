@@ -64,6 +64,10 @@ class Row:
     partitions: int = 1
     batch_bytes: int = 16 * KIB
     producers: int = 1
+    consumers: int = 1
+    """Each reads the whole topic."""
+    has_catch_up: bool = False
+    """During a latency row, another consumer reads a backlog from disk, again and again."""
     rate: int | None = None
     """Records per second of a latency row. None: half of Kafka's peak."""
     seconds: int | None = None
@@ -115,12 +119,15 @@ ROWS = (
     Row("rdkafka-p100", "rdkafka_performance, 100 partitions", client=LIBRDKAFKA, partitions=100),
     Row("read-disk", "catch-up read from disk", Kind.READ_DISK),
     Row("read-cache", "catch-up read from the page cache", Kind.READ_CACHE),
+    Row("read-p100", "catch-up read of 100 partitions from disk", Kind.READ_DISK, partitions=100),
+    Row("read-consumers-10", "catch-up read by 10 consumers from the page cache", Kind.READ_CACHE, consumers=10),
     Row("txn-rdkafka-1", "transactions, 1 librdkafka producer", Kind.TRANSACTIONS, LIBRDKAFKA),
     Row("txn-rdkafka-10", "transactions, 10 librdkafka producers", Kind.TRANSACTIONS, LIBRDKAFKA, producers=10),
     Row("txn-java-1", "transactions, 1 Java producer", Kind.TRANSACTIONS, JAVA),
     Row("txn-java-10", "transactions, 10 Java producers", Kind.TRANSACTIONS, JAVA, producers=10),
     Row("txn-latency", "commit-to-consumer p99", Kind.COMMIT_LATENCY, LIBRDKAFKA),
     Row("latency-1000", "end-to-end p99 at 1,000 records/s", Kind.LATENCY, JAVA, rate=1000),
+    Row("latency-catch-up", "end-to-end p99 at 1,000 records/s, beside a catch-up read", Kind.LATENCY, JAVA, rate=1000, has_catch_up=True),
     Row("latency-10000", "end-to-end p99 at 10,000 records/s", Kind.LATENCY, JAVA, rate=10_000),
     HALF_PEAK,
     MEMORY,
@@ -129,7 +136,7 @@ BY_NAME = {row.name: row for row in ROWS}
 
 GROUPS = {
     "generators": ["p1", "p100", "java-p1", "java-p100", "rdkafka-p1", "rdkafka-p100"],
-    "reads": ["read-disk", "read-cache"],
+    "reads": [name for name in BY_NAME if name.startswith("read-")],
     "transactions": [name for name in BY_NAME if name.startswith("txn-")],
     "latency": [name for name in BY_NAME if name.startswith("latency-")],
 }

@@ -6,8 +6,10 @@ import os
 import pathlib
 import signal
 import statistics
+import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 import generators
@@ -32,8 +34,6 @@ SETTINGS = {
 KAFKA_SETTINGS = {**SETTINGS, "log.initial.task.delay.ms": 100}
 """By default Kafka deletes no files in its first 30 s."""
 
-BACKLOG = "backlog"
-"""The topic for catch-up reads."""
 TOUCHED_GIGABYTES_MAX = 5.0
 IDLE_CORES_MAX = 0.25
 IDLE_WAIT_SECONDS_MAX = 3.0
@@ -154,13 +154,10 @@ class Testbed:
                 self.lasting_topics.add(transactions.TOPIC)
             yield transactions.TOPIC
         elif row.kind in (Kind.READ_DISK, Kind.READ_CACHE):
-            if BACKLOG not in self.lasting_topics:
-                self.client.make_topic(BACKLOG, 1, self.replicas)
-                records = str(self.tools.backlog_records)
-                self.client.bench("produce", BACKLOG, "--size", str(RECORD_BYTES), "--records", records, "--batch-bytes", str(MIB // 4))
-                self.lasting_topics.add(BACKLOG)
-            yield BACKLOG
+            yield self.backlog(row.partitions)
         else:
+            if row.has_catch_up:
+                self.backlog(1)
             topic = f"load-{next(self.numbers)}"
             self.client.make_topic(topic, row.partitions, self.replicas, row.topic_configs)
             try:
@@ -172,6 +169,38 @@ class Testbed:
                 self.client.run("topic", "delete", topic)
                 raise
             self.client.run("topic", "delete", topic)
+
+    def backlog(self, partitions: int) -> str:
+        """The topic for catch-up reads, which is written at its first use."""
+        topic = f"backlog-{partitions}"
+        if topic not in self.lasting_topics:
+            self.client.make_topic(topic, partitions, self.replicas)
+            records = str(self.tools.backlog_records)
+            self.client.bench("produce", topic, "--size", str(RECORD_BYTES), "--records", records, "--batch-bytes", str(MIB // 4))
+            self.lasting_topics.add(topic)
+        return topic
+
+    def segments(self, topic: str) -> list[pathlib.Path]:
+        return list(self.system.directory.glob(f"*/data/{topic}-*/*.log"))
+
+    @contextlib.contextmanager
+    def catching_up(self) -> Iterator[None]:
+        """Meanwhile a consumer reads the backlog from disk, again and again."""
+        topic, is_over = self.backlog(1), threading.Event()
+
+        def read() -> None:
+            while not is_over.is_set():
+                for segment in self.segments(topic):
+                    systems.evict(segment)
+                generators.consume(self.client, topic, 1)
+
+        with ThreadPoolExecutor(1) as pool:
+            reader = pool.submit(read)
+            try:
+                yield
+            finally:
+                is_over.set()
+            reader.result()
 
     def wait_for_logs(self, topic: str, count: int) -> None:
         """Waits until the brokers have created this many partition directories, or have stopped creating them."""
@@ -188,7 +217,7 @@ class Testbed:
             systems.touch_memory(self.tools.directory / "touched", min(gigabytes, TOUCHED_GIGABYTES_MAX))
         os.sync()
         if row.kind in (Kind.READ_DISK, Kind.READ_CACHE):
-            for segment in self.system.directory.glob(f"*/data/{BACKLOG}-*/*.log"):
+            for segment in self.segments(self.backlog(row.partitions)):
                 with open(segment, "rb") as file, open(os.devnull, "wb") as nowhere:
                     while os.sendfile(nowhere.fileno(), file.fileno(), None, 64 * MIB):
                         pass
@@ -205,11 +234,12 @@ class Testbed:
                     self.written[row.name] = transfer.gigabytes * self.replicas / seconds
                     return {"value": transfer.megabytes_per_second, "gigabytes": transfer.gigabytes}
                 case Kind.READ_DISK | Kind.READ_CACHE:
-                    read = self.client.bench("consume", topic)
-                    return {"value": read["bytes_per_second"] / 1e6, "gigabytes": read["bytes"] / 1e9}
+                    transfer = generators.consume(self.client, topic, row.consumers)
+                    return {"value": transfer.megabytes_per_second, "gigabytes": transfer.gigabytes}
                 case Kind.LATENCY:
                     assert row.rate
-                    latency = java.run("end-to-end", bootstrap, topic, RECORD_BYTES, row.rate, RAMP_SECONDS, seconds)
+                    with self.catching_up() if row.has_catch_up else contextlib.nullcontext():
+                        latency = java.run("end-to-end", bootstrap, topic, RECORD_BYTES, row.rate, RAMP_SECONDS, seconds)
                     return {"value": latency["p99"], "median": latency["p50"], "rate": row.rate}
                 case Kind.TRANSACTIONS if row.client == JAVA:
                     shape = (row.producers, transactions.RECORDS, transactions.RECORD_BYTES)

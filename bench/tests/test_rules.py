@@ -54,4 +54,4 @@ def test_bytes_in_flight_are_bounded_by_batches_and_by_requests():
 
 def test_options_select_rows():
     assert [row.name for row in rows.select(3, [], [])] == list(rows.REPLICATED)
-    assert [row.name for row in rows.select(3, ["reads", "memory", "p100"], [10])] == ["p10", "read-disk", "read-cache"]
+    assert [row.name for row in rows.select(3, ["reads", "memory", "p100"], [10])] == ["p10", *rows.GROUPS["reads"]]
