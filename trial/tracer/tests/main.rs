@@ -85,7 +85,7 @@ impl Run {
     fn finish(&mut self) -> String {
         while let (None, Some(deadline)) = (self.clock.status(self.process), self.clock.next_deadline()) {
             self.clock.advance_to(deadline);
-            self.clock.settle();
+            self.clock.settle_after_io();
         }
         let mut printed = String::new();
         self.output.rewind().and_then(|()| self.output.read_to_string(&mut printed)).unwrap();
@@ -112,6 +112,7 @@ as_on_the_kernel! {
     polls_time_out_and_restore_the_signal_mask: "polls",
     futexes_signals_semaphores_and_queues_time_out: "waits",
     a_wait_that_ends_early_keeps_its_registers_and_reports_the_time_left: "early_return",
+    short_waits_end_by_their_deadlines_by_futex_calls_and_by_signals: "short_waits",
     a_signal_handler_interrupts_a_wait: "signals",
     a_restarted_wait_keeps_its_deadline: "restarts",
     children_share_the_clock_through_fork_vfork_and_exec: "children",
@@ -122,6 +123,15 @@ as_on_the_kernel! {
     sockets_between_traced_processes_time_out_in_simulated_time: "socket_timeouts",
     an_ignored_signal_interrupts_no_call: "ignored_signals",
     file_times_and_clock_ticks_follow_the_clock: "other_clocks",
+}
+
+#[test]
+fn a_sleeping_process_gets_a_signal_of_which_the_clock_is_not_told() {
+    let mut run = Run::start("sleep_twice");
+    run.clock.advance_to(Duration::from_millis(500));
+    killpg(Pid::from_raw(run.process.cast_signed()), Signal::SIGTERM).unwrap();
+    run.clock.advance_to(Duration::from_secs(60));
+    assert_eq!(run.clock.status(run.process).and_then(|status| status.signal()), Some(15));
 }
 
 #[test]

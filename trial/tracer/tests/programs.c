@@ -239,6 +239,59 @@ static void restarts(void) {
   TAKES(3, FAILS(syscall(SYS_futex, &word, FUTEX_WAIT, 0, IN(3)), ETIMEDOUT));
 }
 
+static uint32_t gate, other_gate;
+
+// The tracer holds a thread only after that has slept in the kernel once.
+static void *wait_at_gate(void *unused) {
+  usleep(1);
+  CHECK(syscall(SYS_futex, &gate, FUTEX_WAIT_PRIVATE, 0, NULL) == 0);
+  return unused;
+}
+
+static void start_waiters(int count) {
+  pthread_t thread;
+  while (count--) CHECK(pthread_create(&thread, NULL, wait_at_gate, NULL) == 0);
+  usleep(50000);
+}
+
+// On the real kernel a waiter may be late.
+static void wake_exactly(int count, int at_most) {
+  do count -= syscall(SYS_futex, &gate, FUTEX_WAKE_PRIVATE, is_simulated() ? at_most : count);
+  while (0 < count && !is_simulated());
+  CHECK(count == 0);
+}
+
+static void *signal_soon(void *unused) {
+  usleep(1), usleep(50000), kill(getpid(), SIGUSR1), pause();
+  return unused;
+}
+
+// Waits of less than a second, which do not reach the kernel in simulated time.
+static void short_waits(void) {
+  struct timespec request = span(5 * MS);
+  usleep(1);
+  CHECK(nanosleep(&request, &request) == 0 && request.tv_nsec == 5 * MS);
+  CHECK(FAILS(syscall(SYS_futex, &gate, FUTEX_WAIT_PRIVATE, 0, &request), ETIMEDOUT));
+  CHECK(FAILS(syscall(SYS_futex, &gate, FUTEX_WAIT_PRIVATE, 1, &request), EAGAIN));
+  start_waiters(3);
+  CHECK(syscall(SYS_futex, &gate, FUTEX_WAKE, 9) == 0 && syscall(SYS_futex, &other_gate, FUTEX_WAKE_PRIVATE, 9) == 0);
+  wake_exactly(2, 2);
+  // One has waited for long, and one has not.
+  nanosleep(IN(1), NULL), start_waiters(1), wake_exactly(2, 9);
+  if (!is_simulated()) return;
+
+  start_waiters(2);
+  CHECK(syscall(SYS_futex, &gate, FUTEX_CMP_REQUEUE_PRIVATE, 0, 2L, &other_gate, 0) == 2);
+  CHECK(syscall(SYS_futex, &other_gate, FUTEX_WAKE_PRIVATE, 9) == 2);
+  // The kernel prefers the first thread for a signal.
+  pthread_t thread;
+  sigaction(SIGUSR1, &(struct sigaction){.sa_handler = handle}, NULL);
+  usleep(50000), pthread_create(&thread, NULL, signal_soon, NULL), usleep(1000), usleep(1000);
+  CHECK(FAILS(usleep(500000), EINTR) && handled == SIGUSR1);
+}
+
+static void sleep_twice(void) { usleep(1), nanosleep(IN(1), NULL); }
+
 static void sleep_once(void) { TAKES(1, nanosleep(IN(1), NULL) == 0); }
 
 static void *exec_sleep(void *unused) {
@@ -559,13 +612,22 @@ static void work_costs_its_cpu_time(void) {
     int64_t from = now(CLOCK_MONOTONIC), used = -now(CLOCK_THREAD_CPUTIME_ID);
     for (int i = 0; i < (way == 3 ? 3000000 : 1000); i++) {
       if (way != 3) compute(100000);
-      if (way == 1) usleep(1000), from += 1025000;
+      // A sleep ends on a multiple of the timer slack, so most begin just after one and get nearly all 50 µs.
+      if (way == 1) usleep(1000), from += 1045000;
       if (2 <= way) now(CLOCK_MONOTONIC);
     }
     used += now(CLOCK_THREAD_CPUTIME_ID);
     int64_t counted = now(CLOCK_MONOTONIC) - from;
+    printf("way %d: %ld ns used, %ld ns counted\n", way, used, counted);
     CHECK(used / 2 < counted && counted < used * 3 / 2);
   }
+  // Pieces that take about as long as a stop, with a stop after each.
+  int64_t work = -now(CLOCK_THREAD_CPUTIME_ID);
+  for (int i = 0; i < 30000; i++) compute(8000);
+  work += now(CLOCK_THREAD_CPUTIME_ID);
+  int64_t from = now(CLOCK_MONOTONIC);
+  for (int i = 0; i < 30000; i++) compute(8000), now(CLOCK_THREAD_CPUTIME_ID);
+  CHECK(work / 2 < now(CLOCK_MONOTONIC) - from);
 }
 
 static int file_with(const char *name, int flags, const char *text) {
@@ -614,6 +676,6 @@ int main(int count, char **words) {
   PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
   PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
   PROGRAM(poll_job) PROGRAM(expect_reset) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
-  PROGRAM(print_polls_in_a_second) PROGRAM(slow_forks)
+  PROGRAM(print_polls_in_a_second) PROGRAM(slow_forks) PROGRAM(short_waits) PROGRAM(sleep_twice)
   return 2;
 }

@@ -81,6 +81,11 @@ impl Call {
         tracee::write_words(self.thread, address, [time / SECOND, time % SECOND / unit])
     }
 
+    /// At the entry of the call: gives it this result, without the kernel.
+    pub(super) fn skip(&self, result: i64) -> nix::Result<()> {
+        self.registers.with_number(-1).with_result(result).store(self.thread)
+    }
+
     /// At the exit of the call: makes the thread execute its `syscall` instruction again, for this call.
     pub(super) fn repeat_as(&self, number: c_long) -> nix::Result<()> {
         let mut registers = self.registers.with_number(-1).with_result(number);

@@ -4,6 +4,7 @@
 //! scheduler    runs one of the `threads` at a time, on one `cpu`, and keeps its `account` of work
 //! costs        the journal of all that was measured, with which a run repeats
 //! syscalls     the entry and the exit of each `call`: `waits`, `transfers`, `timers`, `file_times` and `sockets`
+//! held         the waits that the kernel need not see
 //! services     keeps the pace of what runs outside, also over `sleeps`, and delivers its data through a `relay`
 //! diversion    lets the owner stand in the middle of each relay
 //! ```
@@ -16,6 +17,7 @@ mod cpu;
 mod descriptors;
 mod diversion;
 mod file_times;
+mod held;
 mod proc;
 mod relay;
 mod scheduler;
@@ -45,6 +47,7 @@ pub use self::costs::Costs;
 use self::cpu::Cpu;
 pub use self::diversion::{Diverted, Piece, Side};
 use self::file_times::FileTimes;
+use self::held::HOLD_MAX;
 use self::scheduler::Scheduler;
 pub use self::sockets::Connect;
 use self::sockets::Sockets;
@@ -100,6 +103,8 @@ enum Due {
     /// By birth.
     Thread(u64, Pid),
     Timer(usize),
+    /// Of a held thread. That only matters to a signal from outside, so the owner does not wait for it.
+    Release(u64, Pid),
 }
 
 impl Clock {
@@ -219,6 +224,7 @@ impl Clock {
 
     /// Sends the signal to each process of the group, and settles.
     pub fn signal(&mut self, group: u32, signal: i32) {
+        self.scheduler.threads.release_all();
         self.members(group).for_each(|process| timers::signal_process(process, signal));
         self.settle();
     }
@@ -230,7 +236,9 @@ impl Clock {
             let (now, next) = (self.scheduler.now(), self.next_due());
             match next.filter(|(at, _)| *at <= now) {
                 Some((_, Due::Thread(_, thread))) => self.scheduler.make_ready(thread),
+                Some((_, Due::Release(_, thread))) => self.scheduler.threads.release(thread),
                 Some((_, Due::Timer(index))) => {
+                    self.scheduler.threads.release_all();
                     let Syscalls { timers, page, .. } = &mut self.scheduler.syscalls;
                     timers.fire(index, page);
                     self.scheduler.threads.wake(Wakes::Everyone);
@@ -260,11 +268,18 @@ impl Clock {
 
     /// When a process goes on by itself. None if all wait for input.
     pub fn next_deadline(&self) -> Option<Duration> {
-        let times = [self.next_due().map(|(at, _)| at), self.next_delivery().map(|(at, _)| at)];
+        let times = [self.next_wakeup().map(|(at, _)| at), self.next_delivery().map(|(at, _)| at)];
         times.into_iter().flatten().map(duration).chain(self.is_busy().then(|| self.now + BUSY_STEP)).min()
     }
 
     fn next_due(&self) -> Option<(i64, Due)> {
+        let held = self.scheduler.threads.all.iter().filter(|(_, thread)| thread.state == State::Held);
+        let releases = held
+            .filter_map(|(id, one)| Some((one.running.as_ref()?.began_at + HOLD_MAX, Due::Release(one.birth, *id))));
+        releases.chain(self.next_wakeup()).min()
+    }
+
+    fn next_wakeup(&self) -> Option<(i64, Due)> {
         let Scheduler { syscalls: Syscalls { page, timers, .. }, threads, .. } = &self.scheduler;
         let time = |deadline: Deadline| {
             let stands_still = self.is_suspended && deadline.base == Base::Monotonic;
@@ -273,7 +288,7 @@ impl Clock {
         let threads = threads.all.iter().filter_map(|(id, thread)| {
             let at = match thread.state {
                 State::Working(until) => until,
-                State::Blocked(_) => time(thread.running.as_ref()?.wait?.deadline)?,
+                State::Blocked(_) | State::Held => time(thread.running.as_ref()?.wait?.deadline)?,
                 State::Ready | State::Signalled => return None,
             };
             Some((at, Due::Thread(thread.birth, *id)))

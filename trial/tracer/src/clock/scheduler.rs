@@ -15,7 +15,7 @@ use super::call::Call;
 use super::costs::{Cost, Entry};
 use super::cpu::Cpu;
 use super::proc::program_name;
-use super::syscalls::Syscalls;
+use super::syscalls::{Effects, Running, Syscalls};
 use super::threads::{Activity, PAUSE_MAX, PAUSE_MIN, State, Stop, Thread, Threads, Waker, Wakes};
 use super::{Usage, duration, nanoseconds};
 use crate::page::{self, SECOND};
@@ -53,6 +53,8 @@ enum Next {
     Stay(State),
     /// It is resumed, and only waits.
     Block(Resume, Waker),
+    /// It waits without being resumed.
+    Hold,
 }
 
 impl Scheduler {
@@ -135,6 +137,12 @@ impl Scheduler {
                     self.threads.wake(Wakes::Everyone);
                     return sys::resume(id, how);
                 }
+                Next::Hold => {
+                    let thread = self.thread(id)?;
+                    thread.state = State::Held;
+                    thread.account.blocked();
+                    break;
+                }
             }
         }
         Ok(())
@@ -163,7 +171,12 @@ impl Scheduler {
             let has_event = self.threads.collect(pause);
             let thread = self.thread(id)?;
             if let Some(stop) = thread.stop.take() {
-                self.measure(id, &mut paid_until, self.stop_cost)?;
+                let used = self.measure(id, &mut paid_until, self.stop_cost)?;
+                if let Stop::Exit(_) = stop {
+                    // This follows the cheapest quarter of the calls. Other intervals include the program's own work.
+                    let change = if used < self.stop_cost { -30 } else { 10 };
+                    self.stop_cost = (self.stop_cost + change).clamp(1, 20 * STEP_COST);
+                }
                 return Ok(Some(stop));
             }
             match (!has_event).then(|| thread.activity(id)) {
@@ -173,6 +186,7 @@ impl Scheduler {
                 Some(Activity::Sleeps) => {
                     thread.state = State::Blocked(thread.waker());
                     thread.uses_blocking_calls |= !is_wait;
+                    thread.has_no_signal = true;
                     thread.account.blocked();
                     return Ok(None);
                 }
@@ -195,19 +209,16 @@ impl Scheduler {
     }
 
     /// Adds the CPU time of its process, in which no other thread has run, less what its reads of the clock have paid.
-    fn measure(&mut self, id: Pid, paid_until: &mut i64, overhead: i64) -> nix::Result<()> {
+    /// Returns that CPU time.
+    fn measure(&mut self, id: Pid, paid_until: &mut i64, overhead: i64) -> nix::Result<i64> {
         let (now, process) = (self.now(), self.thread(id)?.process);
         let used = self.threads.processes.get_mut(&process).ok_or(Errno::ESRCH)?.take_cpu_time();
-        if overhead != 0 {
-            // This follows the lowest quarter of the intervals between stops, which are calls that do next to nothing.
-            self.stop_cost = (self.stop_cost + if used < overhead { -30 } else { 10 }).clamp(1, 20 * STEP_COST);
-        }
         self.usage.cpu_time += duration(used);
         let (paid, slack) = (now - std::mem::replace(paid_until, now), self.syscalls.page.slack);
         let account = &mut self.thread(id)?.account;
         account.add((used - overhead).max(0) - paid);
         account.read_clock(paid, slack);
-        Ok(())
+        Ok(used)
     }
 
     fn due(&mut self, id: Pid, place: Place) -> nix::Result<Option<Cost>> {
@@ -248,6 +259,7 @@ impl Scheduler {
         let event = match *stop {
             Stop::Entry(ref registers) => return self.enter(id, registers, until),
             Stop::Exit(result) => return self.leave(id, result),
+            Stop::EndOfHold(result) => return self.end_hold(id, result),
             Stop::Other(event) => event,
         };
         match event {
@@ -298,6 +310,10 @@ impl Scheduler {
             return Ok(Next::Resume(Resume::ToSyscall));
         }
         self.synchronize();
+        // Once it is resumed, this thread would take a signal for which the kernel has woken another.
+        if self.threads.siblings(id).any(|sibling| sibling.state == State::Signalled) {
+            return Ok(Next::Stay(State::Ready));
+        }
         let effects = self.syscalls.effects(&call);
         let place = match call.number() {
             libc::SYS_exit | libc::SYS_exit_group | libc::SYS_execve | libc::SYS_execveat => Place::LastStep,
@@ -316,12 +332,34 @@ impl Scheduler {
         let running = self.syscalls.enter(call, effects)?;
         let step_cost = if effects.is_step { STEP_COST } else { 0 };
         self.syscalls.page.set(page::ELAPSED, self.now() + step_cost);
-        self.threads.wake(effects.wakes);
         let handshake = std::mem::take(&mut self.syscalls.sockets.handshake);
-        let thread = self.thread(id)?;
-        thread.account.add(nanoseconds(handshake) - step_cost);
-        thread.running = running;
-        Ok(Next::Resume(if thread.running.is_some() { Resume::ToSyscall } else { Resume::Continue(0) }))
+        self.thread(id)?.account.add(nanoseconds(handshake) - step_cost);
+        self.begin(id, running, effects)
+    }
+
+    fn begin(&mut self, id: Pid, running: Box<Running>, effects: Effects) -> nix::Result<Next> {
+        if let Some(woken) = self.threads.prepare_held(&running.call, effects.wakes) {
+            return running.call.skip(woken).map(|()| Next::Resume(Resume::Continue(0)));
+        }
+        if self.threads.can_hold(id, &running) {
+            self.thread(id)?.running = Some(running);
+            return Ok(Next::Hold);
+        }
+        running.begin()?;
+        self.threads.wake(effects.wakes);
+        let stops_at_exit = effects.waker.is_some() && running.reaches_kernel();
+        self.thread(id)?.running = stops_at_exit.then_some(running);
+        Ok(Next::Resume(if stops_at_exit { Resume::ToSyscall } else { Resume::Continue(0) }))
+    }
+
+    fn end_hold(&mut self, id: Pid, result: i64) -> nix::Result<Next> {
+        let (now, thread) = (self.now(), self.threads.all.get_mut(&id).ok_or(Errno::ESRCH)?);
+        if let Some(running) = thread.running.take() {
+            thread.account.waited(now - running.began_at);
+            self.syscalls.note_wait(&running);
+            running.call.skip(result)?;
+        }
+        Ok(Next::Resume(Resume::Continue(0)))
     }
 
     fn leave(&mut self, id: Pid, result: i64) -> nix::Result<Next> {
@@ -362,12 +400,14 @@ impl Scheduler {
 
     /// The thread has paid for its work, or its call has reached its deadline.
     pub(super) fn make_ready(&mut self, id: Pid) {
-        if self
-            .thread(id)
-            .is_ok_and(|thread| matches!(std::mem::replace(&mut thread.state, State::Ready), State::Blocked(_)))
-        {
-            let result = ptrace::interrupt(id).map(|()| self.await_certain_stop(id));
-            self.check(id, result);
+        let Ok(thread) = self.thread(id) else { return };
+        match std::mem::replace(&mut thread.state, State::Ready) {
+            State::Held => thread.time_out(),
+            State::Blocked(_) => {
+                let result = ptrace::interrupt(id).map(|()| self.await_certain_stop(id));
+                self.check(id, result);
+            }
+            State::Ready | State::Signalled | State::Working(_) => {}
         }
     }
 

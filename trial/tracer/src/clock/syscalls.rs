@@ -47,14 +47,14 @@ pub(super) struct Effects {
     pub(super) is_step: bool,
     pub(super) wakes: Wakes,
     /// None if the tracer need not see it return.
-    waker: Option<Waker>,
+    pub(super) waker: Option<Waker>,
     /// What its first argument refers to, where that matters.
     target: Target,
 }
 
 /// A call that the kernel is running.
 pub(super) struct Running {
-    call: Call,
+    pub(super) call: Call,
     target: Target,
     pub(super) waker: Waker,
     pub(super) wait: Option<Wait>,
@@ -83,15 +83,21 @@ impl Running {
         self.begin()
     }
 
-    fn begin(&self) -> nix::Result<()> {
+    /// Gives the thread the registers of the call that the kernel is to run.
+    pub(super) fn begin(&self) -> nix::Result<()> {
         let Call { registers, thread, .. } = self.call;
         match self.action {
             Action::Run => Ok(()),
-            Action::Return(result) => registers.with_number(-1).with_result(result).store(thread),
+            Action::Return(result) => self.call.skip(result),
             Action::Replace(number, arguments) | Action::RunFirst(number, arguments) => {
                 registers.with_number(number).with_arguments(arguments).store(thread)
             }
         }
+    }
+
+    /// Whether the kernel runs it.
+    pub(super) fn reaches_kernel(&self) -> bool {
+        !matches!(self.action, Action::Return(_))
     }
 
     /// Whether it has looked for something and found nothing.
@@ -179,8 +185,8 @@ impl Syscalls {
         }
     }
 
-    /// Returns the call if the thread has to stop again at its exit.
-    pub(super) fn enter(&mut self, call: Call, effects: Effects) -> nix::Result<Option<Box<Running>>> {
+    /// Decides what becomes of the call, which has yet to [begin](Running::begin).
+    pub(super) fn enter(&mut self, call: Call, effects: Effects) -> nix::Result<Box<Running>> {
         let (target, waker) = (effects.target, effects.waker.unwrap_or(Waker::Kernel));
         let (action, creates_file) = (Action::Run, FileTimes::creates_file(&call));
         let began_at = self.page.elapsed();
@@ -191,8 +197,7 @@ impl Syscalls {
             Err(Errno::EFAULT) => Action::Run,
             action => action?,
         };
-        running.begin()?;
-        Ok((effects.waker.is_some() && !matches!(running.action, Action::Return(_))).then(|| Box::new(running)))
+        Ok(Box::new(running))
     }
 
     fn decide(&mut self, running: &mut Running) -> nix::Result<Action> {
@@ -270,11 +275,7 @@ impl Syscalls {
             }
             return call.repeat_as(call.number()).map(|()| None);
         }
-        let (sleeps, time) = (&mut self.sockets.services.sleeps, self.page.elapsed() - running.began_at);
-        match running.wait.map(|wait| self.page.now(wait.deadline.base) - wait.deadline.at) {
-            Some(late @ 0..) => sleeps.slept(call.thread, (time - late).max(0)),
-            _ => sleeps.waited(call.thread, time),
-        }
+        self.note_wait(&running);
         let mut result = match running.wait {
             Some(wait) => wait.end(&call, returned, &self.page),
             // These fail even for an ignored signal, which only a traced thread gets.
@@ -300,6 +301,15 @@ impl Syscalls {
             call.registers.with_result(result).store(call.thread)?;
         }
         Ok((result == -ERESTART_RESTARTBLOCK && running.wait.is_some()).then_some(running))
+    }
+
+    /// The call has ended.
+    pub(super) fn note_wait(&mut self, Running { call, wait, began_at, .. }: &Running) {
+        let (sleeps, time) = (&mut self.sockets.services.sleeps, self.page.elapsed() - began_at);
+        match wait.map(|wait| self.page.now(wait.deadline.base) - wait.deadline.at) {
+            Some(late @ 0..) => sleeps.slept(call.thread, (time - late).max(0)),
+            _ => sleeps.waited(call.thread, time),
+        }
     }
 
     fn observe(&mut self, Running { call, target, creates_file, .. }: &Running, result: i64) -> nix::Result<()> {

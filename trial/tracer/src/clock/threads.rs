@@ -32,6 +32,8 @@ pub(super) struct Threads {
     /// The processes that have ended since this was last emptied.
     pub(super) ended: Vec<Pid>,
     pub(super) alarm: Alarm,
+    /// A program has asked the kernel for signals, so no thread is [held](super::held).
+    pub(super) expects_signals: bool,
     /// What has happened since all threads were last seen stopped or asleep.
     wakes: Vec<Wakes>,
     births: u64,
@@ -51,6 +53,8 @@ pub(super) struct Thread {
     pub(super) cpu: Option<usize>,
     /// It has blocked in a call that usually returns at once, such as a read.
     pub(super) uses_blocking_calls: bool,
+    /// It has slept in the kernel since a signal could last have been sent, so none is pending.
+    pub(super) has_no_signal: bool,
     stat: Stat,
 }
 
@@ -62,12 +66,16 @@ pub(super) enum State {
     /// It stays stopped until this time, to pay for its work.
     Working(i64),
     Blocked(Waker),
+    /// It waits at the entry of its call: see [`super::held`].
+    Held,
 }
 
 pub(super) enum Stop {
     Entry(Box<Registers>),
     /// With the result.
     Exit(i64),
+    /// It is still at the entry, and is to get this result.
+    EndOfHold(i64),
     Other(Event),
 }
 
@@ -118,7 +126,7 @@ pub(super) struct Process {
 impl Threads {
     pub(super) fn new(alarm: Alarm) -> Threads {
         let (all, processes, spawned, ended, wakes) = Default::default();
-        Threads { all, processes, spawned, ended, alarm, wakes, births: 0 }
+        Threads { all, processes, spawned, ended, alarm, expects_signals: false, wakes, births: 0 }
     }
 
     /// A new thread is reported by its parent and by its own first stop, in either order.
@@ -135,9 +143,20 @@ impl Threads {
         };
         self.births += 1;
         let (birth, state, stat) = (self.births, State::Ready, Stat::of(id));
-        let (stop, running, interrupted, account, cpu, uses_blocking_calls) = Default::default();
-        let thread =
-            Thread { process, birth, state, stop, running, interrupted, account, cpu, uses_blocking_calls, stat };
+        let (stop, running, interrupted, account, cpu, uses_blocking_calls, has_no_signal) = Default::default();
+        let thread = Thread {
+            process,
+            birth,
+            state,
+            stop,
+            running,
+            interrupted,
+            account,
+            cpu,
+            uses_blocking_calls,
+            has_no_signal,
+            stat,
+        };
         self.all.insert(id, thread);
         // It may run before the tracer has seen its parent's call return.
         let parent = status.field("PPid:").parse().ok().and_then(|parent| self.processes.get(&Pid::from_raw(parent)));
@@ -199,6 +218,10 @@ impl Threads {
     pub(super) fn await_woken(&mut self) {
         while !self.wakes.is_empty() {
             let wakes = std::mem::take(&mut self.wakes);
+            if wakes.contains(&Wakes::Everyone) {
+                self.release_all();
+                self.all.values_mut().for_each(|thread| thread.has_no_signal = false);
+            }
             let suspects = self.all.iter().filter(|(_, thread)| wakes.iter().any(|wakes| thread.is_woken_by(*wakes)));
             let suspects: Vec<(Pid, State)> = suspects.map(|(id, thread)| (*id, thread.state)).collect();
             // A thread that reads or writes can wake one that has been looked at, and go back to sleep unseen. The
@@ -206,7 +229,7 @@ impl Threads {
             let can_wake_others = suspects.iter().any(|(_, state)| *state == State::Blocked(Waker::Any));
             let before = can_wake_others.then(|| self.cpu_time());
             for (id, _) in suspects {
-                self.await_rest(id);
+                self.await_rest(id, PAUSE_MAX);
             }
             while wakes.contains(&Wakes::Everyone) && self.collect(Duration::ZERO) {}
             if before.is_some_and(|before| before != self.cpu_time()) {
@@ -215,7 +238,13 @@ impl Threads {
         }
     }
 
-    fn await_rest(&mut self, id: Pid) {
+    /// For a thread that has just been resumed into a wait.
+    pub(super) fn await_sleep(&mut self, id: Pid) {
+        self.await_rest(id, PAUSE_MIN);
+    }
+
+    /// A waiter that is woken on a futex is sure to stop, so its `futex_pause` can be long.
+    fn await_rest(&mut self, id: Pid, futex_pause: Duration) {
         let mut pause = PAUSE_MIN;
         while let Some(thread) = self.all.get(&id) {
             let (waker, was_stopped) = (thread.waker(), thread.stop.is_some());
@@ -223,8 +252,7 @@ impl Threads {
                 Activity::Sleeps => return,
                 Activity::Stopped if was_stopped || !self.collect(Duration::ZERO) => return,
                 Activity::Stopped => {}
-                // A waiter that is woken on a futex is sure to stop, so no early look is needed.
-                _ if matches!(waker, Waker::Futex(_)) => _ = self.collect(PAUSE_MAX),
+                _ if matches!(waker, Waker::Futex(_)) => _ = self.collect(futex_pause.max(pause)),
                 Activity::Runs | Activity::WaitsForDisk => {
                     if !self.collect(pause) {
                         pause = (2 * pause).min(PAUSE_MAX);
