@@ -96,21 +96,30 @@ fn epoch_key(id: PartitionId) -> PartitionId {
 /// Reads the checkpoints, and keeps them up to date for as long as the node runs.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     for directory in replicas.directories.online() {
-        let path = path(&replicas, directory);
-        let offsets = match read_file(replicas.host.disk(), &path) {
-            Ok(None) => continue,
-            Ok(Some(bytes)) => decode(&bytes),
-            Err(_) => None,
-        };
-        match offsets {
-            Some(offsets) => _ = replicas.high_watermarks.known.lock().insert(directory, offsets),
-            None => tracing::warn!(path, "cannot read the high watermark checkpoint; it will be replaced"),
-        }
+        load(&replicas, directory);
     }
     loop {
         replicas.host.sleep(INTERVAL).await;
         write(&replicas).await;
     }
+}
+
+/// Reads a directory's checkpoint, unless that has been done. A log may be opened before [`run`] has begun.
+pub(super) fn load<H: Host>(replicas: &ReplicaManager<H>, directory: usize) {
+    let known = &replicas.high_watermarks.known;
+    if known.lock().contains_key(&directory) {
+        return;
+    }
+    let path = path(replicas, directory);
+    let offsets = match read_file(replicas.host.disk(), &path) {
+        Ok(None) => Some(Offsets::new()),
+        Ok(Some(bytes)) => decode(&bytes),
+        Err(_) => None,
+    };
+    if offsets.is_none() {
+        tracing::warn!(path, "cannot read the high watermark checkpoint; it will be replaced");
+    }
+    known.lock().entry(directory).or_insert(offsets.unwrap_or_default());
 }
 
 /// Replaces the checkpoints that have changed.
