@@ -209,3 +209,13 @@ fn a_follower_may_serve_lost_records_until_it_truncates() {
 fn a_deposed_leader_brings_back_what_it_committed_after_an_unclean_election() {
     assert_passes(include_str!("found/deposed-leader-is-elected-again.toml"));
 }
+
+#[test]
+fn a_log_that_is_opened_early_still_gets_its_stored_high_watermark() {
+    assert_passes(include_str!("found/log-opens-before-its-checkpoint-is-read.toml"));
+}
+
+#[test]
+fn an_expired_producer_may_return_to_an_epoch_after_its_coordinator_has_lost_records() {
+    assert_passes(include_str!("found/leader-expires-a-producer-whose-epoch-went-back.toml"));
+}

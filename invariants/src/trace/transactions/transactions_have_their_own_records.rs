@@ -5,12 +5,15 @@
 //! marker would decide both.
 
 use evidence::{Entry, Excuse, What};
-use model::Event;
+use model::sorted::SortedMap;
+use model::{Event, PartitionId, ProducerId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TransactionsHaveTheirOwnRecords {
+    /// When a replica last expired a producer.
+    expired: SortedMap<(NodeId, PartitionId, ProducerId), Time>,
     judged: u64,
 }
 
@@ -20,6 +23,9 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::ProducerForgotten { partition, producer }) = entry.what {
+            self.expired.insert((node, partition, producer), entry.time);
+        }
         let What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, base }) = entry.what
         else {
             return Ok(());
@@ -34,10 +40,15 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
             false if producer_epoch != epoch => "inside an open transaction of",
             _ => return Ok(()),
         };
-        // A producer goes back to an earlier epoch if its coordinator loses state. A leader that has reset its log
-        // cannot know of the later one.
+        // A producer goes back to an earlier epoch if its coordinator loses state. A leader that has reset its log,
+        // or has expired the producer, cannot know of the later one.
+        // An operator may abort the transaction of that epoch long after the loss, so its last batch counts.
+        let batch = replica.transactions.last(producer, offset).filter(|one| !one.is_marker() && one.epoch == epoch);
+        let used_at = batch.filter(|_| last.is_marker()).map_or(last.at, |batch| batch.at);
+        let has_expired = self.expired.get(&(node, partition, producer)).is_some_and(|at| last.at < *at);
+        let is_forgotten = has_expired || offset < before.furthest_local_start(partition);
         if before.excuses(Excuse::DamagedLog, node, partition)
-            || offset < before.furthest_local_start(partition) && before.excuses_lost_decision(producer, last.at)
+            || is_forgotten && before.excuses_lost_decision(producer, used_at)
         {
             return Ok(());
         }
