@@ -78,7 +78,11 @@ fn lookups_find_the_entries_in_an_index_file() {
 fn readers_that_continue_seldom_read_the_index_file_and_get_the_same_batches() {
     let disk = MemoryDisk::default();
     let (mut log, _) = try_open(&disk, LogConfig::default()).unwrap();
-    (0..3_000).for_each(|offset| log.append(&batch(offset, 1, 1, 5_000)).unwrap());
+    // One write, because this disk keeps a copy of the file for each.
+    let batches = |offsets: std::ops::Range<i64>, epoch, bytes| {
+        offsets.map(|offset| batch(offset, epoch, 1, bytes)).collect::<Vec<_>>().concat()
+    };
+    log.append(&batches(0..3_000, 1, 5_000)).unwrap();
     let limits = ReadLimits { bytes_max: 1, memory_bytes_max: 1 << 20 };
     // Two readers take turns. Returns the bytes that were read from the disk for each batch.
     let read_all = |log: &Log<MemoryDisk>| {
@@ -97,7 +101,7 @@ fn readers_that_continue_seldom_read_the_index_file_and_get_the_same_batches() {
     let with_cache = read_all(&log);
     assert!(3 * with_cache < without_cache, "{with_cache} and {without_cache}");
     log.truncate_to(Offset(700)).unwrap();
-    (700..2_000).for_each(|offset| log.append(&batch(offset, 2, 1, 4_500)).unwrap());
+    log.append(&batches(700..2_000, 2, 4_500)).unwrap();
     read_all(&log);
 }
 
