@@ -85,7 +85,11 @@ pub(super) fn grade(arguments: &Arguments) -> miette::Result<Exit> {
     let (program, running) = (program_from_any_folder(), Running::default());
     std::env::set_current_dir(&folder).into_diagnostic().wrap_err_with(cannot_open)?;
 
-    let say = |text: &str| (!arguments.json).then(|| print_stderr(text)).unwrap_or_default();
+    let say = |text: &str| {
+        if !arguments.json {
+            print_stderr(text);
+        }
+    };
     let grader = Grader { lab: &lab, folder: &folder, program: &program, running: &running, say: &say };
     let graded = Mutex::new(None);
     let work = || *graded.lock() = Some(grader.grade(arguments, &stages, &student, &reference));
@@ -106,7 +110,11 @@ impl<'a> Grader<'a> {
         student: &Student,
         reference: &str,
     ) -> miette::Result<Vec<Graded<'a>>> {
-        let show = |text: &str| (!arguments.json).then(|| print(text)).unwrap_or_default();
+        let show = |text: &str| {
+            if !arguments.json {
+                print(text);
+            }
+        };
         show(&format!("{}\n\n", self.lab.title));
         for (name, contents) in self.lab.tests() {
             write_if_changed(&self.folder.join("tests").join(name), &contents)?;
