@@ -45,7 +45,11 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
         // An operator may abort the transaction of that epoch long after the loss, so its last batch counts.
         let batch = replica.transactions.last(producer, offset).filter(|one| !one.is_marker() && one.epoch == epoch);
         let used_at = batch.filter(|_| last.is_marker()).map_or(last.at, |batch| batch.at);
-        let has_expired = self.expired.get(&(node, partition, producer)).is_some_and(|at| last.at < *at);
+        // A follower copies what its leader has accepted.
+        let has_expired = before.replicas(partition).any(|(other, _)| {
+            (other == node || replica.leading.is_none())
+                && self.expired.get(&(other, partition, producer)).is_some_and(|at| last.at < *at)
+        });
         let is_forgotten = has_expired || offset < before.furthest_local_start(partition);
         if before.excuses(Excuse::DamagedLog, node, partition)
             || is_forgotten && before.excuses_lost_decision(producer, used_at)
