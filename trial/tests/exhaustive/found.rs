@@ -219,3 +219,13 @@ fn a_log_that_is_opened_early_still_gets_its_stored_high_watermark() {
 fn an_expired_producer_may_return_to_an_epoch_after_its_coordinator_has_lost_records() {
     assert_passes(include_str!("found/leader-expires-a-producer-whose-epoch-went-back.toml"));
 }
+
+#[test]
+fn a_clean_shutdown_stores_the_last_high_watermark() {
+    assert_passes(include_str!("found/commit-during-a-clean-shutdown.toml"));
+}
+
+#[test]
+fn a_moved_log_keeps_its_stored_high_watermark() {
+    assert_passes(include_str!("found/restart-after-a-move.toml"));
+}

@@ -246,9 +246,9 @@ pub async fn run<H: Host>(
         Some(Failure::Refused(failure)) => Err(StartError::Refused(failure)),
         None => {
             let metadata_is_safe = cluster.metadata.close().await;
-            high_watermarks::write(&replicas).await;
             producer_expiry.check().await;
             replicas.close(metadata_is_safe).await;
+            high_watermarks::write_last(&replicas).await;
             Ok(())
         }
     }

@@ -43,20 +43,22 @@ impl HighWatermarks {
     /// The offset below which this replica has known its records to be committed, in this run or an earlier one.
     pub(crate) fn committed<H: Host>(&self, partition: &Partition<H>) -> Offset {
         let kept = self.known.lock().get(&partition.directory()).and_then(|known| known.get(&partition.id).copied());
-        let status = partition.log_status();
-        status.high_watermark.max(kept.unwrap_or_default()).min(status.end)
+        partition.known_committed().max(kept.unwrap_or_default()).min(partition.log_status().end)
     }
 
     /// The offset below which `log`, which was just opened, has only committed records.
     pub(super) fn checkpointed<D: Disk>(&self, directory: usize, id: PartitionId, log: &Log<D>) -> Option<Offset> {
         let known = self.known.lock();
-        let (offset, epoch) = known.get(&directory).and_then(|known| known.get(&id).zip(known.get(&epoch_key(id))))?;
-        let mut committed = log.end().min(*offset);
-        let last = i64::from(log.epochs().epoch_at(committed.plus(-1))?.0);
-        // A power loss may have taken the record of that epoch, and left only those of earlier ones.
-        if last != epoch.0 && !(committed < *offset && last < epoch.0) {
-            return None;
-        }
+        // After a move, the entry stays in the file of the former directory until the next checkpoint.
+        let entries = known.iter().filter_map(|(of, known)| {
+            let (offset, epoch) = known.get(&id).zip(known.get(&epoch_key(id)))?;
+            let committed = log.end().min(*offset);
+            let last = i64::from(log.epochs().epoch_at(committed.plus(-1))?.0);
+            // A power loss may have taken the record of that epoch, and left only those of earlier ones.
+            let is_prefix = *of == directory && committed < *offset && last < epoch.0;
+            (last == epoch.0 || is_prefix).then_some(committed)
+        });
+        let mut committed = entries.max()?;
         // A later compaction, which takes only committed records, may have merged the batches on both sides of it.
         if (log.start()..log.end()).contains(&committed) {
             let batch = model::BatchHeader::parse(&log.read(committed, log.end(), 1).ok()?).ok()?;
@@ -95,17 +97,19 @@ fn epoch_key(id: PartitionId) -> PartitionId {
 
 /// Reads the checkpoints, and keeps them up to date for as long as the node runs.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
-    for directory in replicas.directories.online() {
-        load(&replicas, directory);
-    }
+    load(&replicas);
     loop {
         replicas.host.sleep(INTERVAL).await;
         write(&replicas).await;
     }
 }
 
-/// Reads a directory's checkpoint, unless that has been done. A log may be opened before [`run`] has begun.
-pub(super) fn load<H: Host>(replicas: &ReplicaManager<H>, directory: usize) {
+/// Reads the checkpoints, unless that has been done. A log may be opened before [`run`] has begun.
+pub(super) fn load<H: Host>(replicas: &ReplicaManager<H>) {
+    replicas.directories.online().into_iter().for_each(|directory| load_one(replicas, directory));
+}
+
+fn load_one<H: Host>(replicas: &ReplicaManager<H>, directory: usize) {
     let known = &replicas.high_watermarks.known;
     if known.lock().contains_key(&directory) {
         return;
@@ -156,6 +160,17 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
                 None => tracing::debug!(%error, "cannot write the high watermark checkpoint; will retry"),
             }
         }
+    }
+}
+
+/// Writes the last checkpoints of a clean shutdown. A follower's fetch can still advance a high watermark meanwhile,
+/// but only up to the end of the closed log.
+pub(crate) async fn write_last<H: Host>(replicas: &ReplicaManager<H>) {
+    let current = || Vec::from_iter(replicas.partitions().iter().map(|partition| partition.known_committed()));
+    let mut written = None;
+    while written != Some(current()) {
+        written = Some(current());
+        write(replicas).await;
     }
 }
 

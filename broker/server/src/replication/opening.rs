@@ -366,7 +366,7 @@ impl<H: Host> ReplicaManager<H> {
         if origin == Origin::Disk {
             replica.distrust_log();
             replica.set_unclean_handover(self.config.added().has_unclean_handover);
-            super::high_watermarks::load(self, directory_number);
+            super::high_watermarks::load(self);
             let checkpointed = self.high_watermarks.checkpointed(directory_number, id, &log).filter(|_| {
                 !model::planted!(planted, "high-watermark-restarts-at-zero",
                     missing: "A restarted leader starts from the high watermark in its checkpoint.",

@@ -545,6 +545,11 @@ impl<H: Host> Partition<H> {
         }
     }
 
+    /// The high watermark that this replica would start with as leader.
+    pub(crate) fn known_committed(&self) -> Offset {
+        self.lock().replica.known_committed()
+    }
+
     /// The leader epoch of the record before `end`, if this replica knows that record to be committed.
     pub(crate) fn committed_epoch(&self, end: Offset) -> Option<LeaderEpoch> {
         let state = self.lock();
