@@ -188,6 +188,11 @@ impl<D: Disk> Log<D> {
         self.segments.iter().map(|segment| segment.length).sum()
     }
 
+    /// True after a final error. The log must then be opened again.
+    pub fn has_failed(&self) -> bool {
+        self.failure.check().is_err()
+    }
+
     pub fn segment_count(&self) -> usize {
         self.segments.len()
     }
@@ -326,7 +331,8 @@ impl<D: Disk> Log<D> {
     /// Removes every batch whose last offset is at or after `end`, so that the log ends at or before it.
     ///
     /// # Errors
-    /// `Full` if there is no space for the new tail's file: then nothing was removed. Others are final.
+    /// `Full` if there is no space for the new tail's file, and damage in the batches that it must read: then nothing
+    /// was removed, unless the log [has failed](Log::has_failed). Others are final.
     pub fn truncate_to(&mut self, end: Offset) -> Result<(), StorageError> {
         self.may_change()?;
         if self.end() <= end {
@@ -339,6 +345,7 @@ impl<D: Disk> Log<D> {
         let end = first_gone.base_offset.max(self.start);
         let base = self.segments[keep].base;
         let producers = self.producers_cut_at(end)?;
+        self.segments[keep].verify_before_cut(position)?;
 
         // Order matters: wherever a power loss interrupts these steps, recovery finds a prefix of one history.
         self.truncations += 1;

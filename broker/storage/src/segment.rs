@@ -140,6 +140,16 @@ impl<F: File> Segment<F> {
         Ok(())
     }
 
+    /// Reads what [`Segment::cut`] will read, so that damage there refuses a truncation before it has changed anything.
+    pub(crate) fn verify_before_cut(&self, position: u64) -> Result<(), StorageError> {
+        let from = self.index.before_position(position).map_or(0, |place| place.position);
+        let mut walk = Walk::new(&self.file, from, position, WHOLE_CHUNK);
+        while let Some(header) = walk.verified().map_err(|error| self.refused(walk.position(), error))? {
+            walk.step(&header);
+        }
+        Ok(())
+    }
+
     /// Drops the batches from `position` on, the first of which begins at `end`. The file keeps its bytes.
     pub(crate) fn cut(&mut self, position: u64, end: Offset) -> Result<(), StorageError> {
         let kept = self.index.forget_behind(position).map_err(|error| StorageError::of(&self.path, &error))?;

@@ -229,3 +229,8 @@ fn a_clean_shutdown_stores_the_last_high_watermark() {
 fn a_moved_log_keeps_its_stored_high_watermark() {
     assert_passes(include_str!("found/restart-after-a-move.toml"));
 }
+
+#[test]
+fn a_follower_recovers_from_a_truncation_that_meets_an_unreadable_sector() {
+    assert_passes(include_str!("found/truncation-behind-a-bad-sector.toml"));
+}

@@ -152,6 +152,7 @@ async fn repair_open<H: Host>(
     report(replicas, partition.id, partition.directory(), &repaired).await;
     let was_transient = matches!(search.error, Some(StorageError::Unreadable { .. }));
     match has_holes {
+        _ if partition.has_failed() => Outcome::Hopeless,
         true => Outcome::Incomplete,
         false if partition.withheld().is_some() || repaired.is_empty() && !was_transient => Outcome::Hopeless,
         false => Outcome::Repaired,

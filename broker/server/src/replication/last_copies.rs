@@ -33,7 +33,7 @@ impl<H: Host> ReplicaManager<H> {
     /// True if this damaged replica is one that [`ReplicaManager::repair_last_copies`] works on.
     pub(super) fn needs_repair(&self, image: &Image, id: PartitionId) -> bool {
         let own = [self.config.node_id];
-        image.partition(id).is_some_and(|state| match self.partition(id) {
+        image.partition(id).is_some_and(|state| match self.partition(id).filter(|open| !open.has_failed()) {
             _ if !self.failed.was_searched(id) => false,
             Some(open) if open.blocks_followers() => self.failed.has_asked_all_followers(id),
             // A coordinator skips damage by itself, and reports which groups or transactions that concerns.

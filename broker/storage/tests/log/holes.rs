@@ -127,3 +127,19 @@ fn the_batches_around_those_without_a_copy_get_their_own_places_back() {
     [5, 9, 10, 11].into_iter().for_each(|number| flip(&disk, path, (number + 1) * size - 1));
     assert!(intact.starts_with(&disk.content(path)));
 }
+
+#[test]
+fn a_truncation_behind_a_damaged_batch_changes_nothing_and_succeeds_after_the_repair() {
+    let (disk, source) = (MemoryDisk::default(), filled(&MemoryDisk::default(), rising, 20));
+    let mut log = filled(&disk, rising, 20);
+    let (path, end) = (files(&disk, ".log").remove(0), log.end());
+    flip(&disk, &path, 70);
+    assert!(log.truncate_to(Offset(2)).unwrap_err().is_damage());
+    assert_eq!((log.has_failed(), log.end()), (false, end));
+
+    let mut hole = first_hole(&log).unwrap();
+    assert!(copy(&mut hole, &source));
+    log.fill(&hole).unwrap().unwrap().run().now_or_never().unwrap().unwrap();
+    log.truncate_to(Offset(2)).unwrap();
+    assert_eq!(log.end(), Offset(2));
+}

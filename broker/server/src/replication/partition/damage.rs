@@ -18,6 +18,11 @@ impl<H: Host> Partition<H> {
         Some(self.lock()).filter(|state| !state.is_removed)?.log.hole_at(scanned)
     }
 
+    /// True if the log refuses every read and write, so that no copy of a batch helps.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.lock().log.has_failed()
+    }
+
     pub(crate) fn offset_near(&self, error: &StorageError) -> Option<Offset> {
         self.lock().log.offset_near(error)
     }
