@@ -234,3 +234,8 @@ fn a_moved_log_keeps_its_stored_high_watermark() {
 fn a_follower_recovers_from_a_truncation_that_meets_an_unreadable_sector() {
     assert_passes(include_str!("found/truncation-behind-a-bad-sector.toml"));
 }
+
+#[test]
+fn offsets_are_not_checked_against_a_log_that_was_reset() {
+    assert_passes(include_str!("found/log-reset-during-a-verification.toml"));
+}

@@ -118,9 +118,12 @@ impl<H: Host> Partition<H> {
         Transaction::of(self.lock().log.producers(), producer, epoch, self.host.planted())
     }
 
-    /// True if such offsets may still be written.
+    /// True if such offsets may still be written. A log that was reset during the verification knows nothing of the
+    /// markers that its successor has copied.
     pub(crate) fn accepts_offsets(&self, transaction: Transaction, producer: ProducerId, epoch: i16) -> bool {
-        transaction.check_writer(self.lock().log.producers(), producer, epoch, self.host.planted()).is_ok()
+        let state = self.lock();
+        !state.is_removed
+            && transaction.check_writer(state.log.producers(), producer, epoch, self.host.planted()).is_ok()
     }
 
     /// Says what a batch in the log has to do with a transaction.
