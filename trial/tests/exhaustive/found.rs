@@ -239,3 +239,8 @@ fn a_follower_recovers_from_a_truncation_that_meets_an_unreadable_sector() {
 fn offsets_are_not_checked_against_a_log_that_was_reset() {
     assert_passes(include_str!("found/log-reset-during-a-verification.toml"));
 }
+
+#[test]
+fn a_new_leader_does_not_skip_records_whose_objects_are_missing() {
+    assert_passes(include_str!("found/new-leader-before-a-second-upload.toml"));
+}

@@ -322,11 +322,15 @@ impl<H: Host> Partition<H> {
 
     /// `now` is wall-clock time.
     pub(crate) fn local_log(&self, retention: Retention, now: Timestamp) -> LocalLog {
+        self.local_log_from(self.remote().map_or(Offset::ZERO, |remote| remote.end), retention, now)
+    }
+
+    /// The same, as if the remote log ended at `uploaded`.
+    pub(crate) fn local_log_from(&self, uploaded: Offset, retention: Retention, now: Timestamp) -> LocalLog {
         let mut state = self.lock();
         state.log.forget_false_age(now);
-        let State { log, replica, remote, .. } = &*state;
-        let (high_watermark, uploaded) =
-            (replica.high_watermark(), remote.as_ref().map_or(Offset::ZERO, |one| one.end));
+        let State { log, replica, .. } = &*state;
+        let high_watermark = replica.high_watermark();
         let (stable_end, pending) = (log.stable_end(high_watermark), log.extents_from(uploaded, now));
         let closed =
             pending.iter().map(|extent| extent.end).take_while(|end| *end <= stable_end.min(log.active_base()));

@@ -14,7 +14,7 @@ use crate::replication::partition::{LocalLog, Partition, is_restore_between};
 use crate::topic_settings;
 
 /// Uploads in one round, so that a partition with a backlog does not hold up the others.
-const UPLOADS_MAX: usize = 8;
+pub(super) const UPLOADS_MAX: usize = 8;
 
 /// The work on one partition during one leader epoch.
 pub(super) struct Leader<H: Host> {
@@ -95,8 +95,12 @@ impl<H: Host> Leader<H> {
             self.survey_store(tiering).await?;
         }
         self.is_restored = false;
-        let has_expired = self.apply_retention(tiering, settings).await?;
-        Ok(settings.is_copying && Box::pin(self.upload_some(tiering, settings)).await? || has_expired)
+        let has_replaced = settings.is_copying && 0 < Box::pin(self.upload_missing(tiering)).await?;
+        if has_replaced {
+            self.survey_store(tiering).await?;
+        }
+        let has_more = self.apply_retention(tiering, settings).await? || has_replaced;
+        Ok(settings.is_copying && Box::pin(self.upload_some(tiering, settings)).await? || has_more)
     }
 
     /// Uploads a few objects, and commits them together. True if more are due.
@@ -177,7 +181,7 @@ impl<H: Host> Leader<H> {
         Ok(())
     }
 
-    /// Lists the partition, deletes what is left over, and makes up for objects that are missing.
+    /// Lists the partition, deletes what is left over, and finds the objects that are missing.
     async fn survey_store(&mut self, tiering: &Tiering<H>) -> Result<(), TieringError> {
         loop {
             let log = self.remote();

@@ -7,18 +7,17 @@ use model::{Epochs, LeaderEpoch, Offset, Planted};
 use storage::Retention;
 use storage::remote::{Chunk, SegmentWriter};
 
-use super::leader::Leader;
+use super::leader::{Leader, UPLOADS_MAX};
 use super::survey::Survey;
 use super::{Tiering, TieringError};
 use crate::remote::RemoteError;
 use crate::replication::partition::{Isolation, LocalLog, Lookup, Requester};
 
 impl<H: Host> Leader<H> {
-    /// The state to commit, if the gaps that `survey` found in `log` call for one.
+    /// The state to commit, if the first gap that `survey` found in `log` was deleted on purpose.
     pub(super) fn corrected(&self, log: &RemoteLog, survey: &Survey, planted: Planted) -> Option<RemoteLog> {
-        let (first, last) = (survey.gaps.first()?, survey.gaps.last()?);
-        let (partition, local_start) = (self.partition.id, self.partition.local_start());
-        let deleted_below = survey.recorded_start.min(first.end).min(local_start);
+        let first = survey.gaps.first()?;
+        let deleted_below = survey.recorded_start.min(first.end).min(self.partition.local_start());
         if first.start == log.start
             && log.start < deleted_below
             && (self.is_restored
@@ -29,14 +28,36 @@ impl<H: Host> Leader<H> {
             model::reached!("the object store had a later start offset than the metadata");
             return Some(log.starting_at(deleted_below));
         }
+        None
+    }
+
+    /// Uploads a few of the missing objects whose records the local log still has. Returns how many.
+    ///
+    /// The remote log keeps its end meanwhile. Otherwise the next leader, which may have deleted these records, would
+    /// take them for records that were never uploaded, and skip them.
+    pub(super) async fn upload_missing(&self, tiering: &Tiering<H>) -> Result<usize, TieringError> {
+        let Some(gap) = self.survey.as_ref().and_then(|survey| survey.gaps.last()) else { return Ok(0) };
+        let (partition, host, log) = (self.partition.id, &tiering.replicas.host, self.remote());
+        let mut local = self.partition.local_log_from(gap.start, Retention::default(), host.wall_clock());
+        let (start, end) = (gap.start.max(local.start), gap.end.min(local.high_watermark));
         // An upload with placeholders would hide the loss, and the object if it is restored.
-        (local_start < last.end && !self.partition.has_placeholders(last.start.max(local_start)..last.end)).then(|| {
-            let mut shorter = log.clone();
-            shorter.end = last.start.max(local_start);
-            tracing::warn!(%partition, from = %shorter.end, "objects are missing from the store; uploading them again");
-            shorter.epochs.truncate_to(shorter.end);
-            shorter
-        })
+        if end <= start
+            || self.partition.has_placeholders(start..end)
+            || local.epochs.epoch_at(end.plus(-1)) != log.epochs.epoch_at(end.plus(-1))
+        {
+            return Ok(0);
+        }
+        local.pending.iter_mut().for_each(|extent| extent.end = extent.end.min(end));
+        tracing::warn!(%partition, from = %start, "objects are missing from the store; uploading them again");
+        tiering.check_store().await?;
+        let (throttle, mut from, mut count) = (&tiering.replicas.throttles.uploads, start, 0);
+        while from < end && count < UPLOADS_MAX && throttle.available_bytes(host.now()) != Some(0) {
+            (from, count) = (self.upload(tiering, from, &local).await?.0.end, count + 1);
+        }
+        if start < from {
+            tiering.check_copy(partition, &log, start..from).await?;
+        }
+        Ok(count)
     }
 
     /// Extends the remote log to the start of the local one, with the objects that restored metadata has forgotten.
