@@ -244,3 +244,8 @@ fn offsets_are_not_checked_against_a_log_that_was_reset() {
 fn a_new_leader_does_not_skip_records_whose_objects_are_missing() {
     assert_passes(include_str!("found/new-leader-before-a-second-upload.toml"));
 }
+
+#[test]
+fn a_log_remembers_its_synced_end_when_the_journal_is_removed() {
+    assert_passes(include_str!("found/damage-after-a-downgrade.toml"));
+}

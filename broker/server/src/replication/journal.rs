@@ -33,9 +33,12 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>, directory: us
             () = until_enabled(false) => {}
         }
         model::reached!("the journal was removed because metadata.version was lowered");
+        // The entries are the only proof of how far an idle log is durable.
+        mark_journaled(&replicas, directory);
         if let Err(error) = journal.clear().await {
             break error;
         }
+        mark_journaled(&replicas, directory);
     };
     replicas.fail_directory(directory, &error.to_string());
 }
@@ -47,6 +50,10 @@ impl<H: Host> ReplicaManager<H> {
         let cleared = journal.clear().await;
         cleared.inspect_err(|error| tracing::error!(%error, "cannot remove the journal at shutdown")).is_ok()
     }
+}
+
+fn mark_journaled<H: Host>(replicas: &ReplicaManager<H>, directory: usize) {
+    replicas.partitions_in(directory).iter().for_each(|partition| partition.mark_journaled());
 }
 
 async fn write_back<H: Host>(
@@ -103,7 +110,7 @@ async fn sync_segments<H: Host>(
                 missing: "The journal overwrites a log's entries without advancing its sync marker.",
                 had: "Trial's broker", breaks: "later damage to an idle log is cut as a torn write")
             {
-                manager.partitions_in(directory).iter().for_each(|partition| partition.mark_journaled());
+                mark_journaled(&manager, directory);
             }
             Ok(())
         };
