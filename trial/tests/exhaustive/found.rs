@@ -249,3 +249,8 @@ fn a_new_leader_does_not_skip_records_whose_objects_are_missing() {
 fn a_log_remembers_its_synced_end_when_the_journal_is_removed() {
     assert_passes(include_str!("found/damage-after-a-downgrade.toml"));
 }
+
+#[test]
+fn the_cache_of_a_follower_does_not_keep_whole_fetch_responses() {
+    assert_passes(include_str!("found/small-batches-in-large-responses.toml"));
+}

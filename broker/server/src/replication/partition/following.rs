@@ -11,6 +11,10 @@ use super::producers::forget_all;
 use super::saving::Saving;
 use super::{Partition, PartitionError, Syncing};
 
+/// The cache of recent batches counts only the records, but a slice of a response keeps all of the response in memory.
+/// That matters for a few records among many idle partitions.
+const COPIED_BYTES_MAX: usize = 4 << 10;
+
 /// The leader's response to this follower's fetch.
 pub(crate) struct Fetched {
     pub(crate) leader_epoch: LeaderEpoch,
@@ -71,6 +75,7 @@ impl<H: Host> Partition<H> {
             let records = storage::fit_to_end(fetched.records.clone(), state.log.end());
             let last_epoch = state.log.epochs().last().unwrap_or(LeaderEpoch::NONE);
             let records = storage::repair::raise_guessed_epochs(records, last_epoch);
+            let records = if records.len() < COPIED_BYTES_MAX { Bytes::copy_from_slice(&records) } else { records };
             self.append(&mut state, &records)?;
             self.traffic.replication_bytes_in.add(records.len() as u64);
             if self.host.planted().has(Bug::FollowersIgnoreProducers) {
