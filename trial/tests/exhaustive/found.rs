@@ -254,3 +254,8 @@ fn a_log_remembers_its_synced_end_when_the_journal_is_removed() {
 fn the_cache_of_a_follower_does_not_keep_whole_fetch_responses() {
     assert_passes(include_str!("found/small-batches-in-large-responses.toml"));
 }
+
+#[test]
+fn a_controller_without_a_majority_may_fence_its_own_broker() {
+    assert_passes(include_str!("found/controller-without-a-majority.toml"));
+}

@@ -57,8 +57,13 @@ impl BrokersAreFencedOnTime {
         let heartbeat = *timeouts.broker_heartbeat.end();
         let gap = if world.has_rare_paths { 3 * heartbeat + RARE_DELAY } else { heartbeat + RARE_DELAY / 6 };
         let is_disturbed = |node| faults.undisturbed_since([node]).is_none_or(|since| since == now);
+        // A controller that cannot commit does not respond to heartbeats either.
+        let voters = world.voters();
+        let lacks_majority =
+            (1..=2 * voters.iter().filter(|voter| is_disturbed(**voter)).count()).contains(&voters.len());
         let is_controller_disturbed = self.controller.is_some_and(|(node, _)| faults.is_up(node) && is_disturbed(node))
-            || self.controller.is_some_and(|(node, _)| faults.is_paused(node));
+            || self.controller.is_some_and(|(node, _)| faults.is_paused(node))
+            || lacks_majority;
         // A broker may wait on a dead connection to each voter, and a decision may wait for a commit.
         let recovery = 3 * *timeouts.request.end() + *timeouts.broker_session.end();
         let has_quorum = self.punctual_quorum(world).is_some();
