@@ -259,3 +259,8 @@ fn the_cache_of_a_follower_does_not_keep_whole_fetch_responses() {
 fn a_controller_without_a_majority_may_fence_its_own_broker() {
     assert_passes(include_str!("found/controller-without-a-majority.toml"));
 }
+
+#[test]
+fn a_replica_that_lacks_only_lost_records_may_follow_one_that_shuts_down() {
+    assert_passes(include_str!("found/complete-replica-shuts-down.toml"));
+}

@@ -70,7 +70,10 @@ impl World {
     fn lacks_only_what_was_lost(&self, partition: PartitionId, node: NodeId) -> Option<Excuse> {
         let (state, replica) = (self.partition(partition)?, self.replica(partition, node)?);
         let lacking = || state.canonical.overlapping(replica.end, state.high_watermark);
-        lacking().next().filter(|_| self.electable(partition).next().is_none())?;
+        let can_lead = |(_, node): (BrokerId, NodeId)| {
+            self.faults.is_up(node) && !self.faults.is_stopping(node) && !self.faults.is_active(Effect::Process, node)
+        };
+        lacking().next().filter(|_| !self.electable(partition).any(can_lead))?;
         let loss = self.losses(partition).find(|loss| lacking().all(|batch| loss.batches.contains(&batch.crc)))?;
         Some(loss.excuse)
     }
