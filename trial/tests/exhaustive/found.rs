@@ -264,3 +264,8 @@ fn a_controller_without_a_majority_may_fence_its_own_broker() {
 fn a_replica_that_lacks_only_lost_records_may_follow_one_that_shuts_down() {
     assert_passes(include_str!("found/complete-replica-shuts-down.toml"));
 }
+
+#[test]
+fn offsets_may_expire_while_members_cannot_reach_their_coordinator() {
+    assert_passes(include_str!("found/offsets-expire-during-an-outage.toml"));
+}
