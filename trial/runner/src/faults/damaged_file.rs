@@ -10,11 +10,13 @@ use scenarios::{Atlas, DamagedFile, FileDamage, StopKind};
 use sim::{DirectoryCopy, Stream};
 use storage::journal;
 
+use super::damage_limits::Decision;
 use super::effects::avoid;
 use super::{FaultContext, Injected, damage_limits, intact_records};
 use crate::nodes::Nodes;
 use crate::view::ClusterView;
 
+const EPOCH_FILE: &str = "/broker-epoch-checkpoint";
 const SECTOR: usize = 512;
 const JOURNAL_BLOCK: usize = 4096;
 
@@ -47,7 +49,7 @@ pub(super) fn begin(fault: &DamagedFile, mut context: FaultContext<'_>) -> Injec
 }
 
 impl Undo {
-    /// Returns what is left: the nodes that are still shutting down. Other faults will start those in `held`.
+    /// Returns what is left: the nodes that are still shutting down, or must wait. Other faults will start those in `held`.
     pub(super) fn undo(
         mut self,
         held: &[usize],
@@ -55,7 +57,10 @@ impl Undo {
         view: &ClusterView,
         stream: &mut Stream,
     ) -> Option<Undo> {
-        let stopped: Vec<usize> = self.members.extract_if(.., |member| !nodes.is_running(*member)).collect();
+        let is_due = |member: &mut usize| {
+            !nodes.is_running(*member) && rollback_decision(&self.fault, *member, nodes, view) != Decision::MustWait
+        };
+        let stopped: Vec<usize> = self.members.extract_if(.., is_due).collect();
         for member in stopped {
             damage(&self.fault, member, nodes, view, stream);
             if !held.contains(&member) {
@@ -76,6 +81,15 @@ impl Undo {
     /// The nodes that this fault keeps down.
     pub(super) fn held(&self, nodes: &Nodes) -> Vec<usize> {
         self.members.iter().copied().filter(|&member| !nodes.is_running(member)).collect()
+    }
+}
+
+/// A directory without its broker epoch counts as rolled back, so the limits for the loss of a disk apply.
+fn rollback_decision(fault: &DamagedFile, member: usize, nodes: &Nodes, view: &ClusterView) -> Decision {
+    if fault.atlas == Atlas::On && fault.damage == FileDamage::Remove && fault.file.ends_with(EPOCH_FILE) {
+        damage_limits::may_lose_a_disk(member, |_| true, nodes, view).0
+    } else {
+        Decision::MayStart
     }
 }
 
@@ -135,7 +149,7 @@ fn spared(member: usize, nodes: &mut Nodes, view: &ClusterView) -> [(Excuse, Vec
     let last_copies = logs.filter(|log| !allowed.contains(log) && nodes.node(member).disk().has_directory(log));
     let mut of_logs: Vec<String> = last_copies.map(|log| format!("{log}/")).collect();
     if !of_logs.is_empty() {
-        of_logs.extend(["/journal/", "/broker-epoch-checkpoint"].map(String::from));
+        of_logs.extend(["/journal/", EPOCH_FILE].map(String::from));
     }
     let mut of_quorum = Vec::new();
     if !nodes.may_lose_quorum_state(member, view) {
