@@ -7,8 +7,7 @@
 //!
 //! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older offset
 //! is also excused if a fault damaged the only copy of `__consumer_offsets` between commit and lookup. So is any start
-//! if the group's generations started over, showing that it expired, after a wrong clock or after that long without a
-//! commit or an assignment.
+//! if a clock was wrong in that time and the group's generations started over, showing that it expired.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -64,20 +63,12 @@ struct Activity {
     generations: SortedMap<u32, i64>,
     /// When a key got a new owner without a higher generation.
     restarts: Vec<Time>,
-    /// The time of the last assignment.
-    assigned: Option<u64>,
 }
 
 impl Activity {
     fn note(&mut self, now: u64, retention: Duration) {
         self.gaps.extend(self.last.filter(|last| retention <= Time(now).since(Time(*last))).map(|last| last..now));
         self.last = self.last.max(Some(now));
-    }
-
-    /// The group was deleted. Its members may have polled meanwhile, unaware that the coordinator had removed them.
-    fn restart(&mut self, now: u64, retention: Duration) {
-        self.restarts.push(Time(now));
-        self.gaps.extend(self.assigned.filter(|last| retention <= Time(now).since(Time(*last))).map(|last| last..now));
     }
 
     /// Why and when the group may have lost an offset to `offsets.retention.minutes`, between its commit and a lookup.
@@ -244,10 +235,9 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, SortedMa
                 let activity = groups.entry(*group).or_default();
                 for key in keys.iter().filter(|key| !member.has.contains(key)) {
                     if Some(*generation) <= activity.generations.insert(*key, *generation) {
-                        activity.restart(case.when(completion), retention);
+                        activity.restarts.push(Time(case.when(completion)));
                     }
                 }
-                activity.assigned = Some(case.when(completion));
                 // It fetched the offset within the poll that reported the assignment.
                 let given =
                     keys.iter().filter(|key| !member.has.contains(key)).map(|key| (*key, (*group, member.polled)));

@@ -260,7 +260,7 @@ impl<'a> Ledger<'a> {
     }
 
     /// A time in this period at which a group may have been deleted, after which its generations start over: all its
-    /// members were silent or cut off, and it had no offsets, or they had expired.
+    /// members were silent, and it had no offsets, or they had expired.
     fn expired_group(&self, group: u32, during: &Range<Time>) -> Option<Allowance> {
         let (table, rows) = (self.table, self.table.rows());
         let is_of_group = |row: &&Row| {
@@ -270,21 +270,15 @@ impl<'a> Ledger<'a> {
         let members: SortedSet<u32> = rows.iter().filter(is_of_group).map(|row| row.process).collect();
         let commits = rows.iter().filter(is_of_group).filter(|row| row.kind == Kind::Commit);
         let first_commit = commits.filter(|row| row.outcome == Outcome::Ok).map(|row| period(row).end).min();
-        let silence = |breaks_it: &dyn Fn(&&Row) -> bool, without_offsets: Duration| {
-            let own = rows.iter().filter(|row| members.contains(&row.process)).filter(breaks_it);
-            let times: SortedSet<Time> =
-                own.flat_map(|row| [Some(row.asked), row.told]).filter_map(|at| at?.time).collect();
-            let times: Vec<Time> = times.range(during.start..=during.end).copied().collect();
-            times.windows(2).find_map(|pair| {
-                let has_offsets = first_commit.is_some_and(|at| at <= pair[0]);
-                let needed = if has_offsets { self.offsets_retention } else { without_offsets };
-                (needed <= pair[1].since(pair[0])).then_some((Excuse::ExpiredOffsets, pair[0]))
-            })
-        };
-        // A member that cannot reach its coordinator keeps polling.
-        let is_from_coordinator =
-            |row: &&Row| row.kind == Kind::Assigned || row.kind == Kind::Commit && row.outcome == Outcome::Ok;
-        silence(&|_| true, SESSION_MIN).or_else(|| silence(&is_from_coordinator, self.offsets_retention))
+        let own = rows.iter().filter(|row| members.contains(&row.process));
+        let times: SortedSet<Time> =
+            own.flat_map(|row| [Some(row.asked), row.told]).filter_map(|at| at?.time).collect();
+        let times: Vec<Time> = times.range(during.start..=during.end).copied().collect();
+        times.windows(2).find_map(|pair| {
+            let has_offsets = first_commit.is_some_and(|at| at <= pair[0]);
+            let needed = if has_offsets { self.offsets_retention } else { SESSION_MIN };
+            (needed <= pair[1].since(pair[0])).then_some((Excuse::ExpiredOffsets, pair[0]))
+        })
     }
 
     fn lost_state(&self, topic: &str, id: Option<&str>, during: &Range<Time>) -> Option<Allowance> {

@@ -266,11 +266,6 @@ fn a_replica_that_lacks_only_lost_records_may_follow_one_that_shuts_down() {
 }
 
 #[test]
-fn offsets_may_expire_while_members_cannot_reach_their_coordinator() {
-    assert_passes(include_str!("found/offsets-expire-during-an-outage.toml"));
-}
-
-#[test]
 fn the_removal_of_a_broker_epoch_keeps_to_the_limits_for_a_lost_disk() {
     assert_passes(include_str!("found/last-replica-loses-its-epoch.toml"));
 }
