@@ -3,7 +3,8 @@
 //! Violated if a member starts reading a newly assigned key below the committed offset, or skips records above it, and
 //! no concurrent commit explains that. Checked only in simulations, where members never seek. Not checked for a
 //! recreated topic, whose offsets were deleted, or on a real cluster whose claims allow the loss of committed records.
-//! The ledger excuses a commit that was lost, and a committed offset that was out of range.
+//! The ledger excuses a commit that was lost, a committed offset that was out of range, and skipping a transaction that
+//! was aborted because its decision was lost.
 //!
 //! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older offset
 //! is also excused if a fault damaged the only copy of `__consumer_offsets` between commit and lookup. So is any start
@@ -150,7 +151,9 @@ pub(crate) fn judge(
                 let reset = case.ledger.reset(poll, beginning.key, offset).filter(|_| offset < beginning.offset);
                 let reused = || {
                     let skipped = case.skipped(poll, beginning.key, offset - 1, beginning.offset)?;
-                    case.ledger.reused(beginning.key, skipped, case.logs.of(beginning.key).at(skipped), during.end)
+                    let record = case.logs.of(beginning.key).at(skipped);
+                    let reused = case.ledger.reused(beginning.key, skipped, record, during.end);
+                    reused.or_else(|| case.ledger.reversed(record?, during.end))
                 };
                 reset.or_else(reused).or_else(|| {
                     case.ledger.replaced(beginning.key, during.end, |one| {

@@ -224,6 +224,12 @@ impl<'a> Ledger<'a> {
             .map(|one| (one.excuse, one.at))
     }
 
+    /// The same for the transaction of this record, if it was lost by `time`.
+    pub(crate) fn reversed(&self, record: u32, time: Time) -> Option<Allowance> {
+        let (row, sent) = self.send(record)?;
+        self.lost_transaction(row, sent).filter(|(_, at)| *at <= time)
+    }
+
     /// An election up to `time` that has changed the log in this way.
     pub(crate) fn replaced(&self, key: u32, time: Time, explains: impl Fn(&Replaced) -> bool) -> Option<Allowance> {
         let mut all = self.logs.get(key as usize)?.replaced.iter();
