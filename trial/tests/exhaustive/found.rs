@@ -269,3 +269,8 @@ fn a_replica_that_lacks_only_lost_records_may_follow_one_that_shuts_down() {
 fn the_removal_of_a_broker_epoch_keeps_to_the_limits_for_a_lost_disk() {
     assert_passes(include_str!("found/last-replica-loses-its-epoch.toml"));
 }
+
+#[test]
+fn transactions_are_in_doubt_where_a_recovered_log_is_longer_than_expected() {
+    assert_passes(include_str!("found/longer-copy-after-a-remount.toml"));
+}

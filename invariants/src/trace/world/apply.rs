@@ -563,7 +563,8 @@ impl World {
         let uncertain_from = replica.lost_power.then(|| replica.cut_unsafely.take()).flatten();
         let certain = uncertain_from.map_or(log_end, |cut| cut.min(log_end));
         replica.log.cut(certain);
-        replica.transactions.recover(log_end, certain);
+        // After an operator has put a directory back, the broker may open a longer copy of the log from another one.
+        replica.transactions.recover(log_end, certain.min(from));
         replica.end = log_end;
         replica.reached = replica.reached.max(log_end);
         replica.synced = replica.synced.map(|synced| synced.min(log_end));

@@ -49,7 +49,8 @@ pub(super) fn begin(fault: &DamagedFile, mut context: FaultContext<'_>) -> Injec
 }
 
 impl Undo {
-    /// Returns what is left: the nodes that are still shutting down, or must wait. Other faults will start those in `held`.
+    /// Returns what is left: the nodes that are still shutting down, or must wait. Other faults will start those in
+    /// `held`.
     pub(super) fn undo(
         mut self,
         held: &[usize],
