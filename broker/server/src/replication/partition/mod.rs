@@ -18,6 +18,7 @@ mod reads;
 mod remote;
 mod reset;
 mod saving;
+mod stamping;
 mod sync;
 mod transactions;
 mod unknown_producers;
@@ -27,15 +28,14 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use config::FlushPolicy;
 use host::{Disk, Host, buggify};
 use model::remote::RemoteLog;
 use model::sorted::{SortedMap, SortedSet};
 use model::{
-    Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, BrokerId, Bug, Event, KeySent, LeaderEpoch,
-    LogStartReason, Offset, PartitionEpoch, PartitionId, Planted, ProducerStamp, Time, Timestamp, batch_checksum,
-    batches, patch_append_time, patch_batch,
+    Admission, BatchError, BatchHeader, BrokerId, Bug, Event, KeySent, LeaderEpoch, LogStartReason, Offset,
+    PartitionEpoch, PartitionId, Planted, ProducerStamp, Time, Timestamp, batches,
 };
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use roles::replica::{Acks, Assignment, InSyncProposal, Input, LogView, Output, Refusal, Replica, Ticket};
@@ -53,6 +53,7 @@ pub(crate) use self::remote::{LocalLog, is_restore_between};
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};
 use self::saving::Saving;
+use self::stamping::{alter_if_planted, assign_offsets};
 pub(crate) use self::transactions::{MarkerRequest, Transaction};
 use self::unknown_producers::UnknownProducers;
 use self::watchers::{Change, Fetches};
@@ -670,38 +671,4 @@ fn expect_response<H: Host>(state: &mut State<H>) -> (Ticket, PendingAppend) {
     let (response, receiver) = oneshot::channel();
     state.responses.insert(ticket, response);
     (ticket, receiver)
-}
-
-/// Copies `records` and writes offsets from `base`, the leader epoch and any append time into each batch.
-fn assign_offsets(
-    records: &[u8],
-    base: Offset,
-    epoch: LeaderEpoch,
-    append_time: Option<Timestamp>,
-) -> Result<BytesMut, BatchError> {
-    let mut stamped = BytesMut::from(records);
-    let (mut position, mut next) = (0, base);
-    while position < stamped.len() {
-        let header = BatchHeader::parse(&stamped[position..])?;
-        if let Some(time) = append_time {
-            // The checksum covers the timestamp, and must not be recomputed over damaged bytes.
-            BatchHeader::verify(&stamped[position..])?;
-            patch_append_time(&mut stamped[position..position + header.size], time);
-        }
-        patch_batch(&mut stamped[position..], next, epoch);
-        next = next.plus(i64::from(header.last_offset_delta) + 1);
-        position += header.size;
-    }
-    Ok(stamped)
-}
-
-/// The planted fault that invariants about records' content are shown to catch.
-fn alter_if_planted(planted: Planted, stamped: &mut [u8]) {
-    let length = stamped.len();
-    if planted.has(Bug::AlterRecord) && BATCH_HEADER_LENGTH + 2 < length {
-        // The last byte counts a record's headers; the one before it ends its value.
-        stamped[length - 2] ^= 1;
-        let crc = batch_checksum(stamped);
-        stamped[17..21].copy_from_slice(&crc.to_be_bytes());
-    }
 }
