@@ -144,6 +144,7 @@ impl<D: Disk> Log<D> {
             failure: Failure::default(),
         };
         (log.synced, log.end_at_open) = (log.end(), log.end());
+        log.remove_segment_below_start()?;
         log.assert_invariants();
         Ok((log, recovery))
     }
@@ -217,6 +218,7 @@ impl<D: Disk> Log<D> {
             self.begin_before_start(first.base_offset)?;
         } else if self.must_roll(bytes.len() as u64, last) {
             self.roll(bytes.len() as u64, first.base_offset)?;
+            self.remove_segment_below_start()?;
         }
 
         let active = self.segments.len() - 1;
@@ -393,10 +395,7 @@ impl<D: Disk> Log<D> {
             self.segments.remove(keep);
         }
         self.take_snapshot();
-        if end == self.start {
-            let removal = self.take_whole_segments_below_start()?;
-            self.remove_now(removal)?;
-        }
+        self.remove_segment_below_start()?;
         self.assert_invariants();
         Ok(())
     }

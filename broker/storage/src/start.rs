@@ -115,8 +115,18 @@ impl<D: Disk> Log<D> {
         self.remove_indexes_of(0..below)
     }
 
+    /// Removes the last segment if all its records are deleted. A truncation leaves such a one, and so does a crash or a
+    /// full disk while the start offset moves to the end.
+    pub(crate) fn remove_segment_below_start(&mut self) -> Result<(), StorageError> {
+        if self.start < self.end() || self.start <= self.segments[0].base {
+            return Ok(());
+        }
+        let removal = self.take_whole_segments_below_start()?;
+        self.remove_now(removal)
+    }
+
     /// Takes out the segments that end at or before the start. If that is all of them, a new one begins first.
-    pub(crate) fn take_whole_segments_below_start(&mut self) -> Result<PendingRemoval<D>, StorageError> {
+    fn take_whole_segments_below_start(&mut self) -> Result<PendingRemoval<D>, StorageError> {
         if self.end() == self.start && 0 < self.active().length {
             match self.roll(0, self.start) {
                 // Keep the segment until there is space for the next one.

@@ -57,6 +57,15 @@ fn a_log_start_that_is_stored_but_not_yet_applied_survives_a_crash() {
 }
 
 #[test]
+fn a_start_removes_the_last_segment_if_all_its_records_were_deleted_before_the_crash() {
+    let (disk, log) = twenty(small());
+    let _kept = log.begin_start(Offset(20)).unwrap().run().now_or_never().unwrap().unwrap();
+    drop(log);
+    let log = open(&disk);
+    assert_eq!((log.start(), log.end(), segments(&disk)), (Offset(20), Offset(20), vec![20]));
+}
+
+#[test]
 fn a_recovery_point_does_not_cover_a_later_segment_of_the_same_name() {
     const POINT: &str = "orders-0/recovery-point-checkpoint";
     let (disk, mut log) = twenty(small());
