@@ -105,9 +105,9 @@ excuses! {
         ApplicationTopic = "application-topic", covers: "the client history of a topic that an application writes to";
         /// A group without members loses its offsets after `offsets.retention.minutes`, and is deleted if it has none.
         ExpiredOffsets = "expired-offsets",
-            covers: "where a member starts in one partition, after no member has polled for that long; a pipeline's \
-                     second results for what it then reads again; generations that start over after all members were \
-                     silent";
+            covers: "where a member starts in one partition, after no member with successful heartbeats has polled for \
+                     that long; a pipeline's second results for what it then reads again; generations that start over \
+                     after all members were silent or cut off";
     }
     Simulator {
         /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being

@@ -41,6 +41,8 @@ pub(crate) struct Ledger<'a> {
     /// The losses of internal topics, and how many partitions each topic has.
     internal: Vec<&'a Replaced>,
     partitions: BTreeMap<&'a str, u32>,
+    /// By client: when none of its heartbeats succeeded.
+    cut_off: BTreeMap<&'a str, rangemap::RangeSet<Time>>,
     /// When the final read began, and by record whether it got it.
     final_read: Option<(u64, Vec<bool>)>,
     /// A record of the workload was acknowledged.
@@ -104,6 +106,7 @@ impl<'a> Ledger<'a> {
             logs,
             internal: Vec::new(),
             partitions: BTreeMap::new(),
+            cut_off: BTreeMap::new(),
             final_read: None,
             has_workload: false,
             rereads: Vec::new(),
@@ -148,6 +151,9 @@ impl<'a> Ledger<'a> {
                 Some(log) => log.replaced.push(replaced),
                 None => self.internal.extend(Some(replaced).filter(|one| !one.offsets.is_empty())),
             },
+            Note::CutOff { client, period } if !period.is_empty() => {
+                self.cut_off.entry(client).or_default().insert(period.start..Time(period.end.0.saturating_add(1)));
+            }
             Note::FinalRead { process } => {
                 let table = self.table;
                 let rows = || table.rows().iter().filter(|row| table.process(row.process) == process);
@@ -179,6 +185,12 @@ impl<'a> Ledger<'a> {
 
     pub(crate) fn client(&self, row: &Row) -> &Client<'a> {
         &self.clients[row.process as usize]
+    }
+
+    /// True if the member may have been removed from its group before this operation, without knowing it.
+    pub(crate) fn is_cut_off(&self, row: &Row) -> bool {
+        let periods = self.client(row).name.and_then(|name| self.cut_off.get(name));
+        periods.is_some_and(|periods| periods.contains(&period(row).start))
     }
 
     /// Probes are always checked, but counted only if nothing else was acknowledged.

@@ -63,6 +63,8 @@ pub enum Note {
     Unprocessed { client: String, key: String, offsets: Vec<i64>, values: Vec<Option<i64>> },
     /// The client's process did not run in these periods.
     Paused { client: String, periods: Vec<Range<Time>> },
+    /// No heartbeat of this member succeeded in this period, so its group may have removed it, although it polled.
+    CutOff { client: String, period: Range<Time> },
     /// The counts of a topic that is left out of the history because it was deleted.
     DeletedTopic { topic: String, acknowledged: u64, failed: u64, readers: Vec<ReaderCounts> },
     /// This process has read every partition from its start to its end, after the last write.

@@ -6,9 +6,10 @@
 //! The ledger excuses a commit that was lost, a committed offset that was out of range, and skipping a transaction that
 //! was aborted because its decision was lost.
 //!
-//! Excused if no member polled an assigned partition for `offsets.retention.minutes` since that commit. An older offset
-//! is also excused if a fault damaged the only copy of `__consumer_offsets` between commit and lookup. So is any start
-//! if a clock was wrong in that time and the group's generations started over, showing that it expired.
+//! Excused if no member with a live session polled an assigned partition for `offsets.retention.minutes` since that
+//! commit. An older offset is also excused if a fault damaged the only copy of `__consumer_offsets` between commit and
+//! lookup. So is any start if a clock was wrong in that time and the group's generations started over, showing that it
+//! expired.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -230,7 +231,7 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, SortedMa
                     beginnings.push(Beginning { poll: operation, group, key, offset: first.offset, from, to });
                 }
                 member.polled = case.when(row.asked);
-                if !member.has.is_empty() {
+                if !member.has.is_empty() && !case.ledger.is_cut_off(row) {
                     groups.entry(member.group).or_default().note(member.polled, retention);
                 }
             }
@@ -247,7 +248,9 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, SortedMa
                 member.given.extend(given);
                 member.has.extend(keys);
                 member.group = *group;
-                activity.note(case.when(completion), retention);
+                if !case.ledger.is_cut_off(row) {
+                    activity.note(case.when(completion), retention);
+                }
             }
             (Kind::Revoked | Kind::Lost, Some(Detail::Membership { keys, .. })) => {
                 for key in keys {

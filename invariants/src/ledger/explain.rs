@@ -266,7 +266,7 @@ impl<'a> Ledger<'a> {
     }
 
     /// A time in this period at which a group may have been deleted, after which its generations start over: all its
-    /// members were silent, and it had no offsets, or they had expired.
+    /// members were silent or cut off, and it had no offsets, or they had expired.
     fn expired_group(&self, group: u32, during: &Range<Time>) -> Option<Allowance> {
         let (table, rows) = (self.table, self.table.rows());
         let is_of_group = |row: &&Row| {
@@ -276,9 +276,9 @@ impl<'a> Ledger<'a> {
         let members: SortedSet<u32> = rows.iter().filter(is_of_group).map(|row| row.process).collect();
         let commits = rows.iter().filter(is_of_group).filter(|row| row.kind == Kind::Commit);
         let first_commit = commits.filter(|row| row.outcome == Outcome::Ok).map(|row| period(row).end).min();
-        let own = rows.iter().filter(|row| members.contains(&row.process));
-        let times: SortedSet<Time> =
-            own.flat_map(|row| [Some(row.asked), row.told]).filter_map(|at| at?.time).collect();
+        let own = rows.iter().filter(|row| members.contains(&row.process) && !self.is_cut_off(row));
+        let times = own.flat_map(|row| [Some(row.asked), row.told]).filter_map(|at| at?.time);
+        let times: SortedSet<Time> = times.chain([during.start]).collect();
         let times: Vec<Time> = times.range(during.start..=during.end).copied().collect();
         times.windows(2).find_map(|pair| {
             let has_offsets = first_commit.is_some_and(|at| at <= pair[0]);

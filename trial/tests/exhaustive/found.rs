@@ -274,3 +274,8 @@ fn the_removal_of_a_broker_epoch_keeps_to_the_limits_for_a_lost_disk() {
 fn transactions_are_in_doubt_where_a_recovered_log_is_longer_than_expected() {
     assert_passes(include_str!("found/longer-copy-after-a-remount.toml"));
 }
+
+#[test]
+fn offsets_may_expire_while_no_heartbeat_of_a_member_succeeds() {
+    assert_passes(include_str!("found/offsets-expire-during-an-outage.toml"));
+}

@@ -115,7 +115,7 @@ impl<H: Host> Membership<H> {
             if leads && !joined.skip_assignment { assign(assignors, &joined, counts) } else { Vec::new() };
         match self.sync(&joined, assignments).await {
             Ok(wanted) => {
-                self.heard = self.host.now();
+                self.heard.set(self.host.now());
                 self.coordinator.succeeded();
                 if leads && joined.skip_assignment {
                     self.count_assigned(counts).await;
@@ -253,7 +253,7 @@ impl<H: Host> Membership<H> {
             self.rest(backoff.take().unwrap_or(self.config.heartbeat_interval)).await?;
             match self.heartbeat().await {
                 Ok(()) => {
-                    self.heard = self.host.now();
+                    self.heard.set(self.host.now());
                     self.coordinator.succeeded();
                 }
                 Err(ClientError::Refused { code: ErrorCode::RebalanceInProgress, .. }) => return Ok(()),
@@ -261,7 +261,7 @@ impl<H: Host> Membership<H> {
                     backoff = Some(self.cluster.config().retry_backoff_max.min(self.config.heartbeat_interval));
                 }
                 Err(error) if error.is_retriable() => {
-                    if self.config.session_timeout <= self.host.now().since(self.heard) {
+                    if self.config.session_timeout <= self.host.now().since(self.heard.at()) {
                         return Err(Fate::Again);
                     }
                 }

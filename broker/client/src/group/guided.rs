@@ -42,7 +42,8 @@ impl<H: Host> Membership<H> {
             let says = (said.as_ref() != Some(&has)).then(|| has.clone());
             let interval = match self.beat(assignor, says.as_ref()).await {
                 Ok(answer) => {
-                    (self.heard, said) = (self.host.now(), Some(has.clone()));
+                    self.heard.set(self.host.now());
+                    said = Some(has.clone());
                     self.coordinator.succeeded();
                     self.standing.generation = answer.member_epoch;
                     if let Some(assignment) = answer.assignment {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use host::Host;
@@ -52,6 +53,20 @@ pub(super) struct Holding {
     pub(super) polls_awaited: u64,
 }
 
+/// When the coordinator last renewed the member's session. It is not in [`Guidance`], whose changes wake the consumer.
+#[derive(Clone)]
+pub(super) struct Heard(Arc<AtomicU64>);
+
+impl Heard {
+    pub(super) fn at(&self) -> Time {
+        Time(self.0.load(Ordering::Relaxed))
+    }
+
+    pub(super) fn set(&self, now: Time) {
+        self.0.store(now.0, Ordering::Relaxed);
+    }
+}
+
 /// Why a member's generation ended.
 #[derive(Debug)]
 pub(super) enum Fate {
@@ -82,8 +97,7 @@ pub(super) struct Membership<H: Host> {
     pub(super) topics: Vec<Arc<str>>,
     pub(super) coordinator: Coordinator<H>,
     pub(super) standing: Standing,
-    /// Time of the coordinator's last successful response, to detect session expiry.
-    pub(super) heard: Time,
+    pub(super) heard: Heard,
     guide: watch::Sender<Guidance>,
     pub(super) held: watch::Receiver<Holding>,
 }
@@ -99,7 +113,7 @@ impl<H: Host> Membership<H> {
         Membership {
             host: cluster.host().clone(),
             coordinator: Coordinator::new(cluster.clone(), &config.group),
-            heard: cluster.host().now(),
+            heard: Heard(Arc::new(cluster.host().now().0.into())),
             cluster,
             topics: topics.iter().map(|topic| topic.as_str().into()).collect(),
             config,

@@ -149,6 +149,7 @@ pub struct GroupConsumer<H: Host> {
     /// The start position for partitions without a committed offset.
     begin: Position,
     coordinator: Coordinator<H>,
+    heard: membership::Heard,
     guidance: watch::Receiver<Guidance>,
     holding: watch::Sender<Holding>,
     generation: i32,
@@ -198,6 +199,7 @@ impl<H: Host> GroupConsumer<H> {
         let membership = Membership::new(cluster, config.clone(), topics, guide, held);
         GroupConsumer {
             coordinator: membership.coordinator.sibling(),
+            heard: membership.heard.clone(),
             membership: Some(spawn(&host, membership.run(thread))),
             commit_at: host.now() + config.auto_commit.unwrap_or_default(),
             host,
@@ -362,6 +364,12 @@ impl<H: Host> GroupConsumer<H> {
             return Err(GroupError::Coordinator(refused));
         }
         Ok(guidance.standing.clone())
+    }
+
+    /// The time since the coordinator last renewed this member's session.
+    #[doc(hidden)]
+    pub fn session_age(&self) -> Duration {
+        self.host.now().since(self.heard.at())
     }
 
     /// Records offsets that a producer's transaction has committed.

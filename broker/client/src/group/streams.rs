@@ -64,7 +64,8 @@ impl<H: Host> Membership<H> {
             let reports = self.standing.generation == JOINS || reported.as_ref() != Some(&running);
             let interval = match self.streams_heartbeat(thread, self.standing.generation, &running, reports).await {
                 Ok(response) => {
-                    (self.heard, reported) = (self.host.now(), Some(running.clone()));
+                    self.heard.set(self.host.now());
+                    reported = Some(running.clone());
                     self.coordinator.succeeded();
                     self.standing.generation = response.member_epoch;
                     let before = assigned.clone();

@@ -88,6 +88,7 @@ impl Workload {
         let groups = scenario.cluster.node_config().groups;
         let context = WorkloadContext {
             consumer_silence: groups.consumer_session_timeout.saturating_sub(groups.consumer_heartbeat_interval),
+            may_groups_expire: scenario.cluster.config.keys().any(|key| key.starts_with("offsets.retention.")),
             bootstrap,
             recorder: recorder.clone(),
             topics: Arc::new(topics),

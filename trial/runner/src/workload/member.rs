@@ -8,10 +8,10 @@ use client::{
     Assignor, ChangeKind, ConsumerConfig, GroupConfig, GroupConsumer, GroupError, GroupOffset, GroupProtocol,
     OutOfRange, Polled, TopicPartition,
 };
-use evidence::internal::MemberEvent;
+use evidence::internal::{MemberEvent, Note};
 use evidence::{Action, Annotation, Key, Membership, MicroOperation, Offsets};
 use host::buggify;
-use model::Offset;
+use model::{Offset, Time};
 use scenarios::{Commits, Range, ReadFrom};
 
 use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
@@ -38,6 +38,8 @@ pub(super) struct Member<H: ClientHost> {
     joins: Option<MemberEvent>,
     /// The last generation in the trace.
     traced: Option<i32>,
+    /// The history notes each time that its session is older than this.
+    session_age_max: Duration,
 }
 
 impl ConsumerTask {
@@ -181,8 +183,17 @@ impl<H: ClientHost> Member<H> {
         consumer: GroupConsumer<H>,
     ) -> Member<H> {
         let wants: Vec<Key> = wants.iter().map(key_of).collect();
-        let member =
-            Member { identity, group: group.into(), wants, consumer, host, generation: -1, joins: None, traced: None };
+        let member = Member {
+            identity,
+            group: group.into(),
+            wants,
+            consumer,
+            host,
+            generation: -1,
+            joins: None,
+            traced: None,
+            session_age_max: Duration::MAX,
+        };
         member.record_notice(Action::Subscribe(member.wants.clone()));
         member
     }
@@ -193,6 +204,9 @@ impl<H: ClientHost> Member<H> {
             GroupProtocol::Classic(_) => config.session_timeout.saturating_sub(config.heartbeat_interval),
             GroupProtocol::Consumer(_) => context.consumer_silence,
         };
+        if context.may_groups_expire {
+            self.session_age_max = silence;
+        }
         self.joins =
             Some(MemberEvent::Joins { is_static: config.instance.is_some(), silence_ms: silence.as_millis() as u64 });
         self.trace_join();
@@ -259,6 +273,7 @@ impl<H: ClientHost> Member<H> {
         let asked = Action::Poll(vec![MicroOperation::Poll]);
         self.identity.invoke(&self.host, asked.clone());
         let result = self.consumer.poll(POLL_WAIT).await;
+        self.note_cut_off();
         match &result {
             Ok(batches) => self.identity.ok(&self.host, Action::Poll(vec![polled(batches)])),
             Err(error) => self.identity.fail(&self.host, asked, error.to_string()),
@@ -345,8 +360,18 @@ impl<H: ClientHost> Member<H> {
 
     /// Records a membership event in the history.
     fn record_notice(&self, action: Action) {
+        self.note_cut_off();
         self.identity.invoke(&self.host, action.clone());
         self.identity.ok(&self.host, action);
+    }
+
+    /// A member of a consumer group keeps its partitions until a response says that it was removed.
+    fn note_cut_off(&self) {
+        let (age, now) = (self.consumer.session_age(), self.host.world_time());
+        if self.session_age_max < age {
+            let period = Time::ZERO + now.since(Time::ZERO + age)..now;
+            self.identity.recorder.note(Note::CutOff { client: self.host.name().into(), period });
+        }
     }
 
     /// Has the group committed up to the ends?

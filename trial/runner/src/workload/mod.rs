@@ -97,6 +97,8 @@ pub struct WorkloadContext {
     pub(crate) session_timeout: Duration,
     /// In other groups: the session timeout less one heartbeat interval.
     pub(crate) consumer_silence: Duration,
+    /// The scenario sets the retention of offsets, or the interval at which coordinators check it.
+    pub(crate) may_groups_expire: bool,
     pub(crate) written: written::Written,
     pub(crate) surges: surges::Surges,
     pub(crate) streams: streams::StreamsGroups,
