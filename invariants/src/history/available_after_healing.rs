@@ -36,6 +36,8 @@ pub(crate) struct Calm {
     witnesses: Vec<bool>,
     /// Times of events that may disturb a consumer group.
     unrest: Vec<Time>,
+    /// The nodes with a log directory that has failed. It stays offline until a restart, also after its fault.
+    with_failed_directory: SortedSet<NodeId>,
     /// How many offsets each key had when the run began. They are not in the history.
     pub(super) imported: SortedMap<String, usize>,
     /// When each quota that can slow the scenario's consumers was first set, and last removed.
@@ -78,6 +80,11 @@ impl Calm {
         {
             self.of_clients.insert(*id);
         }
+        match entry.what {
+            What::Witnessed(Event::LogDirectoryFailed { .. }) => _ = self.with_failed_directory.insert(node),
+            What::NodeStarted => _ = self.with_failed_directory.remove(&node),
+            _ => {}
+        }
         let is_unrest = match &entry.what {
             What::Witnessed(event) => {
                 matches!(event, Event::PartitionChanged { .. } | Event::TopicMade { .. } | Event::TopicRemoved { .. })
@@ -91,9 +98,12 @@ impl Calm {
             _ => match annotation {
                 None | Some(Annotation::Member { event: MemberEvent::ExceedsPollInterval, .. }) => true,
                 // A pipeline joins only once it has a producer id, and a member reports its assignment only once it has
-                // its offsets. `repeated refusals have a cause` judges both refusals.
+                // its offsets. A coordinator may be offline with its log directory. `repeated refusals have a cause`
+                // judges these refusals.
                 Some(Annotation::Audit(Audit::Refused { request, error, .. })) => {
-                    request == "InitProducerId" || error == "UnstableOffsetCommit"
+                    request == "InitProducerId"
+                        || error == "UnstableOffsetCommit"
+                        || error == "CoordinatorNotAvailable" && !self.with_failed_directory.is_empty()
                 }
                 Some(_) => false,
             },

@@ -279,3 +279,8 @@ fn transactions_are_in_doubt_where_a_recovered_log_is_longer_than_expected() {
 fn offsets_may_expire_while_no_heartbeat_of_a_member_succeeds() {
     assert_passes(include_str!("found/offsets-expire-during-an-outage.toml"));
 }
+
+#[test]
+fn a_group_need_not_settle_while_its_coordinator_is_in_a_failed_directory() {
+    assert_passes(include_str!("found/coordinator-in-a-failed-directory.toml"));
+}
