@@ -105,6 +105,7 @@ pub(crate) struct World {
     lowest_level: Option<MetadataVersion>,
     /// The nodes that have stopped uncleanly with `flush.policy = os`, and their newest registration since.
     unclean_stops: SortedMap<NodeId, Option<BrokerEpoch>>,
+    registrations: SortedMap<NodeId, electable::Registrations>,
     pub(crate) faults: Faults,
     /// The excuses that the running check has used.
     excused: RefCell<Vec<Excused>>,

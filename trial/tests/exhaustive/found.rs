@@ -284,3 +284,8 @@ fn offsets_may_expire_while_no_heartbeat_of_a_member_succeeds() {
 fn a_group_need_not_settle_while_its_coordinator_is_in_a_failed_directory() {
     assert_passes(include_str!("found/coordinator-in-a-failed-directory.toml"));
 }
+
+#[test]
+fn a_broker_that_stops_during_its_registration_is_not_eligible() {
+    assert_passes(include_str!("found/stop-during-a-registration.toml"));
+}

@@ -6,7 +6,7 @@
 
 use evidence::{Entry, Harm, OperatorStep, What};
 use model::sorted::{SortedMap, SortedSet};
-use model::{BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId, Time};
 
 use super::{NodeId, World};
 
@@ -18,6 +18,15 @@ pub(super) struct Electable {
     suspects: SortedSet<BrokerId>,
     /// When each replica found its log damaged or unreadable. It then asks the controller not to elect it.
     failed: SortedMap<BrokerId, Time>,
+}
+
+/// A broker proves a clean shutdown with its epoch. It cannot if it stopped before it learned of its last registration.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Registrations {
+    newest: Option<BrokerEpoch>,
+    /// The newest that the broker has applied itself.
+    known: Option<BrokerEpoch>,
+    known_at_last_stop: Option<BrokerEpoch>,
 }
 
 impl World {
@@ -68,6 +77,9 @@ impl World {
                 self.suspect(node, |_| true);
                 self.unclean_stops.entry(node).or_default();
             }
+            What::NodeStopped { .. } => {
+                self.registrations.entry(node).and_modify(|own| own.known_at_last_stop = own.known);
+            }
             _ => {}
         }
     }
@@ -99,10 +111,18 @@ impl World {
             }
             // The controller may have added the broker to an in-sync set before it learned of the unclean stop.
             Event::BrokerRegistered { broker, epoch, .. } => {
-                let Some(node) = self.node_of(broker) else { return };
-                if let Some(last) = self.unclean_stops.get_mut(&node).filter(|last| **last < Some(epoch)) {
+                let Some(owner) = self.node_of(broker) else { return };
+                let own = self.registrations.entry(owner).or_default();
+                let has_missed_one = own.known_at_last_stop.is_some_and(|known| Some(known) < own.newest);
+                let is_new = own.newest < Some(epoch);
+                own.newest = own.newest.max(Some(epoch));
+                own.known = own.known.max(Some(epoch).filter(|_| owner == node));
+                if is_new && has_missed_one && !self.flush_on_commit {
+                    self.suspect(owner, |_| true);
+                }
+                if let Some(last) = self.unclean_stops.get_mut(&owner).filter(|last| **last < Some(epoch)) {
                     *last = Some(epoch);
-                    self.suspect(node, |_| true);
+                    self.suspect(owner, |_| true);
                 }
             }
             Event::ReplicasChanged { partition, partition_epoch, ref replicas, .. } => {
