@@ -104,7 +104,7 @@ impl Replica {
     pub(super) fn follower_appended(&mut self, log: LogView<'_>, leader_high_watermark: Offset, out: &mut Vec<Output>) {
         if let Role::Follower(follower) = &mut self.role {
             follower.shared_epoch = None;
-            self.may_lack_records &= log.end < leader_high_watermark;
+            self.raise_trust(log, leader_high_watermark);
             self.raise_high_watermark(leader_high_watermark.min(log.end), out);
         }
     }

@@ -24,11 +24,28 @@ pub(crate) struct Successor {
     fetched_at: Time,
 }
 
+/// What has shown, since the log was opened, that it has every committed record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Trust {
+    Nothing,
+    /// It has caught up with a leader that had committed nothing itself, and so may have lacked records too. As leader
+    /// it still hands over, but does not wait for silent replicas: every idle partition is in this state.
+    CaughtUp,
+    Full,
+}
+
 impl Replica {
-    /// The log was read from a disk, which may have been rolled back. That is assumed until the replica catches up with
-    /// a leader, or commits a record as leader.
+    /// The log was read from a disk, which may have been rolled back.
     pub fn distrust_log(&mut self) {
-        self.may_lack_records = !self.planted.has(Bug::NoHandoverToLongerLog);
+        self.trust = if self.planted.has(Bug::NoHandoverToLongerLog) { Trust::Full } else { Trust::Nothing };
+    }
+
+    /// Called for each fetch response that a follower has appended.
+    pub(super) fn raise_trust(&mut self, log: LogView<'_>, leader_high_watermark: Offset) {
+        if self.trust < Trust::Full && leader_high_watermark <= log.end {
+            let has_committed = log.epochs.epoch_at(leader_high_watermark.plus(-1)) == Some(self.leader_epoch);
+            self.trust = if has_committed { Trust::Full } else { Trust::CaughtUp };
+        }
     }
 
     /// `unclean.leader.handover.enable`.
@@ -36,9 +53,14 @@ impl Replica {
         self.has_unclean_handover = is_enabled;
     }
 
-    /// True from [`Replica::distrust_log`] until the log is trusted again.
+    /// True from [`Replica::distrust_log`] until the replica catches up with a leader, or commits a record as leader.
     pub fn is_log_distrusted(&self) -> bool {
-        self.may_lack_records
+        self.trust == Trust::Nothing
+    }
+
+    /// True from [`Replica::distrust_log`] until the replica has a record that was committed since.
+    pub fn may_hand_over(&self) -> bool {
+        self.trust < Trust::Full
     }
 
     /// True if this replica leads, and `follower` is in sync or eligible: its log agrees with all that is committed.
@@ -52,7 +74,7 @@ impl Replica {
     pub(super) fn awaits_complete_followers(&self, now: Time, follower: BrokerId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let since = leader.out_of_sync_fetched_at.unwrap_or(now).max(leader.eligible_since);
-        self.may_lack_records
+        self.is_log_distrusted()
             && !leader.in_sync_at_most.contains(follower)
             && now.since(since) < HANDOVER_SILENCE_MAX
             && leader.has_silent_electable()
@@ -62,7 +84,7 @@ impl Replica {
     /// commit over records that only they have.
     pub(super) fn awaits_eligible_followers(&self, now: Time) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        self.may_lack_records
+        self.is_log_distrusted()
             && leader.in_sync.len() == 1
             && now.since(leader.eligible_since) < HANDOVER_SILENCE_MAX
             && leader.has_silent_electable()
@@ -76,10 +98,10 @@ impl Replica {
         fetch: &FollowerFetch,
         out: &mut Vec<Output>,
     ) -> bool {
-        let (partition, epoch, may_lack_records) = (self.partition, self.leader_epoch, self.may_lack_records);
+        let (partition, epoch, may_hand_over) = (self.partition, self.leader_epoch, self.may_hand_over());
         let (must_wait, planted) = (self.awaits_complete_followers(now, fetch.replica), self.planted);
         let is_electable = self.is_electable(fetch.replica);
-        let Some(leader) = self.leader_state().filter(|_| may_lack_records) else { return false };
+        let Some(leader) = self.leader_state().filter(|_| may_hand_over) else { return false };
         let end = leader.epoch_start;
         let Some(progress) = leader.followers.get_mut(&fetch.replica) else { return false };
         // The controller could elect it with its earlier start, and its log agrees with all that was deleted.
@@ -131,7 +153,7 @@ impl Replica {
             leader.successor = None;
         } else if HANDOVER_TIME_MAX < now.since(successor.chosen_at) {
             leader.successor = None;
-            self.may_lack_records = false;
+            self.trust = Trust::Full;
         }
     }
 }

@@ -414,7 +414,9 @@ impl Replica {
             if leader.successor.is_some() {
                 to = to.min(leader.epoch_start);
             }
-            self.may_lack_records &= to <= leader.epoch_start;
+            if leader.epoch_start < to {
+                self.trust = super::Trust::Full;
+            }
             self.raise_high_watermark(to, out);
         } else if self.high_watermark < log.safe_end {
             model::reached!("the high watermark waited for the minimum of in-sync replicas");

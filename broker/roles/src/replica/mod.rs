@@ -32,6 +32,7 @@ use thiserror::Error;
 
 use self::follower::Follower;
 pub use self::follower::Parting;
+use self::handover::Trust;
 use self::leader::{Leader, Waiting};
 use crate::limits::LEADER_EPOCH_RAISED_MAX;
 
@@ -250,8 +251,7 @@ pub struct Replica {
     pub(crate) high_watermark: Offset,
     /// The records below were committed before the log was opened. It is the high watermark once this replica leads.
     checkpointed: Offset,
-    /// Nothing has shown since the start that the log has every committed record (`handover.rs`).
-    may_lack_records: bool,
+    trust: Trust,
     /// This replica is out of sync, and an election would be an order to continue from its log.
     is_unclean_candidate: bool,
     /// An unclean election is such an order only for a partition that was offline.
@@ -288,7 +288,7 @@ impl Replica {
             partition_epoch: PartitionEpoch(-1),
             high_watermark,
             checkpointed: Offset::ZERO,
-            may_lack_records: false,
+            trust: Trust::Full,
             is_unclean_candidate: false,
             has_unclean_handover: true,
             eligible: Vec::new(),
@@ -380,7 +380,9 @@ impl Replica {
         self.partition_epoch = assignment.partition_epoch;
         self.leader_epoch = assignment.leader_epoch;
         // An unclean election is an order to continue from this log, whatever other replicas have.
-        self.may_lack_records &= !(self.is_unclean_candidate && assignment.leader == Some(self.local));
+        if self.is_unclean_candidate && assignment.leader == Some(self.local) {
+            self.trust = Trust::Full;
+        }
         let is_final =
             assignment.leader.is_none() || !self.has_unclean_handover && !self.eligible.contains(&self.local);
         self.is_unclean_candidate = is_final && !assignment.in_sync.contains(&self.local);

@@ -110,13 +110,22 @@ fn a_follower_whose_log_is_no_extension_truncates() {
 }
 
 #[test]
+fn a_replica_that_has_caught_up_with_a_leader_without_commits_still_hands_over() {
+    let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
+    leader.assign(OTHER, 4, 0, &[OTHER]);
+    leader.step(Input::FollowerAppended { leader_high_watermark: Offset(2) });
+    leader.assign(LEADER, 5, 1, &[LEADER]);
+    assert_eq!(proposals(&leader.step(fetch_of_longer_log(FOLLOWER, 0))), [[LEADER, FOLLOWER]]);
+}
+
+#[test]
 fn a_leader_that_has_committed_or_caught_up_since_its_start_keeps_the_partition() {
     let mut committed = restarted(LEADER, Planted::NONE, &[1, 1]);
     committed.in_sync_min = 1;
     committed.assign(LEADER, 5, 1, &[LEADER]);
     committed.produce(1, Acks::All).unwrap();
     let mut caught_up = restarted(LEADER, Planted::NONE, &[1, 1]);
-    caught_up.assign(OTHER, 4, 0, &[OTHER]);
+    caught_up.assign(OTHER, 1, 0, &[OTHER]);
     caught_up.step(Input::FollowerAppended { leader_high_watermark: Offset(2) });
     let planted = restarted(LEADER, Planted::NONE.with(Bug::NoHandoverToLongerLog), &[1, 1]);
     for mut leader in [committed, caught_up, planted] {

@@ -66,7 +66,7 @@ impl<H: Host> State<H> {
             && remote.epochs.epoch_at(start.plus(-1)) == Some(fetch.last_epoch)
         {
             fetch.last_epoch = LeaderEpoch::NONE;
-        } else if self.replica.is_log_distrusted() && start < fetch.offset && agrees_at_remote_start {
+        } else if self.replica.may_hand_over() && start < fetch.offset && agrees_at_remote_start {
             fetch.log_start = start;
         }
         fetch
@@ -128,7 +128,7 @@ impl<H: Host> State<H> {
     /// Returns the epochs to judge `fetch` by.
     pub(super) fn epochs_for_handover(&self, fetch: &mut FollowerFetch) -> Option<Epochs> {
         let (start, local) = (self.log.start(), self.log.epochs().entries());
-        let remote = self.enabled_remote().filter(|remote| self.replica.is_log_distrusted() && remote.end == start)?;
+        let remote = self.enabled_remote().filter(|remote| self.replica.may_hand_over() && remote.end == start)?;
         let epoch = remote.epochs.last().filter(|last| local.first().is_none_or(|first| *last <= first.epoch))?;
         if fetch.last_epoch == epoch && start < fetch.offset {
             // The metadata has the log start offset, so a longer local log brings no deleted record back.
