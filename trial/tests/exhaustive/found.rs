@@ -289,3 +289,8 @@ fn a_group_need_not_settle_while_its_coordinator_is_in_a_failed_directory() {
 fn a_broker_that_stops_during_its_registration_is_not_eligible() {
     assert_passes(include_str!("found/stop-during-a-registration.toml"));
 }
+
+#[test]
+fn an_eligible_replica_may_lack_what_a_handover_has_brought_back() {
+    assert_passes(include_str!("found/short-replica-after-a-handover.toml"));
+}

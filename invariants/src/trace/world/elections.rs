@@ -5,6 +5,7 @@ use std::time::Duration;
 use evidence::{Effect, Excuse, Order};
 use model::{BrokerId, LeaderEpoch, PartitionId};
 
+use super::super::shadow::Batch;
 use super::{NodeId, World};
 
 const SETTING: &str = "unclean.leader.election.enable";
@@ -66,16 +67,12 @@ impl World {
     }
 
     /// A replica that was in sync after an allowed loss stays eligible when a handover brings the records back. It may
-    /// be elected before it has fetched them, if no complete replica can be.
+    /// be elected before it has fetched them, because the controller cannot tell it from the replicas that have.
     fn lacks_only_what_was_lost(&self, partition: PartitionId, node: NodeId) -> Option<Excuse> {
         let (state, replica) = (self.partition(partition)?, self.replica(partition, node)?);
-        let lacking = || state.canonical.overlapping(replica.end, state.high_watermark);
-        let can_lead = |(_, node): (BrokerId, NodeId)| {
-            self.faults.is_up(node) && !self.faults.is_stopping(node) && !self.faults.is_active(Effect::Process, node)
-        };
-        lacking().next().filter(|_| !self.electable(partition).any(can_lead))?;
-        let loss = self.losses(partition).find(|loss| lacking().all(|batch| loss.batches.contains(&batch.crc)))?;
-        Some(loss.excuse)
+        let lacking = state.canonical.overlapping(replica.end, state.high_watermark);
+        let loss_of = |batch: &Batch| self.losses(partition).find(|loss| loss.batches.contains(&batch.crc));
+        lacking.map(loss_of).reduce(Option::and)?.map(|loss| loss.excuse)
     }
 
     /// True if `leader` belongs to a majority of voters that lack committed metadata, one of them because it has an old
