@@ -392,7 +392,7 @@ fn is_under_replicated(partition: &Partition) -> bool {
 /// sums count them once.
 fn cluster<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
     let leader = services.cluster.metadata.leader().map(|(leader, _)| leader);
-    let is_active = leader == Some(services.config.node_id);
+    let is_active = leader == Some(services.config.node_id) && !services.replicas.has_stale_metadata();
     page.gauge(
         "kafka_server_raft_metrics_current_leader",
         "node id of the active controller; -1 if unknown",

@@ -37,7 +37,15 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     // The active controller has the newest metadata, but a bootstrap server lists addresses for the user's listener.
     let rank = |at: &Endpoint, node: &NodeInfo| {
         let is_active = node.controller.is_some() && node.controller == node.id;
-        (node.controller.is_none(), node.brokers.is_empty(), !config.bootstrap.contains(at), !is_active)
+        // A controller whose disk hangs does not learn that it was replaced.
+        let disagreeing = facts.responses.values().flatten().filter(|other| other.controller != node.controller);
+        (
+            node.controller.is_none(),
+            node.brokers.is_empty(),
+            disagreeing.count(),
+            !config.bootstrap.contains(at),
+            !is_active,
+        )
     };
     let nodes = facts.responses.iter().filter_map(|(at, node)| Some((at, node.as_ref().ok()?)));
     let best = nodes.filter(|(_, node)| node.cluster == first.cluster).min_by_key(|(at, node)| rank(at, node));
