@@ -46,7 +46,7 @@ pub enum DataDirectoryError {
     OtherCluster { directory: String, found: ClusterId, expected: ClusterId },
     #[error(
         "the data directory {directory} belongs to node {found}, and this is node {expected}: choose another \
-         directory, or set node.id to {found}"
+         directory, or pass that node's --config, which sets node.id to {found}"
     )]
     OtherNode { directory: String, found: BrokerId, expected: BrokerId },
     #[error(
