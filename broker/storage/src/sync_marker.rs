@@ -7,12 +7,12 @@
 
 use std::io::ErrorKind;
 
-use host::Disk;
+use host::{Disk, File};
 use model::{BatchHeader, LeaderEpoch, Offset};
 
 use crate::recovery::{base_of, segment_path};
 use crate::recovery_point::RecoveryPoint;
-use crate::{Log, StorageError};
+use crate::{Log, StorageError, files, index_file, producer_snapshot, reset};
 
 const SUFFIX: &str = ".synced.tmp";
 
@@ -48,6 +48,28 @@ impl SyncMarker {
         (self.point.segment, self.end) == (segment, header.end_offset())
             && ![LeaderEpoch::NONE, header.leader_epoch].contains(&self.epoch)
     }
+}
+
+/// Marks all of a log as synced, if it was closed cleanly and has lost its recovery point since. Recovery would
+/// otherwise cut it at the first damage. The caller knows that the log had the offsets below `end_min`.
+///
+/// # Errors
+/// Disk errors. The log is then unchanged.
+pub fn mark_closed_log<D: Disk>(disk: &D, directory: &str, end_min: Offset) -> std::io::Result<()> {
+    if RecoveryPoint::read(disk, directory)?.is_some() {
+        return Ok(());
+    }
+    let names = files::list(disk, directory)?;
+    let end = names.iter().filter_map(|name| producer_snapshot::offset_of(name)).fold(end_min, Offset::max);
+    // An index shows that the last segment is missing.
+    let last = names.iter().filter_map(|name| base_of(name).or_else(|| index_file::base_of(name))).max();
+    let Some(segment) = last.filter(|base| *base < end && !reset::is_reset_pending(&names)) else { return Ok(()) };
+    let position = match disk.open(&segment_path(directory, segment)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => 0,
+        file => file?.length()?,
+    };
+    let path = SyncMarker { point: RecoveryPoint { segment, position }, end, epoch: LeaderEpoch::NONE }.path(directory);
+    disk.open(&path).or_else(|_| disk.create(&path)).map(drop)
 }
 
 impl<D: Disk> Log<D> {

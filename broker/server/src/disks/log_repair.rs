@@ -3,7 +3,7 @@
 use std::io;
 
 use host::{Disk, File};
-use model::TopicId;
+use model::{LeaderEpoch, Offset, TopicId};
 use storage::StorageError;
 use storage::inspect::LogFile;
 use storage::repair::{Survey, TornTail};
@@ -46,9 +46,18 @@ impl<D: Disk> ClosedLog<D> {
         survey.repair().await
     }
 
-    /// Sets aside the intact batches that opening the log will cut.
-    pub(crate) async fn save_torn_tail(&self) -> Result<(), StorageError> {
+    /// Keeps the intact batches that opening the log would cut with a torn write. If they are known to be `committed`,
+    /// by the end offset and last epoch of such records, the log counts as damaged. Otherwise the last copy sets them
+    /// aside.
+    pub(crate) async fn keep_torn_tail(
+        &self,
+        committed: Option<(Offset, LeaderEpoch)>,
+        is_last_copy: bool,
+    ) -> Result<(), StorageError> {
         let Some(tail) = TornTail::find(&self.disk, &self.path())? else { return Ok(()) };
+        if committed.map_or(Ok(false), |(end, epoch)| tail.mark_if_committed(end, epoch))? || !is_last_copy {
+            return Ok(());
+        }
         model::reached!("intact batches after a torn write were set aside");
         let reason = format!(
             "these batches followed invalid bytes at the end of {}. A power loss leaves that of unsynced writes; if \

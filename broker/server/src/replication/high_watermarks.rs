@@ -2,8 +2,9 @@
 //! at a clean shutdown.
 //!
 //! It decides whether a follower saves records before it truncates them (`partition/saving.rs`), and shows that a
-//! missing log had records. A restarted leader serves what it says is committed, even while too few replicas are in
-//! sync to commit more. Nothing is truncated based on it, so a stale, missing or damaged file is safe.
+//! missing log had records, or that invalid bytes are no torn write. A restarted leader serves what it says is
+//! committed, even while too few replicas are in sync to commit more. Nothing is truncated based on it, so a stale,
+//! missing or damaged file is safe.
 //!
 //! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset. A second entry, with
 //! the complement of the index, has the leader epoch of the last committed record in place of the offset. It shows
@@ -15,7 +16,7 @@ use std::time::Duration;
 use bytes::{Buf, BufMut};
 use host::{Disk, Host, on_disk};
 use model::sorted::SortedMap;
-use model::{Offset, PartitionId, TopicId};
+use model::{LeaderEpoch, Offset, PartitionId, TopicId};
 use parking_lot::Mutex;
 use storage::checkpoint::{read_file, replace_file, seal, unseal};
 use storage::{Log, StorageError};
@@ -42,8 +43,18 @@ pub(crate) struct HighWatermarks {
 impl HighWatermarks {
     /// The offset below which this replica has known its records to be committed, in this run or an earlier one.
     pub(crate) fn committed<H: Host>(&self, partition: &Partition<H>) -> Offset {
-        let kept = self.known.lock().get(&partition.directory()).and_then(|known| known.get(&partition.id).copied());
+        let kept = self.kept(partition.directory(), partition.id);
         partition.known_committed().max(kept.unwrap_or_default()).min(partition.log_status().end)
+    }
+
+    fn kept(&self, directory: usize, id: PartitionId) -> Option<Offset> {
+        self.known.lock().get(&directory)?.get(&id).copied()
+    }
+
+    /// The checkpoint of a log that is not open, with the leader epoch of the last committed record.
+    pub(super) fn kept_with_epoch(&self, directory: usize, id: PartitionId) -> Option<(Offset, LeaderEpoch)> {
+        let epoch = i32::try_from(self.kept(directory, epoch_key(id))?.0).ok()?;
+        Some((self.kept(directory, id)?, LeaderEpoch(epoch)))
     }
 
     /// The offset below which `log`, which was just opened, has only committed records.

@@ -5,10 +5,11 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::FlushPolicy;
 use futures_util::{StreamExt, stream};
 use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
 use model::sorted::SortedSet;
-use model::{Bug, Event, PartitionId, TopicId};
+use model::{Bug, Event, Offset, PartitionId, TopicId};
 use roles::controller::Image;
 use roles::replica::Replica;
 use storage::{Log, LogConfig, StorageError, clean_shutdown};
@@ -18,6 +19,7 @@ use super::apply::Changed;
 use super::partition::{Partition, Shared};
 use super::removing::Leftover;
 use super::strays::case_collisions;
+use crate::disks::log_repair::ClosedLog;
 use crate::disks::{moved_logs, partition_directories};
 use crate::topic_settings::TopicSettings;
 
@@ -35,9 +37,18 @@ struct Opening<'a> {
     id: PartitionId,
     topic: &'a str,
     settings: TopicSettings,
-    /// No other replica is known to have the records that an earlier process wrote here.
-    is_last_copy: bool,
+    stored: Stored,
     origin: Origin,
+}
+
+/// What is known about the records that an earlier process wrote to a log.
+#[derive(Clone, Copy)]
+struct Stored {
+    /// This process has not tried to open it yet.
+    is_untouched: bool,
+    is_in_sync: bool,
+    /// No other replica is known to have them.
+    is_last_copy: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -81,7 +92,10 @@ impl<H: Host> ReplicaManager<H> {
                     let is_old = is_first || self.unopened.lock().contains(&id);
                     let is_last_copy = is_old && state.in_sync == [self.config.node_id];
                     let (topic, settings) = (&topic.name, *settings);
-                    opening.push(Opening { directory, id, topic, settings, is_last_copy, origin });
+                    let is_in_sync = state.in_sync.contains(&self.config.node_id)
+                        || image.eligible_replicas(id).contains(&self.config.node_id);
+                    let stored = Stored { is_untouched: is_first, is_in_sync, is_last_copy };
+                    opening.push(Opening { directory, id, topic, settings, stored, origin });
                 }
             }
         }
@@ -174,7 +188,7 @@ impl<H: Host> ReplicaManager<H> {
     /// Opens a log on its disk's threads. That continues if this future is dropped, and a clean shutdown waits for it.
     async fn open_on_disk_thread(
         self: &Arc<Self>,
-        Opening { directory, id, topic, settings, is_last_copy, origin }: Opening<'_>,
+        Opening { directory, id, topic, settings, stored, origin }: Opening<'_>,
     ) -> (PartitionId, usize, Result<Partition<H>, StorageError>) {
         let (replicas, topic) = (self.clone(), topic.to_owned());
         let open = self.opening.clone().read_owned().await;
@@ -188,8 +202,8 @@ impl<H: Host> ReplicaManager<H> {
                 });
             }
             let log = replicas.closed_log(directory, id, &topic);
-            if is_last_copy && replicas.cluster.clean_shutdown_epoch.is_none() && log.disk.list(&log.path()).is_ok() {
-                log.save_torn_tail().await?;
+            if log.disk.list(&log.path()).is_ok() {
+                replicas.protect_from_truncation(&log, directory, id, stored).await?;
             }
             match replicas.open(directory, id, &topic, settings, origin).await {
                 Err(StorageError::Full { .. }) => {
@@ -200,6 +214,31 @@ impl<H: Host> ReplicaManager<H> {
             }
         });
         (id, directory, opened.await)
+    }
+
+    /// Recovery cuts a log at invalid bytes unless its own files say that they were synced. Those files may be lost too.
+    async fn protect_from_truncation(
+        &self,
+        log: &ClosedLog<H::Disk>,
+        directory: usize,
+        id: PartitionId,
+        stored: Stored,
+    ) -> Result<(), StorageError> {
+        super::high_watermarks::load(self);
+        // Only an in-sync replica that syncs before it commits cannot have lost committed records with its power.
+        let is_synced = stored.is_in_sync && self.config.flush_policy == FlushPolicy::Commit;
+        let committed =
+            self.high_watermarks.kept_with_epoch(directory, id).filter(|_| is_synced && stored.is_untouched);
+        if self.cluster.clean_shutdown_epoch.is_none() {
+            if committed.is_some() || stored.is_last_copy {
+                log.keep_torn_tail(committed, stored.is_last_copy).await?;
+            }
+        } else if stored.is_untouched {
+            let (path, end_min) = (log.path(), committed.map_or(Offset::ZERO, |(end, _)| end));
+            storage::mark_closed_log(&log.disk, &path, end_min)
+                .map_err(|error| StorageError::of_read(&path, &error))?;
+        }
+        Ok(())
     }
 
     /// The directory of a partition, as its own.

@@ -158,6 +158,21 @@ impl<D: Disk> TornTail<D> {
         Ok((!survey.tail.is_empty()).then_some(TornTail(survey)))
     }
 
+    /// If some of them are below `committed`, whose last record has `epoch`, the invalid bytes were synced. They are
+    /// then marked as such, so that recovery reports damage and cuts nothing. False if none is.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn mark_if_committed(&self, committed: Offset, epoch: LeaderEpoch) -> Result<bool, StorageError> {
+        let Survey { disk, directory, tail, .. } = &self.0;
+        // A later epoch shows that the log was truncated since.
+        let candidates = tail.iter().take_while(|span| span.offsets.start < committed && span.epoch <= epoch);
+        let Some(last) = candidates.last() else { return Ok(false) };
+        let point = RecoveryPoint { segment: last.segment, position: last.bytes.end };
+        let path = SyncMarker { point, end: last.offsets.end, epoch: last.epoch }.path(directory);
+        disk.create(&path).map(|_| true).map_err(|error| StorageError::of(&path, &error))
+    }
+
     /// Durably copies them to segment files in `target`.
     ///
     /// # Errors
