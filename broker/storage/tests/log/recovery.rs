@@ -533,3 +533,19 @@ fn a_roll_right_after_recovery_makes_a_checkpoint_due() {
     log.append(&batch(10, 1, 2, 10)).unwrap();
     assert!(log.has_much_unsynced() && log.needs_checkpoint());
 }
+
+#[test]
+fn invalid_bytes_before_committed_batches_are_damage_although_no_marker_says_so() {
+    for (committed, epoch, is_damage) in [(10, 1, true), (5, 1, true), (4, 1, false), (10, 0, false)] {
+        let disk = MemoryDisk::default();
+        let (mut all, ends) = five(&disk);
+        all[ends[2] - 1] ^= 1;
+        disk.overwrite(FIRST_SEGMENT, all);
+        let tail = TornTail::find(&disk, DIRECTORY).unwrap().unwrap();
+        assert_eq!(tail.mark_if_committed(Offset(committed), LeaderEpoch(epoch)), Ok(is_damage));
+        match try_open(&disk, large()) {
+            Ok((log, _)) => assert_eq!((is_damage, log.end()), (false, Offset(2))),
+            Err(error) => assert!(is_damage && matches!(error, StorageError::Corrupt { .. }), "{error}"),
+        }
+    }
+}

@@ -26,6 +26,8 @@ pub(super) const FOREIGN_CONTENT: &[u8] = b"an operator's file";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Damage {
     Flip(usize),
+    /// Of a segment whose log also loses what says how far it was synced.
+    FlipUnmarked(usize),
     Zero(usize, usize),
     Shorten(usize),
     Remove,
@@ -64,6 +66,12 @@ impl Damage {
         let file = || disk.open(path).unwrap();
         match self {
             Damage::Flip(at) => file().write_at(at as u64, &[read_file(disk, path).unwrap().unwrap()[at] ^ 1]),
+            Damage::FlipUnmarked(at) => {
+                Damage::Flip(at).apply(disk, path);
+                let files = read(disk, path.rsplit_once('/').unwrap().0);
+                let is_mark = |path: &&String| path.ends_with("point-checkpoint") || path.ends_with(".synced.tmp");
+                files.keys().filter(is_mark).try_for_each(|path| disk.remove(path))
+            }
             Damage::Zero(from, to) => file().write_at(from as u64, &vec![0; to - from]),
             Damage::Shorten(length) => file().set_length(length as u64),
             Damage::Remove => disk.remove(path),

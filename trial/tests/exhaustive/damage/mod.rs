@@ -192,6 +192,9 @@ fn cases(stopped: &Stopped) -> Vec<Case> {
     let is_repeated = |path: &str| path.contains("obsolete") || path.contains("balances") && !path.contains("cleaner");
     for (path, bytes) in stopped.files.iter().filter(|(path, _)| !is_repeated(path)) {
         cases.extend(Damage::of_file(path, bytes).into_iter().map(|damage| Case { path: path.clone(), damage }));
+        if stopped.is_last_in_sync && path.contains("orders") && path.ends_with(".log") && !bytes.is_empty() {
+            cases.push(Case { path: path.clone(), damage: Damage::FlipUnmarked(bytes.len() - 10) });
+        }
     }
     cases
 }
