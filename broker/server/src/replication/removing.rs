@@ -10,6 +10,7 @@ use roles::controller::Image;
 
 use super::ReplicaManager;
 use crate::disks::partition_directories;
+use crate::topic_settings::TopicSettings;
 
 /// Logs that are removed concurrently. Each may hold two more files open meanwhile.
 const LOGS_REMOVED_AT_ONCE: usize = 256;
@@ -24,13 +25,17 @@ pub(super) struct Leftover {
 
 impl<H: Host> ReplicaManager<H> {
     /// Removes these replicas, several at a time.
-    pub(super) async fn remove_all(self: &Arc<Self>, replicas: impl Iterator<Item = (PartitionId, &str)>) {
-        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(id, topic)).collect();
+    pub(super) async fn remove_all(
+        self: &Arc<Self>,
+        image: &Image,
+        replicas: impl Iterator<Item = (PartitionId, &str)>,
+    ) {
+        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(image, id, topic)).collect();
         stream::iter(removing).buffered(LOGS_REMOVED_AT_ONCE).collect::<()>().await;
     }
 
     /// Removes a replica that is no longer assigned to this broker, and deletes its directory.
-    async fn remove(self: &Arc<Self>, id: PartitionId, topic: &str) {
+    async fn remove(self: &Arc<Self>, image: &Image, id: PartitionId, topic: &str) {
         let (replicas, name) = (self.clone(), format!("{topic}-{}", id.index));
         self.directories.forget(id);
         let was_unopened = self.unopened.lock().remove(&id);
@@ -54,10 +59,13 @@ impl<H: Host> ReplicaManager<H> {
         };
         // This waits until the partition's lock is free, or its disk counts as stalled.
         let (directory, is_responsive) = (partition.directory(), self.is_responsive(&partition));
+        // The delay may have changed in the same batch of metadata.
+        let settings =
+            image.topics.get(&id.topic).map(|topic| TopicSettings::of(image, topic, &self.config.topic_defaults));
         let removal = async move {
             partition.remove().await;
             replicas.host.witness(Event::ReplicaRemoved { partition: id });
-            let delay = partition.settings().file_delete_delay;
+            let delay = settings.unwrap_or_else(|| partition.settings()).file_delete_delay;
             replicas.delete_directory(directory, &name, id.topic, delay).await;
         };
         if is_responsive {
