@@ -201,7 +201,14 @@ impl<F: File> Index<F> {
             None => self.file.insert(IndexFile::create(disk, directory, base)?),
         };
         self.changes += 1;
-        file.write(self.blocks, &self.newest)?;
+        if let Err(error) = file.write(self.blocks, &self.newest) {
+            // A full disk may have taken a part of the block. What it held before needs no space.
+            let _or_it_stays_damaged = match self.written {
+                0 => file.cut(self.blocks),
+                written => file.write(self.blocks, &self.newest[..written]),
+            };
+            return Err(error);
+        }
         let full = self.newest.len() / BLOCK_PLACES;
         self.newest.drain(..full * BLOCK_PLACES);
         self.blocks += full as u32;
