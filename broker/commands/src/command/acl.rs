@@ -53,7 +53,7 @@ enum What {
         #[command(flatten)]
         resource: Resource,
         /// The client's IP address. Without it, only ACLs for every host count.
-        #[arg(long, default_value = Acl::WILDCARD, hide_default_value = true)]
+        #[arg(long, default_value = Acl::WILDCARD, hide_default_value = true, value_parser = client_address)]
         host: String,
         #[command(flatten)]
         cluster: ClusterAccess,
@@ -189,6 +189,15 @@ fn print_each(before: &str, acls: &[Acl]) -> Result<(), Failure> {
 }
 
 /// Decides with the broker's own authorizer, over the cluster's ACLs and the settings of its first broker.
+/// An address as the broker sees it: an IPv4 client has no IPv6 address.
+fn client_address(text: &str) -> Result<String, String> {
+    match text.parse::<std::net::IpAddr>().map(|address| address.to_canonical()) {
+        Ok(address) if address.is_ipv4() => Ok(address.to_string()),
+        Err(_) if text != Acl::WILDCARD => Err("expected the IP address of one client, such as 10.0.0.7".into()),
+        _ => Ok(text.into()),
+    }
+}
+
 async fn explain(admin: &Admin<RealHost>, action: Action<'_>) -> Result<(), Failure> {
     let Action { principal, operation, resource, name, .. } = action;
     let applying = admin.describe_acls(&applying_to(Some((resource, name.into())))).await.map_err(refused)?;

@@ -133,8 +133,8 @@ fn check_host(host: &str, level: MetadataVersion) -> Result<(), Refusal> {
 
 /// Kafka stores such rules, but no request can match them.
 fn why_unenforceable(acl: &Acl) -> Option<&'static str> {
-    let is_address =
-        acl.host.contains('/') || acl.host.parse::<std::net::IpAddr>().is_ok_and(|one| !one.is_unspecified());
+    let single = acl.host.strip_suffix(if acl.host.contains(':') { "/128" } else { "/32" }).unwrap_or(&acl.host);
+    let is_address = single.contains('/') || single.parse::<std::net::IpAddr>().is_ok_and(|one| !one.is_unspecified());
     let is_topic_name = acl.name.chars().all(|c| c.is_ascii_alphanumeric() || ['.', '_', '-'].contains(&c));
     let is_wildcard = acl.name == Acl::WILDCARD && acl.pattern == model::PatternType::Literal;
     if acl.host != Acl::WILDCARD && !is_address {
