@@ -242,11 +242,13 @@ async fn in_group(
         result = work => result,
     };
     // Any record of the last poll may be missing from the output.
-    for (partition, first) in unwritten {
-        consumer.seek(&partition, Position::Offset(first));
+    for (partition, first) in &unwritten {
+        consumer.seek(partition, Position::Offset(*first));
     }
-    eprintln!("{read} records read");
+    // After SIGHUP the terminal is gone, and printing to it fails.
     consumer.close().await;
+    let rest = if unwritten.is_empty() { "" } else { "; the group will read again whatever was printed after them" };
+    let _unheard = writeln!(std::io::stderr(), "{read} records read{rest}");
     result
 }
 
@@ -396,13 +398,16 @@ pub(super) fn no_answer() -> Failure {
     Failure::failed(format!("no partition leader responded for {} s: are the brokers running?", PATIENCE.as_secs()))
 }
 
-/// Resolves at ctrl-c or SIGTERM, so that a member can leave its group.
+/// Resolves at ctrl-c, SIGTERM or SIGHUP, so that a member can leave its group.
 fn stop_requested() -> Result<impl Future<Output = ()>, Failure> {
     let mut terminate = signal(SignalKind::terminate()).map_err(Failure::failed)?;
+    let stops_on_hangup = !super::serve::ignores_hangup();
+    let mut hangup = signal(SignalKind::hangup()).map_err(Failure::failed)?;
     Ok(async move {
         tokio::select! {
             biased;
             _ = tokio::signal::ctrl_c() => {}
+            _ = hangup.recv(), if stops_on_hangup => {}
             _ = terminate.recv() => {}
         }
     })

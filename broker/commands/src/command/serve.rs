@@ -142,7 +142,7 @@ fn stop_the_node_on_panic() {
 
 /// True if the process was started to outlive its terminal, as by `nohup`. Also true if the system does not say.
 #[allow(clippy::disallowed_methods, reason = "signals belong to the process, not to the node")]
-fn ignores_hangup() -> bool {
+pub(super) fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     mask.is_none_or(|mask| mask & (1 << (SIGHUP - 1)) != 0)
