@@ -309,8 +309,8 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             "damaged-metadata",
             "the node's copy of the metadata is damaged",
             "check the disk. If a majority of the voters is intact, start the node and watch its log: the quorum has \
-             the metadata. A start also replaces a damaged quorum-state. Otherwise \
-             restore a backup, and run `broker restore --config FILE`",
+             the metadata. A start also replaces a damaged quorum-state. If fewer voters are intact, run `broker quorum \
+             recover` on one of them. If none is, restore a backup, and run `broker restore --config FILE`",
         )
         .about(metadata),
         Finding::warning(

@@ -6,6 +6,7 @@ use client::{Admin, ClientConfig, ClientError, Move, NodeInfo, Resource, Sizes};
 use futures_util::future::join_all;
 use host::real::RealHost;
 use host::{Host, timeout};
+use model::sorted::SortedMap;
 use model::{BrokerId, Endpoint};
 use server::TRANSACTIONS_TOPIC;
 
@@ -51,7 +52,14 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     let best = nodes.filter(|(_, node)| node.cluster == first.cluster).min_by_key(|(at, node)| rank(at, node));
     let Some((at, view)) = best.map(|(at, node)| (at.clone(), node.clone())) else { return facts };
     describe_nodes(&admin, addresses(&view), &mut facts).await;
-    let live = || view.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
+    // Also a node that cannot register: what it has set aside may be the reason.
+    let mut responding: SortedMap<BrokerId, Endpoint> = SortedMap::new();
+    for (at, node) in facts.responses.iter().filter_map(|(at, node)| Some((at, node.as_ref().ok()?))) {
+        let id = node.id.filter(|_| node.cluster == view.cluster && !node.directories.is_empty());
+        responding.extend(id.map(|id| (id, at.clone())));
+    }
+    let live = view.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
+    responding.extend(live.map(|(id, broker)| (*id, broker.endpoint.clone())));
     let tags = [
         client::REMOTE_PROBLEMS_TAG,
         client::UNEXPLAINED_OBJECTS_TAG,
@@ -59,8 +67,8 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
         client::DAMAGED_LOGS_TAG,
         client::NOTICES_TAG,
     ];
-    let reports = join_all(live().map(|(_, broker)| admin.reported_lines(&broker.endpoint, tags))).await;
-    for ((id, _), report) in live().zip(reports) {
+    let reports = join_all(responding.values().map(|at| admin.reported_lines(at, tags))).await;
+    for (id, report) in responding.keys().zip(reports) {
         let lists = [
             &mut facts.remote_problems,
             &mut facts.unexplained_objects,
