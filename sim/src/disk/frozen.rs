@@ -67,6 +67,13 @@ impl DiskState {
         }
     }
 
+    /// True while a directory is frozen, or no sync ends.
+    #[doc(hidden)]
+    pub fn hangs(&self) -> bool {
+        let state = self.0.state.lock();
+        !state.frozen.0.is_empty() || state.trouble.is_stalled
+    }
+
     /// Undoes one [`DiskState::freeze`].
     pub fn thaw(&self, path: &str) {
         self.charge(Kind::DiskStalled, 5, fingerprint(path));

@@ -24,7 +24,7 @@ pub(super) struct Trouble {
     scopes: [Scope; 3],
     /// Directories whose disk has failed completely.
     dead: SortedSet<String>,
-    is_stalled: bool,
+    pub(super) is_stalled: bool,
     waiting: Vec<Waker>,
     slowness: u32,
 }

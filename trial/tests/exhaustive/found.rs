@@ -294,3 +294,18 @@ fn a_broker_that_stops_during_its_registration_is_not_eligible() {
 fn an_eligible_replica_may_lack_what_a_handover_has_brought_back() {
     assert_passes(include_str!("found/short-replica-after-a-handover.toml"));
 }
+
+#[test]
+fn a_removed_replica_is_deleted_after_the_delay_that_the_same_metadata_sets() {
+    assert_passes(include_str!("found/delay-and-removal-together.toml"));
+}
+
+#[test]
+fn a_full_disk_leaves_no_partial_index_block() {
+    assert_passes(include_str!("found/index-on-a-full-disk.toml"));
+}
+
+#[test]
+fn a_duplicate_does_not_replace_a_node_whose_disk_hangs() {
+    assert_passes(include_str!("found/duplicate-of-a-frozen-voter.toml"));
+}

@@ -110,9 +110,9 @@ pub(super) async fn duplicate(session: &Session, members: &[usize], lasts: Durat
     /// Shorter than the fencing of the first process and the registration of the second.
     const POLL: Duration = Duration::from_millis(1);
     for &member in members {
-        let check = || match session.nodes.is_up(member) {
+        let check = || match session.nodes.is_up(member) && !session.nodes.node(member).disk().hangs() {
             true => Ok(()),
-            false => Err(Skipped("a node is down, so a second process would replace it")),
+            false => Err(Skipped("a node is down or its disk hangs, so a second process would replace it")),
         };
         check()?;
         let machine = session.nodes.world.node(&format!("duplicate of {}", session.name(member)));
