@@ -309,3 +309,8 @@ fn a_full_disk_leaves_no_partial_index_block() {
 fn a_duplicate_does_not_replace_a_node_whose_disk_hangs() {
     assert_passes(include_str!("found/duplicate-of-a-frozen-voter.toml"));
 }
+
+#[test]
+fn transactions_are_judged_in_a_log_that_does_not_start_at_zero() {
+    assert_passes(include_str!("found/hanging-transaction-in-an-old-log.toml"));
+}

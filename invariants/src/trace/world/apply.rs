@@ -564,7 +564,8 @@ impl World {
         let certain = uncertain_from.map_or(log_end, |cut| cut.min(log_end));
         replica.log.cut(certain);
         // After an operator has put a directory back, the broker may open a longer copy of the log from another one.
-        replica.transactions.recover(log_end, certain.min(from));
+        let traced = if replica.rolled_back_at.is_some() { certain.min(from.max(replica.start)) } else { certain };
+        replica.transactions.recover(log_end, traced);
         replica.end = log_end;
         replica.reached = replica.reached.max(log_end);
         replica.synced = replica.synced.map(|synced| synced.min(log_end));
