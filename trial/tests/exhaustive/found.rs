@@ -314,3 +314,8 @@ fn a_duplicate_does_not_replace_a_node_whose_disk_hangs() {
 fn transactions_are_judged_in_a_log_that_does_not_start_at_zero() {
     assert_passes(include_str!("found/hanging-transaction-in-an-old-log.toml"));
 }
+
+#[test]
+fn producer_state_is_in_doubt_where_a_recovered_log_is_longer_than_expected() {
+    assert_passes(include_str!("found/producers-of-a-longer-copy.toml"));
+}

@@ -333,7 +333,12 @@ impl Invariant for ProducerStateIsItsRebuild {
             Event::Recovered { partition, log_start, log_end, .. } => {
                 let is_new = !self.logs.contains_key(&(partition, node));
                 let unsynced = before.replica(partition, node).filter(|one| one.lost_power && !self.flush_on_commit);
+                // After a directory is put back, the broker may open a longer copy of the log from another one.
+                let is_other_copy = before
+                    .replica(partition, node)
+                    .is_some_and(|one| one.rolled_back_at.is_some() && one.end.max(log_start) < log_end);
                 let log = self.log(partition, node);
+                log.is_in_doubt |= is_other_copy;
                 log.is_in_doubt |= unsynced.and_then(|one| one.cut_unsafely).is_some_and(|cut| cut < log_end);
                 log.ends_at(log_end, |base| is_faded(before, partition, node, base));
                 log.is_in_doubt |= is_new && Offset::ZERO < log_end && !before.is_seen_from_start(node);
