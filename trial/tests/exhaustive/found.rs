@@ -319,3 +319,8 @@ fn transactions_are_judged_in_a_log_that_does_not_start_at_zero() {
 fn producer_state_is_in_doubt_where_a_recovered_log_is_longer_than_expected() {
     assert_passes(include_str!("found/producers-of-a-longer-copy.toml"));
 }
+
+#[test]
+fn a_leader_may_drop_followers_for_a_handover_that_it_began_earlier() {
+    assert_passes(include_str!("found/late-handover-proposal.toml"));
+}

@@ -15,11 +15,15 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 /// A leader looks at the lag twice a second, and on a rare path every two seconds.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const RARE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// A leader gives up a handover that takes longer.
+const HANDOVER_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Default)]
 pub(crate) struct FollowersAreDroppedOnTime {
     /// When each leader last saw each follower at the end of its log.
     caught_up: SortedMap<(PartitionId, NodeId, BrokerId), Time>,
+    /// When each leader last counted a follower whose log went on differently, which begins a handover.
+    handovers: SortedMap<(PartitionId, NodeId), Time>,
     /// Since when each server has sent nothing to the others.
     silent: SortedMap<NodeId, Time>,
     /// The leaders that wait for the outcome of a proposal.
@@ -41,6 +45,11 @@ impl FollowersAreDroppedOnTime {
         // A leader that hands over to a follower with a longer log drops all others.
         if world.replicas(partition).any(|(_, other)| leader.end < other.end || other.divergence_from(leader).is_some())
         {
+            return None;
+        }
+        // Its proposal may wait for an earlier one, while that follower truncates for another leader.
+        let began = self.handovers.get(&(partition, node)).filter(|at| leader.role_changed_at <= **at);
+        if began.is_some_and(|at| world.now.since(*at) < HANDOVER_MAX) {
             return None;
         }
         let caught_up = self.caught_up.get(&(partition, node, dropped)).copied().unwrap_or_default();
@@ -106,6 +115,13 @@ impl Invariant for FollowersAreDroppedOnTime {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::FollowerCounted { partition, follower, end, .. }) = entry.what
+            && let Some((leader, other)) = before.replica(partition, node).zip(before.replica_of(partition, follower))
+            && end == leader.leading_from
+            && other.log.holding(end).is_some_and(|next| Some(next.epoch) < leader.leading)
+        {
+            self.handovers.insert((partition, node), entry.time);
+        }
         match &entry.what {
             &What::Witnessed(Event::FollowerCounted { partition, follower, end, .. })
                 if before.replica(partition, node).is_some_and(|leader| leader.end <= end) =>
