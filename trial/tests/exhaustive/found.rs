@@ -324,3 +324,8 @@ fn producer_state_is_in_doubt_where_a_recovered_log_is_longer_than_expected() {
 fn a_leader_may_drop_followers_for_a_handover_that_it_began_earlier() {
     assert_passes(include_str!("found/late-handover-proposal.toml"));
 }
+
+#[test]
+fn a_broker_starts_with_an_unused_second_log_of_a_partition() {
+    assert_passes(include_str!("found/log-created-in-two-directories.toml"));
+}

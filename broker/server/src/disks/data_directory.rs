@@ -192,7 +192,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
         let source = std::io::Error::other(logs.into_iter().find_map(|one| one.failure).unwrap_or_default());
         return Err(DataDirectoryError::Disk { directory, source });
     }
-    check_no_duplicates(host, &logs)?;
+    check_no_duplicates(host, &logs).await?;
     let mut epochs = config.log_directories.iter().map(|path| clean_epochs.get(path.as_str()).copied());
     let first = epochs.next().flatten();
     let clean_shutdown_epoch = first.filter(|first| epochs.all(|epoch| epoch == Some(*first)));
@@ -274,7 +274,10 @@ async fn lock_and_read<H: Host>(
 /// Checks that no partition is in two directories. Two topics that had the same name may each have one: the metadata
 /// decides which of them was deleted. The copy that a move has made does not count, and nor does a directory that has
 /// missed a run of the broker: the replica may have been fetched again meanwhile (`replication/strays`).
-fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
+///
+/// If a directory fails just after a log was created there, the log is created again in another. The unused one is
+/// removed here.
+async fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
     if logs.len() < 2 {
         return Ok(());
     }
@@ -294,10 +297,21 @@ fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), 
             let owner = |path| partition_directories::owner(disk, &format!("{path}/{name}")).ok().flatten();
             let last_used = |path: &str| logs.iter().find(|directory| directory.path == path)?.last_used;
             let has_missed_a_run = last_used(one).zip(last_used(other)).is_some_and(|(one, other)| one != other);
+            let is_unused = |path: &str| partition_directories::is_unused(disk, &format!("{path}/{name}"));
+            let is_spare = |(path, rest): &(&str, &str)| {
+                is_unused(path) && (is_unused(rest) || last_used(path).is_none() && last_used(rest).is_some())
+            };
+            let spare = [(other.as_str(), one), (one, other.as_str())].into_iter().find(is_spare);
             match (owner(one), owner(other)) {
                 (Some(topic), Some(another)) if topic == another && has_missed_a_run => {}
                 (Some(topic), Some(another)) if topic != another => {
                     model::reached!("a start found two topics of one name in two directories");
+                }
+                _ if let Some((path, rest)) = spare => {
+                    let failed = |source| DataDirectoryError::Disk { directory: path.into(), source };
+                    disk.remove_directory(&format!("{path}/{name}")).map_err(failed)?;
+                    disk.sync_directory(path).await.map_err(failed)?;
+                    seen.insert(name, rest);
                 }
                 _ => {
                     let other = other.clone();

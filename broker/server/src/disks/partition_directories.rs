@@ -186,6 +186,19 @@ pub(crate) fn pending_deletions<D: Disk>(disk: &D, log_directory: &str) -> io::R
     Ok(names.map(|name| format!("{log_directory}/{name}")).collect())
 }
 
+/// True if the log in `directory` has at most its claim and an empty first segment, so it never had a record.
+pub(crate) fn is_unused<D: Disk>(disk: &D, directory: &str) -> bool {
+    let is_empty_first = |name: &str| {
+        name == "00000000000000000000.log"
+            && disk
+                .open(&format!("{directory}/{name}"))
+                .and_then(|file| host::File::length(&file))
+                .is_ok_and(|bytes| bytes == 0)
+    };
+    disk.list(directory)
+        .is_ok_and(|names| names.iter().all(|name| name.starts_with(METADATA_FILE) || is_empty_first(name)))
+}
+
 /// True for a name that [`rename_for_deletion`] gives, and not for an operator's `to-delete`.
 pub(crate) fn is_pending_deletion(name: &str) -> bool {
     let id = name.strip_suffix(DELETE_SUFFIX).and_then(|name| name.rsplit_once('.')).map(|(_, id)| id);
