@@ -4,7 +4,7 @@ use scenarios::Spec;
 use sim::Heaps;
 
 use crate::cluster::{self, Plan};
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, leaks};
 
 /// The limits of coordinators do not shrink below those of this budget.
 const BUDGET_MIN: usize = 1 << 20;
@@ -12,6 +12,8 @@ const BUDGET_MIN: usize = 1 << 20;
 const BUDGETS: usize = 3;
 /// For each partition, and for the connections of each client.
 const ITEM_BYTES: usize = 32 << 10;
+/// For each segment: its path, its file and the start of its index.
+const SEGMENT_BYTES: usize = 2 << 10;
 /// What an idle server needs without any data.
 const IDLE_BYTES: usize = 1 << 20;
 /// A broker keeps the buffers of eight large requests, also if it has refused them.
@@ -25,12 +27,14 @@ pub(super) struct IdleServer {
     bytes_written: usize,
     /// Those of a peer that has lost power stay until `connections.max.idle.ms`.
     connections: usize,
+    segments: usize,
 }
 
 impl IdleServer {
     pub(super) fn all(nodes: &Nodes) -> Vec<IdleServer> {
-        let running = nodes.servers().filter(|member| nodes.is_up(*member)).map(|member| nodes.node(member));
-        let idle = running.map(|node| IdleServer {
+        let running = nodes.servers().filter(|member| nodes.is_up(*member)).map(|member| (member, nodes.node(member)));
+        let idle = running.map(|(member, node)| IdleServer {
+            segments: leaks::segment_count(nodes, member),
             name: node.name().into(),
             bytes_written: node.disk().bytes_written() as usize,
             connections: node.accepted_connections(),
@@ -48,13 +52,15 @@ pub(super) fn exceeded(scenario: &Spec, heaps: &Heaps, idle: &[IdleServer]) -> O
     cluster::plans_of(scenario).into_iter().find_map(|Plan { name, config, .. }| {
         let internal = (config.groups.partitions + config.transactions.partitions + config.shares.partitions) as usize;
         let (used, budget) = (heaps.largest(&name), config.memory_bytes_max.max(config.added().state_budget_bytes));
-        let bound = budget.max(BUDGET_MIN).saturating_mul(BUDGETS).saturating_add((items + internal) * ITEM_BYTES);
+        let idle = idle.iter().find(|server| server.name == name);
+        let of_data = (items + internal) * ITEM_BYTES + idle.map_or(0, |idle| idle.segments * SEGMENT_BYTES);
+        let bound = budget.max(BUDGET_MIN).saturating_mul(BUDGETS).saturating_add(of_data);
         if bound < used {
             return Some(format!(
                 "{name} held {used} bytes of heap, but a memory.budget.bytes of {budget} allows {bound}"
             ));
         }
-        let idle = idle.iter().find(|server| server.name == name)?;
+        let idle = idle?;
         let bound = fixed + (items + internal + idle.connections) * ITEM_BYTES + CACHED * idle.bytes_written;
         let kept = heaps.last(&name);
         (bound < kept).then(|| {

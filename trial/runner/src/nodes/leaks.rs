@@ -64,6 +64,12 @@ pub(crate) fn find(nodes: &Nodes, levels: &Levels) -> Found {
     found
 }
 
+pub(crate) fn segment_count(nodes: &Nodes, member: usize) -> usize {
+    let disk = nodes.node(member).disk();
+    let logs = log_files::directories(disk, &nodes.log_dirs(member), "");
+    logs.values().flat_map(|directory| disk.names_in(directory)).filter(|name| segment_base(name).is_some()).count()
+}
+
 /// The oldest segment, if the next one begins at the log start offset or before it.
 fn deleted_segment<'a>(disk: &DiskState, directory: &str, names: &'a [String]) -> Option<&'a String> {
     let start = log_files::log_start(disk, directory).filter(|_| !disk.is_hurt(directory))?;
