@@ -32,8 +32,6 @@ pub(super) struct Snapshots<H: Host> {
     directory: String,
     /// What is on disk, oldest first.
     kept: Vec<Kept>,
-    /// They are never read, and are removed like the others when the log start offset has passed them.
-    damaged: Vec<SnapshotId>,
     /// What this program knows.
     newest: MetadataVersion,
     cadence: Cadence,
@@ -87,7 +85,6 @@ impl<H: Host> Snapshots<H> {
             host: host.clone(),
             directory: log.directory().to_owned(),
             kept: Vec::new(),
-            damaged: Vec::new(),
             newest: log.newest(),
             cadence: Cadence::new(bytes_max, (!interval.is_zero()).then_some(interval)),
             keeping: Keeping {
@@ -145,7 +142,6 @@ impl<H: Host> Snapshots<H> {
                         %error,
                         "ignoring a damaged metadata snapshot"
                     );
-                    self.damaged.push(snapshot);
                 }
             }
         }
@@ -228,11 +224,13 @@ impl<H: Host> Snapshots<H> {
         }))
     }
 
-    /// Older ones stand for nothing that the log still needs.
+    /// Removes the older ones, which the log no longer needs. The directory may have more than are kept: damaged ones,
+    /// and one whose installation a full disk has interrupted.
     pub(super) fn forget_below(&mut self, start: Offset) {
         let gone = self.kept.partition_point(|kept| kept.snapshot.end < start);
-        let damaged = self.damaged.extract_if(.., |snapshot| snapshot.end < start);
-        for snapshot in self.kept.drain(..gone).map(|kept| kept.snapshot).chain(damaged) {
+        let kept: Vec<SnapshotId> = self.kept.drain(..gone).map(|kept| kept.snapshot).collect();
+        let stored = log_snapshot::list(self.host.disk(), &self.directory).unwrap_or(kept);
+        for snapshot in stored.into_iter().filter(|snapshot| snapshot.end < start) {
             if let Err(error) = log_snapshot::remove(self.host.disk(), &self.directory, snapshot)
                 && error.kind() != io::ErrorKind::NotFound
             {
