@@ -67,6 +67,8 @@ impl FollowersAreDroppedOnTime {
 
     fn judge_silent(&self, partition: PartitionId, node: NodeId, follower: NodeId, world: &World) -> Option<String> {
         let leader = world.replica(partition, node).filter(|_| !self.proposing.contains(&(partition, node)))?;
+        // No event shows that a leader steps down when the partition has no other.
+        world.partition(partition)?.newest().filter(|newest| Some(newest.leader_epoch) <= leader.leading)?;
         let id = world.broker(follower).filter(|id| leader.in_sync.contains(id) && follower != node)?;
         let (lag_max, since) = (*world.timeouts.as_ref()?.replica_lag.end(), *self.silent.get(&follower)?);
         let interval = if world.has_rare_paths { RARE_CHECK_INTERVAL } else { CHECK_INTERVAL };
