@@ -329,3 +329,18 @@ fn a_leader_may_drop_followers_for_a_handover_that_it_began_earlier() {
 fn a_broker_starts_with_an_unused_second_log_of_a_partition() {
     assert_passes(include_str!("found/log-created-in-two-directories.toml"));
 }
+
+#[test]
+fn a_snapshot_whose_installation_was_interrupted_is_removed() {
+    assert_passes(include_str!("found/snapshot-installed-on-a-full-disk.toml"));
+}
+
+#[test]
+fn a_replaced_leader_need_not_drop_a_silent_follower() {
+    assert_passes(include_str!("found/leader-without-a-successor.toml"));
+}
+
+#[test]
+fn a_broker_that_lost_unsynced_records_is_no_good_copy() {
+    assert_passes(include_str!("found/power-loss-beside-misdirected-writes.toml"));
+}

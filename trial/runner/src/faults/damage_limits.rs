@@ -69,6 +69,17 @@ pub(crate) fn spare_last_copies(name: &PartitionName, state: &PartitionState, no
     }
 }
 
+/// With `flush.policy = os`, a broker that has lost power is no good copy, although it is in sync until it is fenced.
+pub(super) fn note_power_loss(member: usize, nodes: &Nodes, view: &ClusterView) {
+    let is_any_lying = nodes.servers().any(|server| nodes.node(server).disk().is_lying());
+    if is_any_lying && nodes.broker(member).is_some() && nodes.config(member).flush_policy == server::FlushPolicy::Os {
+        for (name, state) in view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
+            nodes.mark_log_reset(member, name.clone());
+            spare_last_copies(&name, state, nodes);
+        }
+    }
+}
+
 /// May a member that is down start on its disk as it is?
 pub(super) fn may_start(member: usize, nodes: &Nodes, view: &ClusterView) -> Decision {
     if !nodes.is_protected(member) {

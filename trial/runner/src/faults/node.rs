@@ -31,7 +31,10 @@ pub(super) fn begin(fault: &NodeFault, mut context: FaultContext<'_>) -> Injecte
     let stopped = members.iter().map(|&member| (member, nodes.node(member).process())).collect();
     for &member in &members {
         match fault {
-            NodeFault::PowerLoss(_) => nodes.power_loss(member, recorder),
+            NodeFault::PowerLoss(_) => {
+                nodes.power_loss(member, recorder);
+                damage_limits::note_power_loss(member, nodes, context.view);
+            }
             NodeFault::Restart(_) | NodeFault::Reconfigure(_) => stop(member, nodes, recorder),
             NodeFault::Crash(_) | NodeFault::Pause(_) => nodes.crash(member, recorder),
         }
