@@ -100,7 +100,7 @@ impl ElectedLeaderIsComplete {
         if let Some(excuse) = world.excuse_of_leader(partition, epoch, node) {
             world.excuses_since(excuse, Some(node), Some(partition), Some(world.now));
             self.unclean += 1;
-            self.lost += required.0 - conflict.map_or(log_end, |(ours, _)| ours.base).0;
+            self.lost = self.lost.saturating_add(required.0 - conflict.map_or(log_end, |(ours, _)| ours.base).0);
             return Ok(());
         }
         let partition = if partition == PartitionId::METADATA { "the quorum".into() } else { partition.to_string() };
