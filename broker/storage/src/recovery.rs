@@ -148,6 +148,14 @@ async fn recover_from<D: Disk>(
 
     let kept_epochs =
         epoch_checkpoint::read(disk, directory).map_err(|error| unreadable(epoch_checkpoint::FILE_NAME, error))?;
+    let first_epoch = kept_epochs.as_ref().and_then(|epochs| epochs.entries().first()).filter(|_| point.is_some());
+    if first_epoch.is_some_and(|first| start < first.start)
+        && !names.iter().any(|name| name == log_start::FILE_NAME)
+        && !config.planted.has(Bug::LogStartUnsynced)
+    {
+        let file = format!("{directory}/{}", log_start::FILE_NAME);
+        return Err(StorageError::Corrupt { file, position: 0, reason: "the file is missing".into() });
+    }
     let known = point.and_then(|point| kept_epochs.clone().map(|epochs| Known { epochs, point }));
     let has_snapshots = names.iter().any(|name| producer_snapshot::offset_of(name).is_some());
     let scan = Scan { disk, directory, config, point, durable, sync_marker, start, has_snapshots };
