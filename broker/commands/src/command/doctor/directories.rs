@@ -232,9 +232,10 @@ fn placement(facts: &Facts) -> [Option<Finding>; 6] {
         .about(missing),
         Finding::critical(
             "duplicate-partitions",
-            "partitions are in two directories, so the node will refuse to start",
-            "compare them with `broker log dump`, and move the one with the lower log end offset out of the data \
-             directories",
+            "partitions are in two directories",
+            "if the node has run without one of the directories, a start sets the outdated log aside. Otherwise the \
+             node will refuse to start: compare them with `broker log dump`, and move the one with the lower log end \
+             offset out of the data directories",
         )
         .about(held.values().filter(|paths| 1 < paths.len()).map(|paths| paths.join(" and "))),
         Finding::critical(
@@ -309,8 +310,9 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             "damaged-metadata",
             "the node's copy of the metadata is damaged",
             "check the disk. If a majority of the voters is intact, start the node and watch its log: the quorum has \
-             the metadata. A start also replaces a damaged quorum-state. If fewer voters are intact, run `broker quorum \
-             recover` on one of them. If none is, restore a backup, and run `broker restore --config FILE`",
+             the metadata. A start also replaces a damaged quorum-state. If fewer voters are intact, run \
+             `broker quorum recover` on one of them. If none is, restore a backup, and run \
+             `broker restore --config FILE`",
         )
         .about(metadata),
         Finding::warning(

@@ -61,8 +61,8 @@ fn no_controller(facts: &Facts, view: &NodeInfo) -> Finding {
         view.voters.len() / 2 + 1,
         view.voters.len()
     );
-    let fix = if view.voters.len() / 2 < view.voters.keys().filter(|id| nodes.contains_key(id)).count() {
-        "enough voters are up, so check the network between them. A voter that has lost its metadata log or set it \
+    let fix = if view.voters.keys().all(|id| nodes.contains_key(id)) {
+        "all voters are up, so check the network between them. A voter that has lost its metadata log or set it \
          aside does not vote. If that is so for a majority, stop an intact voter and run this on its machine"
     } else {
         "start the voters; their logs say what they are waiting for. If a majority has permanently lost its disks, \
