@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use host::Disk;
-use model::{BrokerId, Offset, TopicId};
+use model::{BrokerId, PartitionId, TopicId};
 use storage::journal::ReplayedDisk;
 use storage::repair::{BadSectors, Loss, Survey};
 
@@ -12,6 +12,7 @@ use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
 use crate::disks::set_aside::{self, SetAside};
 use crate::disks::{data_directory, directory_epochs, incomplete, moved_logs, partition_directories};
+use crate::replication::high_watermarks;
 
 /// A node's copy of the metadata. Its last records may not be committed, and the cluster may have gone on since.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -124,12 +125,21 @@ pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &st
         forecast.incomplete = incomplete::journaled(disk, data_directory).unwrap_or_default();
     }
     let is_rolled_back = is_rolled_back(disk, data_directory, metadata_directory).unwrap_or(false);
+    // After a crash, the checkpoint may be from before a truncation.
+    let is_clean = storage::clean_shutdown::is_left(disk, data_directory);
+    let committed = if is_clean { high_watermarks::read(disk, data_directory) } else { Default::default() };
     for name in partition_directories::partitions(disk, data_directory).unwrap_or_default() {
         let path = format!("{data_directory}/{name}");
         if is_rolled_back && name != LOG_NAME || incomplete::is_marked(disk, &path) {
             forecast.incomplete.push(name.clone());
         }
-        let losses = Survey::of(&replayed, &path, Offset::ZERO, BadSectors::Skip).map(|survey| survey.losses());
+        let topic = partition_directories::owner(disk, &path).ok().flatten();
+        let id = topic.zip(partition_directories::index_of(&name)).map(|(topic, index)| PartitionId { topic, index });
+        let end_min = id.and_then(|id| committed.get(&id).copied()).unwrap_or_default();
+        let losses = Survey::of(&replayed, &path, end_min, BadSectors::Skip).map(|survey| {
+            let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
+            Vec::from_iter(survey.losses().into_iter().filter(|loss| !is_deleted(loss)))
+        });
         forecast.losses.extend(losses.ok().filter(|losses| !losses.is_empty()).map(|losses| (name, losses)));
     }
     forecast.incomplete.sort_unstable();

@@ -99,4 +99,4 @@ pub use retention::{Extent, Retention};
 pub use sent::{ReadLimits, Records};
 pub use start::{PendingStart, StartKept};
 pub use sync::{PendingSync, SyncedTo};
-pub use sync_marker::mark_closed_log;
+pub use sync_marker::{mark_closed_log, mark_missing_end};

@@ -115,8 +115,8 @@ impl<D: Disk> Log<D> {
         self.remove_indexes_of(0..below)
     }
 
-    /// Removes the last segment if all its records are deleted. A truncation leaves such a one, and so does a crash or a
-    /// full disk while the start offset moves to the end.
+    /// Removes the last segment if all its records are deleted. A truncation leaves such a one, and so does a crash or
+    /// a full disk while the start offset moves to the end.
     pub(crate) fn remove_segment_below_start(&mut self) -> Result<(), StorageError> {
         if self.start < self.end() || self.start <= self.segments[0].base {
             return Ok(());

@@ -72,6 +72,18 @@ pub fn mark_closed_log<D: Disk>(disk: &D, directory: &str, end_min: Offset) -> s
     disk.open(&path).or_else(|_| disk.create(&path)).map(drop)
 }
 
+/// Marks a log that is not open as having lost its records up to `end`, so that a repair restores or replaces them.
+///
+/// # Errors
+/// Disk errors.
+pub fn mark_missing_end<D: Disk>(disk: &D, directory: &str, end: Offset) -> std::io::Result<()> {
+    let last = files::list(disk, directory)?.iter().filter_map(|name| base_of(name)).max();
+    let Some(segment) = last else { return Ok(()) };
+    // The length of the lost batches is unknown.
+    let point = RecoveryPoint { segment, position: disk.open(&segment_path(directory, segment))?.length()? + 1 };
+    disk.create(&SyncMarker { point, end, epoch: LeaderEpoch::NONE }.path(directory)).map(drop)
+}
+
 impl<D: Disk> Log<D> {
     /// Advances the marker over what [`Log::open`] has synced, since those records may be acknowledged from now on.
     pub fn mark_recovered(&mut self) {

@@ -109,6 +109,7 @@ impl<H: Host> ReplicaManager<H> {
             }
             opened => opened?,
         };
+        self.report_missing_end(&partition, &self.closed_log(directory, id, &topic.name)).await;
         self.resume(partition, image, settings)
     }
 

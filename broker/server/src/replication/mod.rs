@@ -19,6 +19,7 @@ mod isr_updates;
 pub(crate) mod journal;
 mod last_copies;
 pub(crate) mod leadership;
+mod lost_ends;
 mod manager;
 pub(crate) mod moves;
 mod opening;

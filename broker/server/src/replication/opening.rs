@@ -5,21 +5,20 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::FlushPolicy;
 use futures_util::{StreamExt, stream};
 use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
 use model::sorted::SortedSet;
-use model::{Bug, Event, Offset, PartitionId, TopicId};
+use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 use roles::replica::Replica;
 use storage::{Log, LogConfig, StorageError, clean_shutdown};
 
 use super::ReplicaManager;
 use super::apply::Changed;
+use super::lost_ends::Stored;
 use super::partition::{Partition, Shared};
 use super::removing::Leftover;
 use super::strays::case_collisions;
-use crate::disks::log_repair::ClosedLog;
 use crate::disks::{moved_logs, partition_directories};
 use crate::topic_settings::TopicSettings;
 
@@ -39,16 +38,6 @@ struct Opening<'a> {
     settings: TopicSettings,
     stored: Stored,
     origin: Origin,
-}
-
-/// What is known about the records that an earlier process wrote to a log.
-#[derive(Clone, Copy)]
-struct Stored {
-    /// This process has not tried to open it yet.
-    is_untouched: bool,
-    is_in_sync: bool,
-    /// No other replica is known to have them.
-    is_last_copy: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -205,40 +194,16 @@ impl<H: Host> ReplicaManager<H> {
             if log.disk.list(&log.path()).is_ok() {
                 replicas.protect_from_truncation(&log, directory, id, stored).await?;
             }
-            match replicas.open(directory, id, &topic, settings, origin).await {
+            let partition = match replicas.open(directory, id, &topic, settings, origin).await {
                 Err(StorageError::Full { .. }) => {
                     replicas.free_space[directory].mark_full();
                     replicas.open(directory, id, &topic, settings, origin).await
                 }
                 opened => opened,
-            }
+            }?;
+            replicas.check_end(partition, &log, stored).await
         });
         (id, directory, opened.await)
-    }
-
-    /// Recovery cuts a log at invalid bytes unless its own files say that they were synced. Those files may be lost too.
-    async fn protect_from_truncation(
-        &self,
-        log: &ClosedLog<H::Disk>,
-        directory: usize,
-        id: PartitionId,
-        stored: Stored,
-    ) -> Result<(), StorageError> {
-        super::high_watermarks::load(self);
-        // Only an in-sync replica that syncs before it commits cannot have lost committed records with its power.
-        let is_synced = stored.is_in_sync && self.config.flush_policy == FlushPolicy::Commit;
-        let committed =
-            self.high_watermarks.kept_with_epoch(directory, id).filter(|_| is_synced && stored.is_untouched);
-        if self.cluster.clean_shutdown_epoch.is_none() {
-            if committed.is_some() || stored.is_last_copy {
-                log.keep_torn_tail(committed, stored.is_last_copy).await?;
-            }
-        } else if stored.is_untouched {
-            let (path, end_min) = (log.path(), committed.map_or(Offset::ZERO, |(end, _)| end));
-            storage::mark_closed_log(&log.disk, &path, end_min)
-                .map_err(|error| StorageError::of_read(&path, &error))?;
-        }
-        Ok(())
     }
 
     /// The directory of a partition, as its own.

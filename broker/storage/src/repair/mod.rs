@@ -231,6 +231,11 @@ impl<D: Disk> Survey<D> {
         Ok(Survey { disk, directory, bad_sectors, extent, spans, torn_segment, tail, markers, undecided, lost_epochs })
     }
 
+    /// The log start offset.
+    pub fn start(&self) -> Offset {
+        self.extent.start
+    }
+
     pub fn losses(&self) -> Vec<Loss> {
         let loss = |span: &Span| Loss {
             file: segment_path(&self.directory, span.segment),

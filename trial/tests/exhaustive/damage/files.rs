@@ -28,6 +28,7 @@ pub(super) enum Damage {
     Flip(usize),
     /// Of a segment whose log also loses what says how far it was synced.
     FlipUnmarked(usize),
+    EmptyUnmarked,
     Zero(usize, usize),
     Shorten(usize),
     Remove,
@@ -66,8 +67,9 @@ impl Damage {
         let file = || disk.open(path).unwrap();
         match self {
             Damage::Flip(at) => file().write_at(at as u64, &[read_file(disk, path).unwrap().unwrap()[at] ^ 1]),
-            Damage::FlipUnmarked(at) => {
-                Damage::Flip(at).apply(disk, path);
+            Damage::FlipUnmarked(_) | Damage::EmptyUnmarked => {
+                let damage = if let Damage::FlipUnmarked(at) = self { Damage::Flip(at) } else { Damage::Shorten(0) };
+                damage.apply(disk, path);
                 let files = read(disk, path.rsplit_once('/').unwrap().0);
                 let is_mark = |path: &&String| path.ends_with("point-checkpoint") || path.ends_with(".synced.tmp");
                 files.keys().filter(is_mark).try_for_each(|path| disk.remove(path))

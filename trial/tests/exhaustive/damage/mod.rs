@@ -193,7 +193,8 @@ fn cases(stopped: &Stopped) -> Vec<Case> {
     for (path, bytes) in stopped.files.iter().filter(|(path, _)| !is_repeated(path)) {
         cases.extend(Damage::of_file(path, bytes).into_iter().map(|damage| Case { path: path.clone(), damage }));
         if stopped.is_last_in_sync && path.contains("orders") && path.ends_with(".log") && !bytes.is_empty() {
-            cases.push(Case { path: path.clone(), damage: Damage::FlipUnmarked(bytes.len() - 10) });
+            let unmarked = [Damage::FlipUnmarked(bytes.len() - 10), Damage::EmptyUnmarked];
+            cases.extend(unmarked.map(|damage| Case { path: path.clone(), damage }));
         }
     }
     cases
