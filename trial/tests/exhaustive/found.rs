@@ -344,3 +344,8 @@ fn a_replaced_leader_need_not_drop_a_silent_follower() {
 fn a_broker_that_lost_unsynced_records_is_no_good_copy() {
     assert_passes(include_str!("found/power-loss-beside-misdirected-writes.toml"));
 }
+
+#[test]
+fn a_shutdown_is_not_clean_before_the_logs_are_recovered() {
+    assert_passes(include_str!("found/stop-before-the-logs-are-open.toml"));
+}

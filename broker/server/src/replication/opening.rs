@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
 use model::sorted::SortedSet;
-use model::{Bug, Event, PartitionId, TopicId};
+use model::{Bug, Event, Offset, PartitionId, TopicId};
 use roles::controller::Image;
 use roles::replica::Replica;
 use storage::{Log, LogConfig, StorageError, clean_shutdown};
@@ -403,6 +403,11 @@ impl<H: Host> ReplicaManager<H> {
         let closed: Vec<(usize, bool)> = stream::iter(closing).buffer_unordered(LOGS_CLOSED_AT_ONCE).collect().await;
         // A broker that never registered has opened no log, so everything is as the previous process left it.
         let Some(epoch) = self.cluster.broker_epoch.lock().or(self.cluster.clean_shutdown_epoch) else { return };
+        // A log that was not opened since a crash may still end in a torn write.
+        let has_opened_all = Offset::ZERO < *self.cluster.partitions_end.lock() && !self.has_unopened();
+        if self.cluster.clean_shutdown_epoch.is_none() && !has_opened_all {
+            return;
+        }
         for directory in self.directories.online() {
             let path = self.directories.path(directory);
             let is_clean = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
