@@ -17,6 +17,8 @@
 //! ```
 #![allow(clippy::disallowed_methods, reason = "the application is real processes, and its results are real files")]
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod connecting;
 mod dependencies;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod diverted;

@@ -2,7 +2,6 @@
 //!
 //! After each step the application runs until all its threads wait, so it sees one event at a time.
 
-use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::process::{Command, ExitStatus};
@@ -10,12 +9,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use model::Timestamp;
-use model::sorted::SortedMap;
 use rustix::process::Signal as UnixSignal;
 use sim::Knock;
 pub(super) use tracer::Costs;
 use tracer::{Clock, Usage};
 
+use super::connecting::Connecting;
 use super::diverted::Diversions;
 use super::machine::{Ended, Machine};
 use super::owners::Owners;
@@ -41,8 +40,7 @@ struct Loop<'a, 'b> {
     owners: Owners,
     /// The cluster's date when the clock started, plus what it has skipped.
     epoch: Timestamp,
-    /// By port: the numbers of the processes that have begun to connect, and have not been accepted.
-    connecting: SortedMap<usize, VecDeque<u32>>,
+    connecting: Connecting,
     has_untraced_client: bool,
     has_connected: bool,
 }
@@ -76,7 +74,7 @@ pub(super) fn run(
         clock,
         owners,
         epoch,
-        connecting: SortedMap::new(),
+        connecting: Connecting::default(),
         has_untraced_client,
         has_connected: false,
     };
@@ -220,14 +218,17 @@ impl Loop<'_, '_> {
     fn poll(&mut self, date: Timestamp) {
         let Loop { frontend, clock, owners, connecting, has_untraced_client, has_connected, .. } = self;
         loop {
-            // A port accepts connections in the order in which they were made.
-            for connect in clock.take_connects().into_iter().filter(|one| frontend.sockets.is_listening(one.address)) {
+            for connect in clock.take_connects() {
                 let process = if clock.is_spared(connect.group) { 0 } else { owners.process_in(connect.group) };
-                connecting.entry(connect.address).or_default().push_back(process);
-                *has_connected = true;
+                if frontend.sockets.is_listening(connect.address) {
+                    connecting.add_to_open_port(connect.address, process);
+                    *has_connected = true;
+                } else {
+                    connecting.add_to_closed_port(connect.address, process);
+                }
             }
             let mut identify = |door: u32, _| {
-                let process = connecting.get_mut(&(door as usize)).and_then(VecDeque::pop_front);
+                let process = connecting.accept(door as usize);
                 *has_untraced_client |= process.is_none();
                 Some(process.unwrap_or(0))
             };
