@@ -358,7 +358,7 @@ impl Classic {
             .collect();
         for id in &late {
             model::reached!("a member did not come to the next generation");
-            self.members.remove(id);
+            self.forget(step, id);
         }
         if self.members.is_empty() {
             return self.end(step);

@@ -51,6 +51,28 @@ fn members_that_leave_together_start_no_generation() {
 }
 
 #[test]
+fn the_first_new_member_leads_after_the_leader_has_missed_a_rebalance() {
+    let mut world = world();
+    let with_instance = |instance| Ask::Join(JoinGroup { instance: Some(name(instance)), ..join_as("", &["range"]) });
+    let dynamic = || Ask::Join(join_as("", &["range"]));
+    let tickets = [dynamic(), with_instance("desk"), dynamic()].map(|join| world.ask(join));
+    world.pass(Duration::from_secs(7));
+    let [leader, fixed, third] = tickets.map(|ticket| joined(world.take_response(ticket)));
+    world.answer(leave(&[&third.member])).unwrap();
+    for _ in 0..7 {
+        [&leader, &fixed].into_iter().for_each(|member| _ = world.answer(beat(member)));
+        world.pass(REBALANCE / 6);
+    }
+    // A member id that is given out keeps the rebalance open while the group is empty.
+    world.ask(Ask::Join(JoinGroup { takes_identity_first: true, ..join_as("", &["range"]) }));
+    world.answer(leave(&[&fixed.member])).unwrap();
+    let [first, _] = ["window", "aisle"].map(|instance| world.ask(with_instance(instance)));
+    world.pass(2 * SESSION);
+    let first = joined(world.take_response(first));
+    assert_eq!(first.leader, first.member);
+}
+
+#[test]
 fn a_rebalancing_group_is_described_without_protocol_and_metadata() {
     let mut world = world();
     let (leader, follower) = settled(&mut world);
