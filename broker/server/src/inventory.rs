@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 
 use host::Disk;
-use model::{BrokerId, PartitionId, TopicId};
+use model::{BrokerId, Offset, PartitionId, TopicId};
+use roles::controller::Image;
 use storage::journal::ReplayedDisk;
-use storage::repair::{BadSectors, Loss, Survey};
+use storage::repair::{BadSectors, Loss, Survey, was_truncated_since};
 
 use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
@@ -124,10 +125,17 @@ pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &st
         forecast.journal_fault = Some(format!("{file} is damaged or missing from byte {position} on"));
         forecast.incomplete = incomplete::journaled(disk, data_directory).unwrap_or_default();
     }
-    let is_rolled_back = is_rolled_back(disk, data_directory, metadata_directory).unwrap_or(false);
-    // After a crash, the checkpoint may be from before a truncation.
+    let (image, own) = (stored::read(disk, metadata_directory).image, identity(disk, data_directory).ok().flatten());
+    let is_rolled_back =
+        own.as_ref().and_then(|own| is_rolled_back(disk, data_directory, own, &image)).unwrap_or(false);
     let is_clean = storage::clean_shutdown::is_left(disk, data_directory);
-    let committed = if is_clean { high_watermarks::read(disk, data_directory) } else { Default::default() };
+    let committed = high_watermarks::read(disk, data_directory);
+    let is_in_sync = |id| {
+        let (state, eligible) = (image.partition(id), image.eligible_replicas(id));
+        own.as_ref()
+            .zip(state)
+            .is_some_and(|(own, state)| state.in_sync.contains(&own.node) || eligible.contains(&own.node))
+    };
     for name in partition_directories::partitions(disk, data_directory).unwrap_or_default() {
         let path = format!("{data_directory}/{name}");
         if is_rolled_back && name != LOG_NAME || incomplete::is_marked(disk, &path) {
@@ -135,7 +143,18 @@ pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &st
         }
         let topic = partition_directories::owner(disk, &path).ok().flatten();
         let id = topic.zip(partition_directories::index_of(&name)).map(|(topic, index)| PartitionId { topic, index });
-        let end_min = id.and_then(|id| committed.get(&id).copied()).unwrap_or_default();
+        let end_min = match id.and_then(|id| Some((id, *committed.get(&id)?))) {
+            Some((_, (end, _))) if is_clean => end,
+            // After a crash, the checkpoint may be from before a truncation or a reset.
+            Some((id, (end, Some(epoch))))
+                if is_in_sync(id)
+                    && !forecast.incomplete.contains(&name)
+                    && !was_truncated_since(&replayed, &path, end, epoch) =>
+            {
+                end
+            }
+            _ => Offset::ZERO,
+        };
         let losses = Survey::of(&replayed, &path, end_min, BadSectors::Skip).map(|survey| {
             let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
             Vec::from_iter(survey.losses().into_iter().filter(|loss| !is_deleted(loss)))
@@ -147,9 +166,8 @@ pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &st
     forecast
 }
 
-fn is_rolled_back<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &str) -> Option<bool> {
-    let Identity { node, directory, .. } = identity(disk, data_directory).ok()??;
-    let image = stored::read(disk, metadata_directory).image;
-    let (_, known) = image.brokers.get(&node)?.directory_epochs.iter().find(|(id, _)| Some(*id) == directory)?;
+fn is_rolled_back<D: Disk>(disk: &D, data_directory: &str, own: &Identity, image: &Image) -> Option<bool> {
+    let (_, known) =
+        image.brokers.get(&own.node)?.directory_epochs.iter().find(|(id, _)| Some(*id) == own.directory)?;
     Some(directory_epochs::read_one(disk, data_directory)? < *known)
 }

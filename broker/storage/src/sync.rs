@@ -143,12 +143,22 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// True if the recovery point lags far enough for a checkpoint.
+    /// True if the recovery point lags far enough for a checkpoint, or the log start offset has moved.
     pub fn needs_checkpoint(&self) -> bool {
         let (before, point) = (self.last_point(), self.current_point());
         let lag_max = (before.position / 4).max(self.config.checkpoint_bytes).clamp(1, RECOVERY_POINT_LAG_MAX);
         let is_due = before.segment != point.segment || before.position + lag_max <= point.position;
-        is_due && self.is_settled && self.may_change().is_ok()
+        (is_due || self.has_start_in_one_file()) && self.is_settled && self.may_change().is_ok()
+    }
+
+    /// True if deleted records are still in the first segment, and would return if the log start offset checkpoint were
+    /// lost. Recovery notices that loss once the leader epoch checkpoint has the new start too.
+    fn has_start_in_one_file(&self) -> bool {
+        let start_of = |epochs: &Epochs| epochs.entries().first().map(|first| first.start);
+        self.segments[0].base < self.start
+            && self.start < self.end()
+            && self.kept_epochs.as_ref().and_then(start_of) != start_of(&self.epochs)
+            && !self.config.planted.has(Bug::StaleEpochCheckpoint)
     }
 
     /// Begins to sync the log's own files and to advance the recovery point. `None` if that is not due.
@@ -187,7 +197,10 @@ impl<D: Disk> Log<D> {
         // A log that was always empty needs no checkpoint.
         let before = self.last_point();
         let has_unwritten = self.active().index.has_unwritten();
-        let is_due = before != point || has_unwritten || self.unkept_snapshots().next().is_some();
+        let is_due = before != point
+            || has_unwritten
+            || self.unkept_snapshots().next().is_some()
+            || self.has_start_in_one_file();
         let checkpoint = is_due.then(|| self.checkpoint(point)).flatten();
         let mut pending = self.pending(None, checkpoint);
         pending.done.is_last = true;

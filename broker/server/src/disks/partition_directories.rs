@@ -12,7 +12,7 @@ use std::io;
 use std::time::Duration;
 
 use host::{Disk, Host};
-use model::{Planted, TopicId};
+use model::{PartitionId, Planted, TopicId};
 use storage::checkpoint::{create_directory, read_file, replace_file, seal};
 
 use super::{incomplete, moved_logs};
@@ -47,6 +47,12 @@ struct Claim {
 /// The topic that owns the directory; none if it is unclaimed. The error is `InvalidData` if the file is damaged.
 pub(crate) fn owner<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<TopicId>> {
     Ok(read_claim(disk, directory, Planted::NONE)?.map(|claim| claim.topic))
+}
+
+/// The partition whose log a directory had before it was renamed.
+pub(crate) fn claimed_partition<D: Disk>(disk: &D, directory: &str) -> Option<PartitionId> {
+    let Claim { topic, name, .. } = read_claim(disk, directory, Planted::NONE).ok()??;
+    Some(PartitionId { topic, index: index_of(&name?)? })
 }
 
 pub(crate) fn is_claim_damaged<D: Disk>(disk: &D, directory: &str) -> bool {
@@ -115,6 +121,11 @@ pub(crate) async fn renew_claim<D: Disk>(disk: &D, directory: &str, topic: Topic
     if owner(disk, directory).is_err() { claim(disk, directory, topic).await } else { Ok(()) }
 }
 
+pub(crate) fn path_for_deletion(log_directory: &str, name: &str, topic: TopicId) -> String {
+    let short = name.get(..NAME_LENGTH_MAX).unwrap_or(name);
+    format!("{log_directory}/{short}.{:032x}{DELETE_SUFFIX}", topic.0)
+}
+
 /// Durably renames a directory for deletion, and returns its new path.
 pub(crate) async fn rename_for_deletion<D: Disk>(
     disk: &D,
@@ -122,8 +133,7 @@ pub(crate) async fn rename_for_deletion<D: Disk>(
     name: &str,
     topic: TopicId,
 ) -> io::Result<String> {
-    let short = name.get(..NAME_LENGTH_MAX).unwrap_or(name);
-    let renamed = format!("{log_directory}/{short}.{:032x}{DELETE_SUFFIX}", topic.0);
+    let renamed = path_for_deletion(log_directory, name, topic);
     // An earlier replica of the same partition may have left a directory of that name.
     match disk.remove_directory(&renamed) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -91,6 +91,22 @@ pub(crate) async fn move_in<D: Disk>(
     Ok(entry)
 }
 
+/// The same for the directory at `path`, which gets the name of its log back.
+pub(crate) async fn move_in_as<D: Disk>(
+    disk: &D,
+    data_directory: &str,
+    path: &str,
+    name: &str,
+    reason: &str,
+) -> io::Result<String> {
+    disk.list(path)?;
+    let entry = new_entry(disk, data_directory, reason).await?;
+    disk.rename(path, &format!("{entry}/{name}"))?;
+    disk.sync_directory(&entry).await?;
+    disk.sync_directory(data_directory).await?;
+    Ok(entry)
+}
+
 /// Makes an empty directory for a part of the log `name` in a new entry, and returns its path.
 pub(crate) async fn create<D: Disk>(
     disk: &D,

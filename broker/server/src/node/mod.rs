@@ -32,7 +32,7 @@ use crate::network::listener;
 use crate::replication::producer_expiry::ProducerExpiry;
 use crate::replication::{
     ReplicaManager, background, batch_repair, checkpoints, cleaner, directory_assignments, directory_watch,
-    failed_replicas, fetcher, high_watermarks, journal, moves, retention, scanner, tiering,
+    failed_replicas, fetcher, high_watermarks, journal, moves, removed_logs, retention, scanner, tiering,
 };
 use crate::{LATE, metrics};
 
@@ -184,6 +184,7 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, fetcher::run(replicas.clone())));
         tasks.push(spawn(&host, failed_replicas::leave_in_sync_sets(replicas.clone())));
         tasks.push(spawn(&host, batch_repair::run(replicas.clone())));
+        tasks.push(spawn(&host, removed_logs::run(replicas.clone())));
         tasks.push(spawn(&host, lifecycle::run(replicas.clone(), broker_state, wants_to_stop)));
         if 1 < config.log_directories.len() {
             tasks.push(spawn(&host, moves::run(replicas.clone())));

@@ -1,5 +1,7 @@
 //! Lists the objects of a partition in the order of their end offsets, a page at a time.
 
+use std::ops::Range;
+
 use host::{Host, buggify};
 use model::remote::{RemoteLog, RemoteObject, RemoteSegment};
 use model::{Offset, PartitionId};
@@ -39,6 +41,27 @@ impl<H: Host> RemoteStore<H> {
     pub(crate) fn list_after(&self, partition: PartitionId, offset: Offset) -> Listing<'_, H> {
         Listing { store: self, partition, after: Some(RemoteObject::name_before(offset)) }
     }
+
+    /// Checks that objects of `log` have all `offsets`.
+    pub(crate) async fn check_has(
+        &self,
+        partition: PartitionId,
+        log: &RemoteLog,
+        offsets: Range<Offset>,
+    ) -> Result<(), RemoteError> {
+        let mut cover = self.cover(partition, log, offsets);
+        while cover.next().await?.is_some() {}
+        Ok(())
+    }
+
+    pub(crate) fn cover<'a>(
+        &'a self,
+        partition: PartitionId,
+        log: &'a RemoteLog,
+        offsets: Range<Offset>,
+    ) -> Cover<'a, H> {
+        Cover { listing: self.list_after(partition, offsets.start), log, page: Vec::new().into_iter(), rest: offsets }
+    }
 }
 
 impl<H: Host> Listing<'_, H> {
@@ -61,5 +84,28 @@ impl<H: Host> Listing<'_, H> {
             _ => None,
         };
         Ok(self.next_page().await?.map(|page| page.into_iter().filter_map(is_of_log).collect()))
+    }
+}
+
+/// The segments that cover a range of offsets, in order.
+pub(crate) struct Cover<'a, H: Host> {
+    listing: Listing<'a, H>,
+    log: &'a RemoteLog,
+    page: std::vec::IntoIter<RemoteSegment>,
+    rest: Range<Offset>,
+}
+
+impl<H: Host> Cover<'_, H> {
+    /// The next segment, and the offsets that it stands for.
+    pub(crate) async fn next(&mut self) -> Result<Option<(RemoteSegment, Range<Offset>)>, RemoteError> {
+        while !self.rest.is_empty() {
+            let from = self.rest.start;
+            if let Some(segment) = self.page.find(|segment| segment.base <= from && from < segment.end) {
+                self.rest.start = segment.end.min(self.rest.end);
+                return Ok(Some((segment, from..self.rest.start)));
+            }
+            self.page = self.listing.next_segments(self.log).await?.ok_or(RemoteError::Missing(from))?.into_iter();
+        }
+        Ok(None)
     }
 }

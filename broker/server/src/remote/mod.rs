@@ -28,7 +28,7 @@ use tokio::sync::Notify;
 use self::cache::Cache;
 pub(crate) use self::health::{Activity, Health};
 pub(crate) use self::identity::{UserMark, Users};
-pub(crate) use self::listing::{Listing, PAGE_OBJECTS};
+pub(crate) use self::listing::PAGE_OBJECTS;
 use crate::counters::Count;
 use crate::throttle::Throttle;
 
@@ -51,6 +51,10 @@ pub(crate) enum RemoteError {
     Gap { start: Offset, end: Offset },
     #[error("the object {name} is damaged: restore it, or delete the records below offset {end}")]
     Damaged { name: String, end: Offset },
+    #[error(
+        "the object {0} is damaged, so its records stay on the brokers: delete it, and the leader uploads it again"
+    )]
+    Replaceable(String),
     #[error(
         "the object store lacks {0}, which identifies it: check that it is mounted, and that all brokers use the same \
          store. To go on with this one, create that object, with any content"
@@ -177,7 +181,23 @@ impl<H: Host> RemoteStore<H> {
         if chunks.is_empty() { Err(self.damaged(partition, segment)) } else { Ok(chunks) }
     }
 
-    async fn chunk(
+    /// Reads the whole object and checks its checksums, with requests of about `bytes_max`.
+    pub(crate) async fn verify(
+        &self,
+        partition: PartitionId,
+        segment: &RemoteSegment,
+        bytes_max: usize,
+    ) -> Result<(), RemoteError> {
+        let (index, head) = self.index(partition, segment).await?;
+        let mut rest = &index.chunks[..];
+        while let Some(first) = rest.first() {
+            let count = rest.partition_point(|place| place.bytes.end - first.bytes.start <= bytes_max as u64).max(1);
+            rest = &rest[self.chunks(partition, segment, &rest[..count], &head).await?.len()..];
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn chunk(
         &self,
         partition: PartitionId,
         segment: &RemoteSegment,

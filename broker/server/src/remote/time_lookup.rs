@@ -3,33 +3,10 @@
 use std::ops::Range;
 
 use host::Host;
-use model::remote::{RemoteLog, RemoteSegment};
+use model::remote::RemoteLog;
 use model::{LeaderEpoch, Offset, PartitionId, Timestamp};
 
-use super::{Listing, RemoteError, RemoteStore};
-
-/// The segments that cover a range of offsets, in order.
-struct Cover<'a, H: Host> {
-    listing: Listing<'a, H>,
-    log: &'a RemoteLog,
-    page: std::vec::IntoIter<RemoteSegment>,
-    rest: Range<Offset>,
-}
-
-impl<H: Host> Cover<'_, H> {
-    /// The next segment, and the offsets that it stands for.
-    async fn next(&mut self) -> Result<Option<(RemoteSegment, Range<Offset>)>, RemoteError> {
-        while !self.rest.is_empty() {
-            let from = self.rest.start;
-            if let Some(segment) = self.page.find(|segment| segment.base <= from && from < segment.end) {
-                self.rest.start = segment.end.min(self.rest.end);
-                return Ok(Some((segment, from..self.rest.start)));
-            }
-            self.page = self.listing.next_segments(self.log).await?.ok_or(RemoteError::Missing(from))?.into_iter();
-        }
-        Ok(None)
-    }
-}
+use super::{RemoteError, RemoteStore};
 
 impl<H: Host> RemoteStore<H> {
     /// The first record of `offsets` whose timestamp is at or after `at`, with its timestamp and leader epoch.
@@ -80,22 +57,6 @@ impl<H: Host> RemoteStore<H> {
             }
         }
         Ok(latest)
-    }
-
-    /// Checks that objects of `log` have all `offsets`.
-    pub(crate) async fn check_has(
-        &self,
-        partition: PartitionId,
-        log: &RemoteLog,
-        offsets: Range<Offset>,
-    ) -> Result<(), RemoteError> {
-        let mut cover = self.cover(partition, log, offsets);
-        while cover.next().await?.is_some() {}
-        Ok(())
-    }
-
-    fn cover<'a>(&'a self, partition: PartitionId, log: &'a RemoteLog, offsets: Range<Offset>) -> Cover<'a, H> {
-        Cover { listing: self.list_after(partition, offsets.start), log, page: Vec::new().into_iter(), rest: offsets }
     }
 }
 

@@ -53,8 +53,7 @@ impl HighWatermarks {
 
     /// The checkpoint of a log that is not open, with the leader epoch of the last committed record.
     pub(super) fn kept_with_epoch(&self, directory: usize, id: PartitionId) -> Option<(Offset, LeaderEpoch)> {
-        let epoch = i32::try_from(self.kept(directory, epoch_key(id))?.0).ok()?;
-        Some((self.kept(directory, id)?, LeaderEpoch(epoch)))
+        with_epoch(self.known.lock().get(&directory)?, id)
     }
 
     /// The offset below which `log`, which was just opened, has only committed records.
@@ -99,6 +98,10 @@ impl HighWatermarks {
             None => known.remove(&epoch_key(partition.id)),
         };
     }
+}
+
+fn with_epoch(entries: &Offsets, id: PartitionId) -> Option<(Offset, LeaderEpoch)> {
+    Some((*entries.get(&id)?, LeaderEpoch(i32::try_from(entries.get(&epoch_key(id))?.0).ok()?)))
 }
 
 /// The key of a replica's second entry, and the other way round.
@@ -185,12 +188,12 @@ pub(crate) async fn write_last<H: Host>(replicas: &ReplicaManager<H>) {
     }
 }
 
-/// The checkpoint of a log directory; empty if it cannot be read.
-pub(crate) fn read(disk: &impl Disk, log_directory: &str) -> Offsets {
+/// The checkpoint of a log directory; empty if it cannot be read. Files of earlier releases have no leader epochs.
+pub(crate) fn read(disk: &impl Disk, log_directory: &str) -> SortedMap<PartitionId, (Offset, Option<LeaderEpoch>)> {
     let bytes = read_file(disk, &format!("{log_directory}/{FILE}")).ok().flatten();
-    let mut offsets = bytes.and_then(|bytes| decode(&bytes)).unwrap_or_default();
-    offsets.retain(|id, _| 0 <= id.index);
-    offsets
+    let entries = bytes.and_then(|bytes| decode(&bytes)).unwrap_or_default();
+    let offsets = entries.iter().filter(|(id, _)| 0 <= id.index);
+    offsets.map(|(&id, &offset)| (id, (offset, with_epoch(&entries, id).map(|(_, epoch)| epoch)))).collect()
 }
 
 fn path<H: Host>(replicas: &ReplicaManager<H>, directory: usize) -> String {

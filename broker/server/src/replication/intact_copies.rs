@@ -1,9 +1,11 @@
 //! How brokers get copies of single batches from each other, for `batch_repair`.
 //!
 //! The request is a Fetch for one partition, with the tagged field [`COPY_TAG`]: the offset below which batches are
-//! wanted. Any replica responds at once, from its log or from what it has set aside. If it lacks the first
-//! wanted batch, it begins with the next one that it has. A broker of an earlier release
-//! takes the request for that of a consumer, and its response is just as good.
+//! wanted. Any broker responds at once: from its log, from what it has set aside, or from the log of a removed replica.
+//! If it lacks the first wanted batch, it begins with the next one that it has. A broker of an earlier release takes
+//! the request for that of a consumer, and its response is just as good.
+//!
+//! With [`VERIFY_TAG`] too, the request has a replica verify a part of its log instead, for `removed_logs`.
 
 use std::sync::Arc;
 
@@ -24,12 +26,27 @@ use crate::disks::{partition_directories, set_aside};
 
 /// Its value is the offset below which batches are wanted (8 bytes), and the leader epoch of the first one (4).
 const COPY_TAG: i32 = 10_000;
+/// Empty in the request. In the partition's response, the offset below which the log is verified and the log end offset
+/// (8 bytes each), or nothing if the log has lost records there. Earlier releases respond without it.
+const VERIFY_TAG: i32 = 10_001;
 const FETCH_VERSION: i16 = 15;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 /// The most that one repair keeps in memory. A replica with more damage fetches the whole log again.
 pub(super) const REPAIR_BYTES_MAX: u64 = 64 << 20;
 
-/// The other replicas of one partition, during one attempt to repair it.
+/// What another replica has found in its log, from the requested offset on.
+pub(super) enum Verified {
+    /// The batches below `offset` are intact.
+    Below { offset: Offset, log_end: Offset },
+    /// A repair has replaced some of the next batches with empty ones.
+    Lost,
+    /// It has not responded, or its log is damaged or not open.
+    NotNow,
+    /// It runs an earlier release.
+    Unsupported,
+}
+
+/// The brokers that may have batches of one partition, during one attempt to repair it.
 pub(super) struct Sources<'a, H: Host> {
     replicas: &'a Arc<ReplicaManager<H>>,
     id: PartitionId,
@@ -45,7 +62,10 @@ impl<'a, H: Host> Sources<'a, H> {
     /// Gets a copy of each batch of the hole that any replica has.
     pub(super) async fn fetch(&mut self, mut hole: Hole, directory: &str) -> Hole {
         let image = self.replicas.cluster.image();
-        let brokers = image.partition(self.id).map(|state| state.replicas.clone()).unwrap_or_default();
+        let mut brokers = image.partition(self.id).map(|state| state.replicas.clone()).unwrap_or_default();
+        // Former replicas are asked last. The metadata does not say which brokers those are.
+        let is_other = |broker: &BrokerId| image.is_active(*broker) && !brokers.contains(broker);
+        brokers.extend(Vec::from_iter(image.brokers.keys().copied().filter(is_other)));
         let (mut reached, end) = (hole.offsets().start, hole.offsets().end);
         while hole.wanted().is_some() && hole.bytes() <= REPAIR_BYTES_MAX {
             // The first batch after the wanted one that some replica has.
@@ -84,22 +104,38 @@ impl<'a, H: Host> Sources<'a, H> {
         if broker == self.replicas.config.node_id {
             return Some(self.replicas.copy_from_files(self.id, wanted, Files::SetAside, RESPONSE_BYTES_MAX).await);
         }
-        self.ask(broker, wanted).await?.records
+        self.ask(broker, &request(self.id, wanted)).await?.records
     }
 
     /// True if this broker responds, and has an open log.
     pub(super) async fn has_open_log(&mut self, broker: BrokerId) -> bool {
-        let response = self.ask(broker, Wanted::new(Offset::ZERO, Offset::ZERO, LeaderEpoch::NONE)).await;
+        let response = self.ask(broker, &request(self.id, nothing_from(Offset::ZERO))).await;
         response.is_some_and(|one| 0 <= one.high_watermark || one.error_code == ErrorCode::OffsetOutOfRange.code())
     }
 
-    async fn ask(&mut self, broker: BrokerId, wanted: Wanted) -> Option<PartitionData> {
+    /// Has this broker verify the next part of its log.
+    pub(super) async fn verify(&mut self, broker: BrokerId, from: Offset) -> Verified {
+        let mut request = request(self.id, nothing_from(from));
+        request.unknown_tagged_fields.insert(VERIFY_TAG, Bytes::new());
+        let is_answer = |response: &PartitionData| response.error_code != ErrorCode::KafkaStorageError.code();
+        let Some(response) = self.ask(broker, &request).await.filter(is_answer) else { return Verified::NotNow };
+        match response.unknown_tagged_fields.get(&VERIFY_TAG).map(|value| value.as_chunks().0) {
+            Some(&[offset, log_end]) => {
+                let [offset, log_end] = [offset, log_end].map(|bytes| Offset(i64::from_be_bytes(bytes)));
+                Verified::Below { offset, log_end }
+            }
+            Some(_) => Verified::Lost,
+            None => Verified::Unsupported,
+        }
+    }
+
+    async fn ask(&mut self, broker: BrokerId, request: &FetchRequest) -> Option<PartitionData> {
         let (cluster, timeout) = (&self.replicas.cluster, self.replicas.config.request_timeout);
         let mut channel = match self.channels.insert(broker, None) {
             Some(known) => known?,
             None => cluster.dialer.connect(Purpose::Broker, &cluster.endpoint(broker)?, timeout).await.ok()?,
         };
-        let response = channel.call(FETCH_VERSION, &request(self.id, wanted), timeout).await.ok()?;
+        let response = channel.call(FETCH_VERSION, request, timeout).await.ok()?;
         self.channels.insert(broker, Some(channel));
         response.responses.into_iter().next()?.partitions.into_iter().next()
     }
@@ -107,6 +143,16 @@ impl<'a, H: Host> Sources<'a, H> {
 
 fn first_offset(batches: &[u8]) -> Option<Offset> {
     BatchHeader::parse(batches).ok().map(|first| first.base_offset)
+}
+
+fn nothing_from(offset: Offset) -> Wanted {
+    Wanted::new(offset, offset, LeaderEpoch::NONE)
+}
+
+fn response(id: PartitionId, data: PartitionData) -> FetchResponse {
+    let partitions = vec![data.with_partition_index(id.index)];
+    let topic = FetchableTopicResponse::default().with_topic_id(uuid(id.topic)).with_partitions(partitions);
+    FetchResponse::default().with_responses(vec![topic])
 }
 
 fn request(id: PartitionId, wanted: Wanted) -> FetchRequest {
@@ -127,6 +173,11 @@ pub(crate) fn wanted(request: &FetchRequest) -> Option<(PartitionId, Wanted)> {
     let (topic, partition) = request.topics.first().and_then(|topic| Some((topic, topic.partitions.first()?)))?;
     let id = PartitionId { topic: topic_id(topic.topic_id), index: partition.partition };
     Some((id, Wanted::new(Offset(partition.fetch_offset), Offset(below), LeaderEpoch(epoch))))
+}
+
+/// True if a request for a copy asks for a verification instead.
+pub(crate) fn wants_verification(request: &FetchRequest) -> bool {
+    request.unknown_tagged_fields.contains_key(&VERIFY_TAG)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -151,10 +202,36 @@ impl<H: Host> ReplicaManager<H> {
             None if wanted.below <= wanted.from => Bytes::new(),
             None => self.copy_from_files(id, wanted, files, bytes_max).await,
         };
-        let data = PartitionData::default().with_partition_index(id.index).with_records(Some(records));
-        let data = data.with_high_watermark(open.map_or(-1, |partition| partition.log_status().high_watermark.0));
-        let topic = FetchableTopicResponse::default().with_topic_id(uuid(id.topic)).with_partitions(vec![data]);
-        FetchResponse::default().with_responses(vec![topic])
+        let high_watermark = open.map_or(-1, |partition| partition.log_status().high_watermark.0);
+        response(id, PartitionData::default().with_records(Some(records)).with_high_watermark(high_watermark))
+    }
+
+    pub(crate) async fn serve_verification(&self, id: PartitionId, from: Offset) -> FetchResponse {
+        let mut data = PartitionData::default();
+        match self.verify_from(id, from).await {
+            Some(value) => _ = data.unknown_tagged_fields.insert(VERIFY_TAG, value),
+            None => data.error_code = ErrorCode::KafkaStorageError.code(),
+        }
+        response(id, data)
+    }
+
+    /// The value of [`VERIFY_TAG`]. None if the log is damaged or not open.
+    async fn verify_from(&self, id: PartitionId, from: Offset) -> Option<Bytes> {
+        let partition = self.partition(id).filter(|open| self.is_responsive(open) && !self.failed.is_damaged(id))?;
+        let status = partition.log_status();
+        let (from, mut next) = (from.max(status.start), status.end);
+        if from < status.end {
+            let step = self.scan(&partition, from).await?;
+            if let Some((_, error)) = step.damage {
+                model::reached!("a verification for a removed replica found damage");
+                self.handle_error(id, &error.into());
+                return None;
+            }
+            next = step.next;
+        }
+        // Compaction leaves empty batches too.
+        let has_lost = !partition.settings().log.cleanup_policy.compacts() && partition.has_placeholders(from..next);
+        Some(if has_lost { Bytes::new() } else { [next, status.end].map(|one| one.0.to_be_bytes()).concat().into() })
     }
 
     fn handle_storage_error_of(&self, id: PartitionId, error: &storage::StorageError) {
@@ -172,8 +249,9 @@ impl<H: Host> ReplicaManager<H> {
             let name = format!("{}-{}", topic.name, id.index);
             let search = async move {
                 let entries = set_aside::paths(&disk, &parent).unwrap_or_default();
+                let removed = partition_directories::path_for_deletion(&parent, &name, id.topic);
                 let parents = (files == Files::All).then_some(parent).into_iter().chain(entries.into_iter().rev());
-                let copies = parents.map(|parent| format!("{parent}/{name}")).filter_map(|log| {
+                let copies = parents.map(|parent| format!("{parent}/{name}")).chain([removed]).filter_map(|log| {
                     partition_directories::owner(&disk, &log).ok()?.filter(|owner| *owner == id.topic)?;
                     storage::repair::read_copy(&disk, &log, wanted, bytes_max).ok()
                 });

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, on_disk};
-use model::PartitionId;
+use model::{Offset, PartitionId};
 use roles::controller::{self, Image, Topic};
 use storage::StorageError;
 use storage::repair::{LogState, Survey};
@@ -28,6 +28,14 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Between two attempts to close a log whose start offset is changing. Metadata waits meanwhile.
 const CLOSING_PAUSE: Duration = Duration::from_millis(100);
+
+/// What the broker knows of a log besides its files.
+enum Known {
+    /// It was open until now.
+    Closed(LogState),
+    /// It could not be opened, and had all offsets below this one.
+    EndMin(Offset),
+}
 
 impl<H: Host> ReplicaManager<H> {
     /// True if this damaged replica is one that [`ReplicaManager::repair_last_copies`] works on.
@@ -93,10 +101,8 @@ impl<H: Host> ReplicaManager<H> {
             // It may have moved since the damage was found.
             directory = partition.directory();
             // Even if this fails, the log is opened again and serves what it can.
-            if let Err(error) = self
-                .repair(self.closed_log(directory, id, &topic.name), state, Some(partition.state_for_repair()))
-                .await
-            {
+            let known = Known::Closed(partition.state_for_repair());
+            if let Err(error) = self.repair(self.closed_log(directory, id, &topic.name), state, known).await {
                 self.resume(self.open(directory, id, &topic.name, settings, Origin::Disk).await?, image, settings)?;
                 self.on_log_damaged(directory, id, &error);
                 return Err(error.into());
@@ -104,7 +110,9 @@ impl<H: Host> ReplicaManager<H> {
         }
         let partition = match self.open(directory, id, &topic.name, settings, Origin::Disk).await {
             Err(StorageError::Corrupt { .. }) => {
-                self.repair(self.closed_log(directory, id, &topic.name), state, None).await?;
+                let log = self.closed_log(directory, id, &topic.name);
+                let end = self.checkpointed_end(&log, directory, id).unwrap_or_default();
+                self.repair(log, state, Known::EndMin(end)).await?;
                 self.open(directory, id, &topic.name, settings, Origin::Disk).await?
             }
             opened => opened?,
@@ -117,14 +125,18 @@ impl<H: Host> ReplicaManager<H> {
         &self,
         log: ClosedLog<H::Disk>,
         state: &controller::Partition,
-        closed: Option<LogState>,
+        known: Known,
     ) -> Result<(), StorageError> {
         let planted = self.host.planted();
         let (replicas, log_directory) = (state.replicas.len(), log.log_directory.clone());
         let open = self.opening.clone().read_owned().await;
         let repairing = async move {
             let _open = open;
-            log.repair(Survey::with_state(&log.disk, &log.path(), closed, planted)?, replicas).await
+            let survey = match known {
+                Known::Closed(state) => Survey::with_state(&log.disk, &log.path(), Some(state), planted)?,
+                Known::EndMin(end) => Survey::of_unopened(&log.disk, &log.path(), end, planted)?,
+            };
+            log.repair(survey, replicas).await
         };
         on_disk(&self.host, &log_directory, repairing).await?;
         model::reached!("the last in-sync replica repaired its log");

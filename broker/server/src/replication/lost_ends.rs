@@ -7,6 +7,7 @@ use config::FlushPolicy;
 use host::Host;
 use model::{LeaderEpoch, Offset, PartitionId};
 use storage::StorageError;
+use storage::repair::was_truncated_since;
 
 use super::partition::Partition;
 use super::{ReplicaManager, high_watermarks};
@@ -22,6 +23,8 @@ pub(super) struct Stored {
     pub(super) is_in_sync: bool,
     /// No other replica is known to have them.
     pub(super) is_last_copy: bool,
+    /// The partition has no other replica, so no leader can have made this one truncate its log.
+    pub(super) is_only_replica: bool,
 }
 
 impl<H: Host> ReplicaManager<H> {
@@ -52,7 +55,7 @@ impl<H: Host> ReplicaManager<H> {
         Ok(())
     }
 
-    /// Called after a log is opened. One that ends below the checkpoint of a clean shutdown is damaged.
+    /// Called after a log is opened. One that ends below the checkpoint is damaged, unless it may have been truncated.
     pub(super) async fn check_end(
         &self,
         partition: Partition<H>,
@@ -62,12 +65,13 @@ impl<H: Host> ReplicaManager<H> {
         if !stored.is_in_sync || !stored.is_untouched {
             return Ok(partition);
         }
-        match self.missing_end(&partition) {
-            Some(end) if self.cluster.clean_shutdown_epoch.is_some() => {
+        match self.missing_end(&partition, log) {
+            Some(end) if self.cluster.clean_shutdown_epoch.is_some() || stored.is_only_replica => {
                 drop(partition);
                 let file = log.path();
                 storage::mark_missing_end(&log.disk, &file, end).map_err(|error| StorageError::of(&file, &error))?;
-                let reason = format!("the log ends before offset {end}, which it had reached at the shutdown");
+                let reason =
+                    format!("the log ends before offset {end}, which it had reached before the broker stopped");
                 Err(StorageError::Corrupt { file, position: 0, reason })
             }
             _ => {
@@ -79,7 +83,7 @@ impl<H: Host> ReplicaManager<H> {
 
     /// After a crash, the checkpoint may be from before a truncation. So the log is used as it is.
     pub(super) async fn report_missing_end(&self, partition: &Partition<H>, log: &ClosedLog<H::Disk>) {
-        let Some(end) = self.missing_end(partition) else { return };
+        let Some(end) = self.missing_end(partition, log) else { return };
         let reason = format!(
             "{} lacks the committed offsets {} to {}. Unless another replica has them or an unclean election has \
              given them up, they are lost and will be reused",
@@ -90,8 +94,20 @@ impl<H: Host> ReplicaManager<H> {
         set_aside::notify(&log.disk, &log.log_directory, &reason).await;
     }
 
-    fn missing_end(&self, partition: &Partition<H>) -> Option<Offset> {
-        let (committed, _) = self.committed_and_synced(partition.directory(), partition.id)?;
-        (partition.log_status().end < committed).then_some(committed)
+    fn missing_end(&self, partition: &Partition<H>, log: &ClosedLog<H::Disk>) -> Option<Offset> {
+        let (directory, id) = (partition.directory(), partition.id);
+        self.committed_and_synced(directory, id).filter(|(committed, _)| partition.log_status().end < *committed)?;
+        self.checkpointed_end(log, directory, id)
+    }
+
+    /// How far the log of an in-sync replica has reached, unless its files show that it was truncated since.
+    pub(super) fn checkpointed_end(
+        &self,
+        log: &ClosedLog<H::Disk>,
+        directory: usize,
+        id: PartitionId,
+    ) -> Option<Offset> {
+        let (end, epoch) = self.committed_and_synced(directory, id)?;
+        (!was_truncated_since(&log.disk, &log.path(), end, epoch)).then_some(end)
     }
 }

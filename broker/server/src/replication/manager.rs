@@ -19,6 +19,7 @@ use super::failed_replicas::FailedReplicas;
 use super::high_watermarks::HighWatermarks;
 use super::moves::Moves;
 use super::partition::{Partition, Place};
+use super::removed_logs::RemovedLogs;
 use super::removing::Leftover;
 use super::stalls::Stalls;
 use super::throttle::Throttles;
@@ -46,6 +47,7 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(super) unopened: Mutex<SortedSet<PartitionId>>,
     /// Directories of removed partitions that could not be deleted. They are retried too.
     pub(super) leftovers: Mutex<Vec<Leftover>>,
+    pub(super) removed_logs: RemovedLogs,
     /// The log directories that have no stray partitions of unknown origin.
     pub(super) cleared: Mutex<SortedSet<usize>>,
     /// Held while the metadata mark of a log directory is written.
@@ -119,6 +121,7 @@ impl<H: Host> ReplicaManager<H> {
             partitions: RwLock::new(SortedMap::new()),
             unopened: Mutex::default(),
             leftovers: Mutex::default(),
+            removed_logs: RemovedLogs::default(),
             cleared: Mutex::default(),
             marking: AsyncMutex::default(),
             moves: Moves::default(),

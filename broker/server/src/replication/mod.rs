@@ -25,6 +25,7 @@ pub(crate) mod moves;
 mod opening;
 pub(crate) mod partition;
 pub(crate) mod producer_expiry;
+pub(crate) mod removed_logs;
 mod removing;
 pub(crate) mod retention;
 pub(crate) mod scanner;

@@ -3,7 +3,6 @@
 
 use std::io::ErrorKind;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
@@ -83,7 +82,8 @@ impl<H: Host> ReplicaManager<H> {
                     let (topic, settings) = (&topic.name, *settings);
                     let is_in_sync = state.in_sync.contains(&self.config.node_id)
                         || image.eligible_replicas(id).contains(&self.config.node_id);
-                    let stored = Stored { is_untouched: is_first, is_in_sync, is_last_copy };
+                    let is_only_replica = state.replicas.len() == 1;
+                    let stored = Stored { is_untouched: is_first, is_in_sync, is_last_copy, is_only_replica };
                     opening.push(Opening { directory, id, topic, settings, stored, origin });
                 }
             }
@@ -242,7 +242,7 @@ impl<H: Host> ReplicaManager<H> {
                     |left: &Leftover| (left.directory, left.topic) == (log_directory, other) && left.name == name;
                 let was_deleted = self.leftovers.lock().iter().any(is_known);
                 if was_deleted {
-                    self.delete_directory(log_directory, name, other, Duration::ZERO).await;
+                    self.delete_directory(log_directory, name, other).await;
                 } else {
                     self.set_aside(log_directory, vec![(name.to_owned(), other)]).await.map_err(failed)?;
                 }

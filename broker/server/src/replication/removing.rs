@@ -9,6 +9,7 @@ use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 
 use super::ReplicaManager;
+use super::removed_logs::RemovedLog;
 use crate::disks::partition_directories;
 use crate::topic_settings::TopicSettings;
 
@@ -27,15 +28,16 @@ impl<H: Host> ReplicaManager<H> {
     /// Removes these replicas, several at a time.
     pub(super) async fn remove_all(
         self: &Arc<Self>,
+        before: &Image,
         image: &Image,
         replicas: impl Iterator<Item = (PartitionId, &str)>,
     ) {
-        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(image, id, topic)).collect();
+        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(before, image, id, topic)).collect();
         stream::iter(removing).buffered(LOGS_REMOVED_AT_ONCE).collect::<()>().await;
     }
 
     /// Removes a replica that is no longer assigned to this broker, and deletes its directory.
-    async fn remove(self: &Arc<Self>, image: &Image, id: PartitionId, topic: &str) {
+    async fn remove(self: &Arc<Self>, before: &Image, image: &Image, id: PartitionId, topic: &str) {
         let (replicas, name) = (self.clone(), format!("{topic}-{}", id.index));
         self.directories.forget(id);
         let was_unopened = self.unopened.lock().remove(&id);
@@ -51,8 +53,7 @@ impl<H: Host> ReplicaManager<H> {
             if let Some(directory) = damaged_in {
                 model::reached!("a replica was removed whose log could not be opened");
                 self.host.witness(Event::ReplicaRemoved { partition: id });
-                let removal =
-                    async move { replicas.delete_directory(directory, &name, id.topic, Duration::ZERO).await };
+                let removal = async move { replicas.delete_directory(directory, &name, id.topic).await };
                 self.await_removal(directory, removal).await;
             }
             return;
@@ -62,11 +63,16 @@ impl<H: Host> ReplicaManager<H> {
         // The delay may have changed in the same batch of metadata.
         let settings =
             image.topics.get(&id.topic).map(|topic| TopicSettings::of(image, topic, &self.config.topic_defaults));
+        // A replica that was added has verified its copy as it fetched it.
+        let needs_verification =
+            image.partition(id).is_some() && before.partition(id).is_none_or(|state| state.adding.is_empty());
         let removal = async move {
             partition.remove().await;
             replicas.host.witness(Event::ReplicaRemoved { partition: id });
             let delay = settings.unwrap_or_else(|| partition.settings()).file_delete_delay;
-            replicas.delete_directory(directory, &name, id.topic, delay).await;
+            if let Some(renamed) = replicas.rename_for_deletion(directory, &name, id.topic).await {
+                replicas.remove_once_verified(directory, renamed, needs_verification.then_some(id), delay);
+            }
         };
         if is_responsive {
             self.await_removal(directory, removal).await;
@@ -75,17 +81,39 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// Renames a directory now, and deletes it after `delay` (`file.delete.delay.ms`).
-    pub(super) async fn delete_directory(&self, directory: usize, name: &str, topic: TopicId, delay: Duration) {
+    /// Deletes the directory of a replica that was not open.
+    pub(super) async fn delete_directory(&self, directory: usize, name: &str, topic: TopicId) {
+        if let Some(renamed) = self.rename_for_deletion(directory, name, topic).await {
+            let id = partition_directories::index_of(name).map(|index| PartitionId { topic, index });
+            self.remove_once_verified(directory, renamed, id, Duration::ZERO);
+        }
+    }
+
+    /// Removes a renamed directory after `delay`. With the `id` of its partition, that also waits for `removed_logs`.
+    pub(super) fn remove_once_verified(
+        &self,
+        directory: usize,
+        path: String,
+        id: Option<PartitionId>,
+        delay: Duration,
+    ) {
+        match id {
+            Some(id) => self.removed_logs.add(RemovedLog { id, directory, path, due: self.host.now() + delay }),
+            None => self.remove_later(directory, path, delay),
+        }
+    }
+
+    /// Returns the new path. None if the directory is gone, or if the rename is left for a retry.
+    async fn rename_for_deletion(&self, directory: usize, name: &str, topic: TopicId) -> Option<String> {
         if self.host.planted().has(Bug::RemovedLogsStay) {
-            return;
+            return None;
         }
         let log_directory = self.directories.path(directory);
         let (disk, path, name) = (self.host.disk().clone(), log_directory.to_owned(), name.to_owned());
         let renaming =
             async move { (partition_directories::rename_for_deletion(&disk, &path, &name, topic).await, name) };
         match on_disk(&self.host, log_directory, renaming).await {
-            (Ok(renamed), _) => self.remove_later(directory, renamed, delay),
+            (Ok(renamed), _) => return Some(renamed),
             (Err(error), _) if error.kind() == std::io::ErrorKind::NotFound => {}
             (Err(error), name) => {
                 if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
@@ -99,6 +127,7 @@ impl<H: Host> ReplicaManager<H> {
                 self.retry_deletion_later(Leftover { directory, name, topic });
             }
         }
+        None
     }
 
     pub(super) fn retry_deletion_later(&self, leftover: Leftover) {
@@ -122,7 +151,7 @@ impl<H: Host> ReplicaManager<H> {
             let (disk, path) = (self.host.disk().clone(), format!("{log_directory}/{name}"));
             let checking = async move { partition_directories::is_owned_or_unclaimed(&disk, &path, topic) };
             match on_disk(&self.host, log_directory, checking).await {
-                Ok(true) => self.delete_directory(directory, &name, topic, Duration::ZERO).await,
+                Ok(true) => self.delete_directory(directory, &name, topic).await,
                 Ok(false) => {}
                 Err(_) => self.leftovers.lock().push(Leftover { directory, name, topic }),
             }

@@ -76,7 +76,12 @@ impl<H: Host> ReplicaManager<H> {
         };
         for renamed in pending {
             model::reached!("a start found a directory that a crash had left to remove");
-            self.remove_later(directory, renamed, Duration::ZERO);
+            // One that is assigned here is what a move between log directories has left.
+            let is_elsewhere = |id: &PartitionId| {
+                image.partition(*id).is_some_and(|state| !state.replicas.contains(&self.config.node_id))
+            };
+            let id = partition_directories::claimed_partition(self.host.disk(), &renamed).filter(is_elsewhere);
+            self.remove_once_verified(directory, renamed, id, Duration::ZERO);
         }
         let (disk, path_of) = (self.host.disk(), |name: &str| format!("{log_directory}/{name}"));
         // A later topic of this name would take such a directory for its own.
@@ -130,7 +135,7 @@ impl<H: Host> ReplicaManager<H> {
                 directory = name,
                 "deleting a partition that was deleted or moved while this broker was down"
             );
-            self.delete_directory(directory, &name, topic, Duration::ZERO).await;
+            self.delete_directory(directory, &name, topic).await;
         }
         if let Some(index) = partition_directories::index_of(&name) {
             self.host.witness(Event::ReplicaRemoved { partition: PartitionId { topic, index } });

@@ -138,6 +138,14 @@ pub fn raise_guessed_epochs(batches: Bytes, last: LeaderEpoch) -> Bytes {
     raised.freeze()
 }
 
+/// True if the log in `directory` was truncated after it had the offsets below `end`, the last of them in `epoch`: its
+/// files show a later epoch before there. Also true if they cannot be read.
+pub fn was_truncated_since<D: Disk>(disk: &D, directory: &str, end: Offset, epoch: LeaderEpoch) -> bool {
+    let Ok(Extent { epochs, marker, .. }) = Extent::read(disk, directory, BadSectors::Skip) else { return true };
+    let checkpointed = epochs.and_then(|epochs| epochs.epoch_at(end.plus(-1)));
+    Some(epoch) < checkpointed.max(marker.filter(|marker| marker.end <= end).map(|marker| marker.epoch))
+}
+
 /// The intact batches that recovery is about to cut with a torn write. Damage that follows a power loss can look like
 /// one, and then they were acknowledged.
 pub struct TornTail<D>(Survey<D>);
@@ -210,13 +218,36 @@ impl<D: Disk> Survey<D> {
             (end, producers)
         });
         survey.read_all(closed.as_ref().map_or(Offset::ZERO, |(end, _)| *end))?;
+        survey.with_settled_transactions(closed, planted)
+    }
+
+    /// The same for a log that the broker could not open, and that had all offsets below `end_min`.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn of_unopened(
+        disk: &D,
+        directory: &str,
+        end_min: Offset,
+        planted: Planted,
+    ) -> Result<Survey<D>, StorageError> {
+        let mut survey = Survey::unread(disk, directory, BadSectors::Fail)?;
+        survey.read_all(end_min)?;
+        survey.with_settled_transactions(None, planted)
+    }
+
+    fn with_settled_transactions(
+        mut self,
+        closed: Option<(Offset, Producers)>,
+        planted: Planted,
+    ) -> Result<Survey<D>, StorageError> {
         if !model::planted!(planted, "lost-marker-commits",
             missing: "A repair restores a lost transaction marker, or gives up the records that it would have ended.",
             had: "Trial's broker", breaks: "read_committed consumers get aborted records")
         {
-            survey.settle_transactions(closed)?;
+            self.settle_transactions(closed)?;
         }
-        Ok(survey)
+        Ok(self)
     }
 
     fn read_all(&mut self, end_min: Offset) -> Result<(), StorageError> {

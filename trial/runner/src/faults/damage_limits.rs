@@ -184,8 +184,8 @@ fn has_good_copy_beside(member: usize, name: &PartitionName, state: &PartitionSt
     others_in_sync(member, name, state, nodes).any(|other| nodes.is_up(other))
 }
 
-/// False if a reassignment that only removes replicas would keep `member` and no good copy. No broker reads the logs
-/// that stay, so their damage would go unnoticed until the others are gone.
+/// False if a reassignment that only removes replicas would keep `member` and no good copy. A removed replica
+/// repairs the one that stays only if it is up when the damage is found, and the limits do not protect it.
 fn keeps_a_good_copy(member: usize, name: &PartitionName, state: &PartitionState, nodes: &Nodes) -> bool {
     nodes.reassignments.iter().filter(|reassign| reassign.topic == name.topic).all(|reassign| {
         let stays = |id: &BrokerId| reassign.to.contains(&id.0.cast_unsigned());

@@ -21,6 +21,7 @@ pub(super) struct Cluster {
     pub(super) world: World,
     pub(super) nodes: Vec<Node>,
     stops: Vec<watch::Sender<bool>>,
+    has_tiered_storage: bool,
 }
 
 pub(super) struct Client {
@@ -33,7 +34,12 @@ pub(super) struct Client {
 impl Cluster {
     pub(super) fn new(world: World, size: usize) -> Cluster {
         let nodes = (1..=size).map(|id| world.node(&format!("broker {id}"))).collect();
-        Cluster { world, nodes, stops: (0..size).map(|_| watch::Sender::new(false)).collect() }
+        let stops = (0..size).map(|_| watch::Sender::new(false)).collect();
+        Cluster { world, nodes, stops, has_tiered_storage: false }
+    }
+
+    pub(super) fn with_tiered_storage(self) -> Cluster {
+        Cluster { has_tiered_storage: true, ..self }
     }
 
     fn endpoints(&self) -> Vec<Endpoint> {
@@ -43,7 +49,7 @@ impl Cluster {
     pub(super) fn start(&self, index: usize) {
         let voters: Vec<_> =
             (1..).zip(self.endpoints()).map(|(id, endpoint)| Voter { id: BrokerId(id), endpoint }).collect();
-        let config = Config {
+        let mut config = Config {
             node_id: voters[index].id,
             listener: voters[index].endpoint.clone(),
             cluster_id: (1 < voters.len()).then(|| ClusterId("damage".into())),
@@ -55,6 +61,8 @@ impl Cluster {
             cleaner_backoff: Duration::from_secs(2),
             ..scenarios::Cluster::default().node_config()
         };
+        let tiering = &mut config.topic_defaults.added.tiering;
+        (tiering.is_enabled, tiering.task_interval) = (self.has_tiered_storage, Duration::from_secs(1));
         self.stops[index].send_replace(false);
         sim_server::start_server(&self.nodes[index], config, self.stops[index].subscribe());
     }

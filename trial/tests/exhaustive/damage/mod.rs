@@ -2,6 +2,7 @@
 
 mod cluster;
 mod files;
+mod last_copies;
 mod messages;
 mod rules;
 

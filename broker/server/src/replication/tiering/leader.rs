@@ -26,6 +26,10 @@ pub(super) struct Leader<H: Host> {
     pub(super) is_restored: bool,
     schedule: Schedule,
     pub(super) survey: Option<Survey>,
+    /// It has read the objects back up to here.
+    pub(super) verified_end: Offset,
+    /// Tiering is to be disabled, and the store has no record that the local log should have and lacks.
+    has_saved_last_copies: bool,
     /// For a planted bug: what there was to upload when the leadership began.
     first_upload_end: Option<Offset>,
 }
@@ -42,19 +46,21 @@ impl<H: Host> Leader<H> {
             is_restored,
             schedule,
             survey: None,
+            verified_end: Offset::ZERO,
+            has_saved_last_copies: false,
             first_upload_end: None,
         }
     }
 
-    /// True if there is more to upload at once.
+    /// True if there is more to upload or to read back at once.
     pub(super) async fn work(&mut self, tiering: &Tiering<H>) -> bool {
         let (id, host, health) = (self.partition.id, &tiering.replicas.host, &tiering.store.health);
         let settings = self.partition.settings().tiering;
         let mut result = self.work_on_store(tiering, settings).await;
         self.partition.follow_remote_start();
         if let Some(settings) = settings.filter(|settings| settings.is_copying && self.survey.is_some()) {
-            let deleted = self.retain_locally(tiering, settings.local_retention).await;
-            result = result.and_then(|has_more| deleted.map(|()| has_more));
+            let deleted = Box::pin(self.retain_locally(tiering, settings.local_retention)).await;
+            result = result.and_then(|has_more| deleted.map(|is_unfinished| has_more || is_unfinished));
         }
         self.has_failed = result.is_err();
         if tiering.may_delete() && self.survey.as_ref().is_some_and(|survey| survey.has_garbage) {
@@ -71,15 +77,6 @@ impl<H: Host> Leader<H> {
             (Ok(_), None) => health.succeeded(Activity::Maintain(id)),
         }
         result.unwrap_or(false)
-    }
-
-    async fn retain_locally(&self, tiering: &Tiering<H>, retention: Retention) -> Result<(), TieringError> {
-        let now = tiering.replicas.host.wall_clock();
-        if let Some(end) = self.partition.locally_expired(retention, now) {
-            tiering.see_copy(&self.partition, end).await?;
-            self.partition.retain_locally(self.epoch, retention, now);
-        }
-        Ok(())
     }
 
     async fn work_on_store(
@@ -146,7 +143,15 @@ impl<H: Host> Leader<H> {
         result.map(|()| from < local.upload_end)
     }
 
-    async fn enable_or_disable(&self, tiering: &Tiering<H>, is_wanted: bool) -> Result<(), TieringError> {
+    async fn enable_or_disable(&mut self, tiering: &Tiering<H>, is_wanted: bool) -> Result<(), TieringError> {
+        let log = self.remote();
+        if log.is_enabled && !is_wanted && log.start <= self.partition.local_start() && !self.has_saved_last_copies {
+            Box::pin(self.save_what_only_the_store_has(tiering)).await?;
+        }
+        if !log.is_enabled {
+            self.verified_end = Offset::ZERO;
+        }
+        self.has_saved_last_copies = !is_wanted && log.start <= self.partition.local_start();
         let change = |log: &RemoteLog| {
             let local_start = self.partition.local_start();
             // The log start offset must not fall, so the local log follows it first.

@@ -7,6 +7,7 @@
 //! `docs/internals/tiered-storage.md` has the design.
 
 mod commit;
+mod last_copies;
 mod leader;
 mod ownership;
 mod recovery;
