@@ -303,6 +303,15 @@ fn a_wait_for_the_cluster_is_idle_and_its_connection_has_an_owner() {
 }
 
 #[test]
+fn a_connection_has_an_owner_while_another_thread_still_closes_its_descriptor() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let mut run = Run::start_with(1, &["connect_during_a_close", &address.port().to_string()], vec![address]);
+    run.finish();
+    assert_eq!(run.clock.take_connects().len(), 2);
+}
+
+#[test]
 fn no_process_outlives_the_clock_or_its_thread() {
     let has_ended = |process: &str| {
         !std::fs::read_to_string(format!("/proc/{process}/stat")).is_ok_and(|stat| !stat.contains(") Z "))

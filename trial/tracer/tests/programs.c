@@ -532,6 +532,20 @@ static void request(void) {
   }
 }
 
+static void *close_file(void *file) { return close((intptr_t)file), NULL; }
+
+// A close frees its descriptor at once, although it may wait for long afterwards.
+static void connect_during_a_close(void) {
+  struct sockaddr_in address = {AF_INET, htons(atoi(arguments[3])), {htonl(INADDR_LOOPBACK)}};
+  int file = socket(AF_INET, SOCK_STREAM, 0);
+  CHECK(connect(file, (struct sockaddr *)&address, sizeof address) == 0);
+  while (0 < send(file, large, sizeof large, MSG_DONTWAIT)) {}
+  CHECK(setsockopt(file, SOL_SOCKET, SO_LINGER, &(struct linger){1, 600}, sizeof(struct linger)) == 0);
+  pthread_t thread;
+  pthread_create(&thread, NULL, close_file, (void *)(intptr_t)file), sleep(1);
+  CHECK(socket(AF_INET, SOCK_STREAM, 0) == file && connect(file, (struct sockaddr *)&address, sizeof address) == 0);
+}
+
 // To a port or a path. The program must not see that the tracer is in between.
 static int connect_to_service(void) {
   struct sockaddr_in port = {AF_INET, htons(atoi(arguments[3])), {htonl(INADDR_LOOPBACK)}};
@@ -676,6 +690,6 @@ int main(int count, char **words) {
   PROGRAM(leave_daemon) PROGRAM(distinct_reads) PROGRAM(signal_timers) PROGRAM(file_timers) PROGRAM(socket_timeouts)
   PROGRAM(ignored_signals) PROGRAM(other_clocks) PROGRAM(print_race) PROGRAM(work_costs_its_cpu_time) PROGRAM(print_arrivals) PROGRAM(echo)
   PROGRAM(poll_job) PROGRAM(expect_reset) PROGRAM(own_datagrams) PROGRAM(write_files) PROGRAM(use_io_uring) PROGRAM(say_hello)
-  PROGRAM(print_polls_in_a_second) PROGRAM(slow_forks) PROGRAM(short_waits) PROGRAM(sleep_twice)
+  PROGRAM(print_polls_in_a_second) PROGRAM(slow_forks) PROGRAM(short_waits) PROGRAM(sleep_twice) PROGRAM(connect_during_a_close)
   return 2;
 }

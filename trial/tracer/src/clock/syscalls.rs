@@ -202,6 +202,10 @@ impl Syscalls {
 
     fn decide(&mut self, running: &mut Running) -> nix::Result<Action> {
         let call = &running.call;
+        // The kernel frees the descriptor at once, so another thread may use its number before the call returns.
+        if call.number() == libc::SYS_close {
+            self.descriptors.close(call.descriptor(call.int(0)));
+        }
         self.sockets.watch(call, &mut self.descriptors)?;
         if let Some(timed) = Timed::of(call.number(), &call.arguments()) {
             let timeout = Timeout::of(call, timed, &self.page)?;
