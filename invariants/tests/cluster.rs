@@ -313,6 +313,13 @@ fn a_controller_that_was_deposed_notices() {
     assert_eq!(frozen("broker-1", 12_999), None);
     assert_eq!(frozen("broker-1", 13_001), Some(INVARIANT));
     assert_eq!(frozen("broker-2", 9001), Some(INVARIANT));
+    let fails = |node: &str| {
+        let fault = Annotation::Fault { id: 1, effects: vec![(Effect::DiskFailure, NodeName(node.into()))] };
+        let began = What::FaultBegan { id: 1, text: String::new() };
+        let failed = What::Witnessed(Event::StorageFailed { partition: model::PartitionId::METADATA });
+        with(&[(600, 3, began), (600, 3, fault.into()), (700, 1, failed), (9000, 3, later.clone())])
+    };
+    assert!(fails("broker-1").is_none() && fails("broker-2").is_some());
     assert_eq!(with(&[(600, 1, What::NodeCrashed), (9000, 3, later)]), None);
 }
 

@@ -2,13 +2,14 @@
 //!
 //! Violated if a quorum leader still leads [`PATIENCE`] fetch timeouts after a later epoch has a leader. It has lost
 //! its majority, and must notice that however it is isolated. A stopped or paused node cannot, so the time restarts on
-//! resume. The same holds while the disk of its metadata log is frozen.
+//! resume. The same holds while the disk of its metadata log is frozen. If that disk fails, the node leads no more,
+//! although its process may wait for another disk before it ends.
 
 use std::time::Duration;
 
 use evidence::{Effect, Entry, What};
 use model::sorted::SortedMap;
-use model::{Event, LeaderEpoch, Time};
+use model::{Event, LeaderEpoch, PartitionId, Time};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
@@ -97,6 +98,11 @@ impl Invariant for DeposedControllerStepsDown {
             | What::NodeCrashed
             | What::PowerLost
             | What::NodeStopped { .. } => {
+                self.leaders.remove(&node);
+            }
+            What::Witnessed(Event::StorageFailed { partition: PartitionId::METADATA })
+                if before.faults.disk_failed_at(node).is_some() =>
+            {
                 self.leaders.remove(&node);
             }
             What::NodePaused => {
