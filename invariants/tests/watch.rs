@@ -289,7 +289,10 @@ fn what_one_side_saw_and_the_other_missed_is_reported() {
 
 /// A record is acknowledged at 1 s. A consumer polls every 100 ms, and gets it at `read_ms`.
 pub(crate) fn keeping_up(has_fault: bool, read_ms: u64) -> Verdict {
-    let run = if has_fault { TraceBuilder::begin().fault(500, 600) } else { TraceBuilder::begin() };
+    keeping_up_after(if has_fault { TraceBuilder::begin().fault(500, 600) } else { TraceBuilder::begin() }, read_ms)
+}
+
+fn keeping_up_after(run: TraceBuilder, read_ms: u64) -> Verdict {
     let (consumer, key, at) = (run.recorder.process(), Key::new("orders", 0), |ms: u64| Time(ms * 1_000_000));
     run.recorder.invoke(at(0), consumer, Action::Assign(vec![key.clone()]));
     run.recorder.ok(at(0), consumer, Action::Assign(vec![key.clone()]));
@@ -308,4 +311,10 @@ fn seconds_of_empty_polls_are_a_violation_without_a_fault() {
     assert_eq!(keeping_up(false, 2_000).outcome, Outcome::Kept);
     assert_eq!(keeping_up(false, 10_000).outcome, Outcome::Broken);
     assert_eq!(keeping_up(true, 10_000).outcome, Outcome::Unknown);
+}
+
+#[test]
+fn a_failed_log_directory_is_a_fault_until_its_broker_restarts() {
+    let failed = Event::LogDirectoryFailed { directory: "data2".into(), replicas: vec![P] };
+    assert_eq!(keeping_up_after(TraceBuilder::begin().says(500, "broker-1", failed), 10_000).outcome, Outcome::Unknown);
 }

@@ -38,6 +38,8 @@ pub(crate) struct Calm {
     unrest: Vec<Time>,
     /// The nodes with a log directory that has failed. It stays offline until a restart, also after its fault.
     with_failed_directory: SortedSet<NodeId>,
+    /// The periods in which there was such a node.
+    pub(super) failed_directories: Vec<Range<Time>>,
     /// How many offsets each key had when the run began. They are not in the history.
     pub(super) imported: SortedMap<String, usize>,
     /// When each quota that can slow the scenario's consumers was first set, and last removed.
@@ -83,6 +85,12 @@ impl Calm {
         match entry.what {
             What::Witnessed(Event::LogDirectoryFailed { .. }) => _ = self.with_failed_directory.insert(node),
             What::NodeStarted => _ = self.with_failed_directory.remove(&node),
+            _ => {}
+        }
+        let open = self.failed_directories.last_mut().filter(|period| period.end == Time(u64::MAX));
+        match (open, self.with_failed_directory.is_empty()) {
+            (Some(period), true) => period.end = entry.time,
+            (None, false) => self.failed_directories.push(entry.time..Time(u64::MAX)),
             _ => {}
         }
         let is_unrest = match &entry.what {
