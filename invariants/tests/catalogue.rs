@@ -368,7 +368,7 @@ fn with_damaged_file() -> TraceBuilder {
 }
 
 /// Upload `number` of the first batch is stored, or deleted.
-fn object(number: u32, is_stored: bool) -> What {
+pub(crate) fn object(number: u32, is_stored: bool) -> What {
     let name = format!("cluster/{}/{:020}_0_1_1_{number}_0_0_90_150.segment", P.remote_name(), 2);
     Annotation::Remote(if is_stored { RemoteEvent::Stored { name } } else { RemoteEvent::Deleted { name } }).into()
 }

@@ -1,8 +1,9 @@
 //! Responses to the edge probe. Broker 1 leads epoch 1 with the batches 0..2 and 2..4, and has committed the first.
 
-use evidence::StoredBatch;
 use evidence::audit::{Audit, EdgeKind, EdgeRequest, EdgeResponse, Fetched};
-use model::{BrokerId, Event, LeaderEpoch, Offset, ProducerId};
+use evidence::{Annotation, StoredBatch};
+use model::remote::{RemoteEvent, RemoteLog};
+use model::{BrokerId, Event, LeaderEpoch, LogStartReason, Offset, ProducerId};
 
 use crate::trace_builder::{P, TraceBuilder, brokers};
 
@@ -85,6 +86,27 @@ fn offsets_epochs_and_error_codes_are_judged() {
         exchange(TraceBuilder::replicated(), request, wrong).breaks(NAME);
     }
     exchange(TraceBuilder::replicated(), request(1, 1, fetch(4)), refused("OffsetOutOfRange")).breaks(NAME);
+}
+
+#[test]
+fn only_a_follower_that_has_not_heard_of_tiering_may_refuse_a_remote_offset() {
+    let refuses = |informed: &[i32]| {
+        let log = RemoteLog::parse("1 1 true 0 2 0 0 0 1@0").unwrap();
+        let applied = || Annotation::Remote(RemoteEvent::Applied { partition: P, log: log.clone() });
+        let uploaded = TraceBuilder::replicated().what(1, crate::catalogue::object(0, true));
+        let tiered = informed.iter().fold(uploaded, |trace, node| trace.what(*node, applied().into()));
+        let name = format!("cluster/{}/{:020}_0_1_1_0_0_0_90_150.segment", P.remote_name(), 2);
+        let listed = || Annotation::Remote(RemoteEvent::Listed { name: name.clone() }).into();
+        let tiered = tiered.what(1, listed()).what(2, listed());
+        let deleted = tiered.advances(1, 2, LogStartReason::Size { kept_bytes: 0, retention_bytes: 0 }).advances(
+            2,
+            2,
+            LogStartReason::Leader,
+        );
+        exchange(deleted, request(2, 1, EdgeKind::Fetch(Offset(1))), EdgeResponse::Refused("OffsetOutOfRange".into()))
+    };
+    refuses(&[1]).keeps();
+    refuses(&[1, 2]).breaks(NAME);
 }
 
 #[test]

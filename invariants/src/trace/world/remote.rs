@@ -63,7 +63,7 @@ impl World {
         }
     }
 
-    fn knows_of_tiering(&self, partition: PartitionId, node: NodeId) -> bool {
+    pub(crate) fn knows_of_tiering(&self, partition: PartitionId, node: NodeId) -> bool {
         self.replica(partition, node).and_then(|replica| replica.remote.as_ref()).is_some_and(|log| log.is_enabled)
     }
 
