@@ -20,13 +20,15 @@ pub(super) struct Electable {
     failed: SortedMap<BrokerId, Time>,
 }
 
-/// A broker proves a clean shutdown with its epoch. It cannot if it stopped before it learned of its last registration.
+/// A broker proves a clean shutdown with its epoch. It cannot if it stopped before it learned of its last registration,
+/// or if an administrator has removed that.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Registrations {
     newest: Option<BrokerEpoch>,
     /// The newest that the broker has applied itself.
     known: Option<BrokerEpoch>,
     known_at_last_stop: Option<BrokerEpoch>,
+    is_unregistered: bool,
 }
 
 impl World {
@@ -113,8 +115,9 @@ impl World {
             Event::BrokerRegistered { broker, epoch, .. } => {
                 let Some(owner) = self.node_of(broker) else { return };
                 let own = self.registrations.entry(owner).or_default();
-                let has_missed_one = own.known_at_last_stop.is_some_and(|known| Some(known) < own.newest);
                 let is_new = own.newest < Some(epoch);
+                let has_missed_one = own.known_at_last_stop.is_some_and(|known| Some(known) < own.newest)
+                    || is_new && std::mem::take(&mut own.is_unregistered);
                 own.newest = own.newest.max(Some(epoch));
                 own.known = own.known.max(Some(epoch).filter(|_| owner == node));
                 if is_new && has_missed_one && !self.flush_on_commit {
@@ -124,6 +127,11 @@ impl World {
                     *last = Some(epoch);
                     self.suspect(owner, |_| true);
                 }
+            }
+            // Other nodes apply the record later, and again after each restart.
+            Event::BrokerUnregistered { broker } if self.controller == Some(node) => {
+                let Some(owner) = self.node_of(broker) else { return };
+                self.registrations.entry(owner).or_default().is_unregistered = true;
             }
             Event::ReplicasChanged { partition, partition_epoch, ref replicas, .. } => {
                 self.keep_electable(partition, partition_epoch, replicas);
